@@ -69,7 +69,7 @@ pub use rooms::{
 pub use roster::{
     Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot, Subscription,
 };
-pub use sessions::{SavedSession, SavedSessions};
+pub use sessions::{SavedSession, SavedSessions, SessionRecord};
 pub use uploads::{Reserved, UPLOAD_SLOT_SECONDS, Upload, UploadLimits, UploadPurpose, Uploads};
 pub use values::{AccountId, Run, Timestamp};
 

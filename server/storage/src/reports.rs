@@ -33,12 +33,3 @@ pub trait Reports {
     /// The newest reports of a host, or of all, at most `limit`, the newest first.
     async fn report_list(&self, host: Option<&str>, limit: u32) -> Result<Vec<Report>, Error>;
 }
-
-/// Stanza-ids as one value: none has a line's end in it.
-pub(crate) fn joined(messages: &[String]) -> String {
-    messages.join("\n")
-}
-
-pub(crate) fn split(messages: &str) -> Vec<String> {
-    messages.lines().map(str::to_owned).collect()
-}

@@ -16,6 +16,27 @@ pub struct SavedSession {
     pub expires_at: Timestamp,
 }
 
+/// A session that somebody of another server sees as available: who takes over after a crash has to say that it is gone.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SessionRecord {
+    /// With the resource its key.
+    pub account: AccountId,
+    pub resource: String,
+    /// The account's JID, which may be another one's by the time this is read.
+    pub bare: String,
+    /// Whom it has shown itself to beside its contacts, rooms among them.
+    pub directed: Vec<String>,
+}
+
+impl SessionRecord {
+    /// The key behind which a page begins.
+    pub(crate) fn key(after: Option<&SessionRecord>) -> (i64, String) {
+        after.map_or((i64::MIN, String::new()), |one| {
+            (one.account.0, one.resource.clone())
+        })
+    }
+}
+
 /// Saved sessions.
 #[async_trait]
 pub trait SavedSessions {
@@ -25,4 +46,18 @@ pub trait SavedSessions {
     /// Gives out up to `limit` sessions, each exactly once, deleting them in the same transaction; with
     /// each what its account has acknowledged. Empty once there are none.
     async fn sessions_take(&self, limit: u32) -> Result<Vec<(SavedSession, Watermark)>, Error>;
+
+    /// Writes some records and removes others, in one transaction; each is named once.
+    async fn session_records_set(
+        &self,
+        kept: &[SessionRecord],
+        removed: &[SessionRecord],
+    ) -> Result<(), Error>;
+
+    /// At most `limit` records in the order of their keys, beginning behind one of them.
+    async fn session_records(
+        &self,
+        after: Option<&SessionRecord>,
+        limit: u32,
+    ) -> Result<Vec<SessionRecord>, Error>;
 }

@@ -331,6 +331,16 @@ pub(crate) const TABLES: &[Table] = &[
         ],
     },
     Table {
+        name: "session_record",
+        key: 2,
+        columns: &[
+            ("account", Integer),
+            ("resource", Text),
+            ("bare", Text),
+            ("directed", Text),
+        ],
+    },
+    Table {
         name: "saved_session",
         key: 1,
         columns: &[

@@ -47,3 +47,12 @@ pub struct Run {
     /// Its number, which the cluster never gives again.
     pub incarnation: u64,
 }
+
+/// Stanza-ids or JIDs as one value: none has a line's end in it.
+pub(crate) fn joined(names: &[String]) -> String {
+    names.join("\n")
+}
+
+pub(crate) fn split(names: &str) -> Vec<String> {
+    names.lines().map(str::to_owned).collect()
+}

@@ -20,6 +20,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0011_pubsub_subscribers.sql"),
     include_str!("../../migrations/postgres/0012_outbox.sql"),
     include_str!("../../migrations/postgres/0013_collections_and_reports.sql"),
+    include_str!("../../migrations/postgres/0014_session_records.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 
 use super::pool::Lease;
 use super::{Postgres, get};
-use crate::reports::{joined, split};
+use crate::values::{joined, split};
 use crate::{Error, Report, Reports, Timestamp};
 
 async fn add(lease: &mut Lease, new: &Report, reports_max: u32) -> Result<(), Error> {

@@ -1,11 +1,12 @@
-//! Saved stream-management sessions on PostgreSQL.
+//! Saved stream-management sessions, and session records, on PostgreSQL.
 
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
 use super::{Postgres, get};
 use crate::codec::{decode_watermark, told_by_newest_row};
-use crate::{AccountId, Error, SavedSession, SavedSessions, Timestamp, Watermark};
+use crate::values::{joined, split};
+use crate::{AccountId, Error, SavedSession, SavedSessions, SessionRecord, Timestamp, Watermark};
 
 fn session(row: &PgRow) -> Result<SavedSession, Error> {
     let state: Vec<u8> = get(row, 2)?;
@@ -55,5 +56,51 @@ impl SavedSessions for Postgres {
                 Ok((session(row)?, watermark))
             })
             .collect()
+    }
+
+    async fn session_records_set(
+        &self,
+        kept: &[SessionRecord],
+        removed: &[SessionRecord],
+    ) -> Result<(), Error> {
+        let sql = "WITH removed AS (DELETE FROM session_record
+                   WHERE (account, resource) IN (SELECT * FROM unnest($5::bigint[], $6::text[])))
+                   INSERT INTO session_record (account, resource, bare, directed)
+                   SELECT * FROM unnest($1::bigint[], $2::text[], $3::text[], $4::text[])
+                   ON CONFLICT (account, resource) DO UPDATE SET directed = excluded.directed";
+        let accounts =
+            |all: &[SessionRecord]| all.iter().map(|one| one.account.0).collect::<Vec<_>>();
+        let texts = |all: &[SessionRecord], of: fn(&SessionRecord) -> String| {
+            all.iter().map(of).collect::<Vec<_>>()
+        };
+        let statement = sqlx::query(sql)
+            .bind(accounts(kept))
+            .bind(texts(kept, |one| one.resource.clone()))
+            .bind(texts(kept, |one| one.bare.clone()))
+            .bind(texts(kept, |one| joined(&one.directed)))
+            .bind(accounts(removed))
+            .bind(texts(removed, |one| one.resource.clone()));
+        self.write(statement).await.map(drop)
+    }
+
+    async fn session_records(
+        &self,
+        after: Option<&SessionRecord>,
+        limit: u32,
+    ) -> Result<Vec<SessionRecord>, Error> {
+        let (account, resource) = SessionRecord::key(after);
+        let sql = "SELECT account, resource, bare, directed FROM session_record
+                   WHERE (account, resource) > ($1, $2) ORDER BY account, resource LIMIT $3";
+        let statement = sqlx::query(sql).bind(account).bind(resource);
+        let rows = self.all(statement.bind(i64::from(limit))).await?;
+        let read = |row| {
+            Ok(SessionRecord {
+                account: AccountId(get(row, 0)?),
+                resource: get(row, 1)?,
+                bare: get(row, 2)?,
+                directed: split(&get::<String>(row, 3)?),
+            })
+        };
+        rows.iter().map(read).collect()
     }
 }

@@ -19,6 +19,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0011_pubsub_subscribers.sql"),
     include_str!("../../migrations/sqlite/0012_outbox.sql"),
     include_str!("../../migrations/sqlite/0013_collections_and_reports.sql"),
+    include_str!("../../migrations/sqlite/0014_session_records.sql"),
 ];
 
 /// The newest migration known.

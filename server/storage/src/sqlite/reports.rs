@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use rusqlite::params;
 
 use super::{Sqlite, all, execute};
-use crate::reports::{joined, split};
+use crate::values::{joined, split};
 use crate::{Error, Report, Reports, Timestamp};
 
 #[async_trait]

@@ -1,11 +1,12 @@
-//! Saved stream-management sessions on SQLite.
+//! Saved stream-management sessions, and session records, on SQLite.
 
 use async_trait::async_trait;
 use rusqlite::{Row, params};
 
 use super::{Sqlite, all, blob, execute};
 use crate::codec::{decode_watermark, told_by_newest_row};
-use crate::{AccountId, Error, SavedSession, SavedSessions, Timestamp, Watermark};
+use crate::values::{joined, split};
+use crate::{AccountId, Error, SavedSession, SavedSessions, SessionRecord, Timestamp, Watermark};
 
 fn session(row: &Row<'_>) -> rusqlite::Result<SavedSession> {
     Ok(SavedSession {
@@ -57,6 +58,48 @@ impl SavedSessions for Sqlite {
                     Ok((session, decode_watermark(up_to.unwrap_or(0), &above)?))
                 })
                 .collect()
+        })
+        .await
+    }
+
+    async fn session_records_set(
+        &self,
+        kept: &[SessionRecord],
+        removed: &[SessionRecord],
+    ) -> Result<(), Error> {
+        let (kept, removed) = (kept.to_vec(), removed.to_vec());
+        self.write(move |connection| {
+            for one in &kept {
+                let sql = "INSERT OR REPLACE INTO session_record (account, resource, bare, directed) VALUES (?1, ?2, ?3, ?4)";
+                let values = params![one.account.0, one.resource, one.bare, joined(&one.directed)];
+                execute(connection, sql, values)?;
+            }
+            for one in &removed {
+                let sql = "DELETE FROM session_record WHERE account = ?1 AND resource = ?2";
+                execute(connection, sql, params![one.account.0, one.resource])?;
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    async fn session_records(
+        &self,
+        after: Option<&SessionRecord>,
+        limit: u32,
+    ) -> Result<Vec<SessionRecord>, Error> {
+        let (account, resource) = SessionRecord::key(after);
+        let sql = "SELECT account, resource, bare, directed FROM session_record
+                   WHERE (account, resource) > (?1, ?2) ORDER BY account, resource LIMIT ?3";
+        self.read(move |connection| {
+            all(connection, sql, params![account, resource, limit], |row| {
+                Ok(SessionRecord {
+                    account: AccountId(row.get(0)?),
+                    resource: row.get(1)?,
+                    bare: row.get(2)?,
+                    directed: split(&row.get::<_, String>(3)?),
+                })
+            })
         })
         .await
     }

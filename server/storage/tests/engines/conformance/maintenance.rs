@@ -79,6 +79,12 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
     s.upload_reserve(&upload, limits).await.unwrap();
     rooms::make(s, "coven", "alice@example.org").await;
     s.report_add(&reports::report(1), 9).await.unwrap();
+    let shown = [sessions::record(
+        alice,
+        "phone",
+        &["coven@far.example/alice"],
+    )];
+    s.session_records_set(&shown, &[]).await.unwrap();
     let mut waits = Commit::default();
     outbox::wait(&mut waits, 5, "far.example", "wait");
     s.archive_commit(waits).await.unwrap();

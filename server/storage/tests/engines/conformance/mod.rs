@@ -187,6 +187,7 @@ macro_rules! conformance {
             pubsub_events::events_are_bounded_and_told_in_turn, pubsub_events::subscribers_are_told_in_pages,
             reports::the_newest_reports_stay,
             rooms::room_life, rooms::changes_are_whole, rooms::lists_of_rooms, rooms::accounts_and_rooms,
+            sessions::records_are_as_last_written,
             sessions::taken_once, sessions::taken_with_watermark, sessions::taken_with_what_rows_tell,
             uploads::upload_life, uploads::uploads_of_a_day, uploads::old_files_make_room, uploads::files_go_with_their_account,
             maintenance::meta_is_made_once, maintenance::description, maintenance::backup_is_whole,

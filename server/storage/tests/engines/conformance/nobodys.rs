@@ -1,7 +1,7 @@
 //! Calls of storage that need no check of whose data they touch.
 
 /// Calls that take nobody's key, and why that is right.
-pub const NOBODYS: [(&str, &str); 50] = [
+pub const NOBODYS: [(&str, &str); 52] = [
     ("account_create", "makes one"),
     ("account_login", "by name: the login itself"),
     ("account_id", "by name: whom to deliver to"),
@@ -10,6 +10,8 @@ pub const NOBODYS: [(&str, &str); 50] = [
     ("account_count", "an administrator's"),
     ("archive_resolve", "by the commit's own ticket"),
     ("sessions_take", "the server's own, at a start"),
+    ("session_records", "the server's own, at a start"),
+    ("session_records_set", "the server's own"),
     ("upload_get", "by the address: whoever has it may read"),
     (
         "upload_store",

@@ -1,6 +1,6 @@
 //! Saved sessions on either engine.
 
-use eider_storage::{SavedSession, Watermark};
+use eider_storage::{SavedSession, SessionRecord, Watermark};
 
 use super::*;
 
@@ -79,4 +79,38 @@ pub async fn taken_with_what_rows_tell(bench: &mut Bench) {
         acked_above: Vec::new(),
     };
     assert_eq!(s.sessions_take(9).await.unwrap(), [(saved, told)]);
+}
+
+pub fn record(account: AccountId, resource: &str, directed: &[&str]) -> SessionRecord {
+    SessionRecord {
+        account,
+        resource: resource.into(),
+        bare: "alice@example.org".into(),
+        directed: directed.iter().map(|to| (*to).into()).collect(),
+    }
+}
+
+pub async fn records_are_as_last_written(bench: &mut Bench) {
+    let s = &bench.storage;
+    let (one, two) = (AccountId(1), AccountId(2));
+    let first = [
+        record(two, "a", &[]),
+        record(one, "b", &["x@far"]),
+        record(one, "a", &[]),
+    ];
+    s.session_records_set(&first, &[]).await.unwrap();
+    let changed = record(one, "b", &["room@far/nick", "y@far"]);
+    let removed = [record(one, "a", &[]), record(two, "never", &[])];
+    s.session_records_set(std::slice::from_ref(&changed), &removed)
+        .await
+        .unwrap();
+    assert_eq!(
+        s.session_records(None, 1).await.unwrap(),
+        std::slice::from_ref(&changed)
+    );
+    assert_eq!(
+        s.session_records(Some(&changed), 9).await.unwrap(),
+        first[..1]
+    );
+    assert_eq!(s.session_records(Some(&first[0]), 9).await.unwrap(), []);
 }
