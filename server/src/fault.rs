@@ -24,6 +24,14 @@ pub enum Point {
     RoomChanged,
     /// Who has just started, or taken the accounts over, has read a room and who was inside.
     RoomLoaded,
+    /// A message for another server lies in its queue.
+    OutboxHandedOver,
+    /// It was written to that server.
+    OutboxWritten,
+    /// That has said that it has it.
+    OutboxConfirmed,
+    /// Its row is deleted.
+    OutboxCleared,
     /// The key of an account with an authority is kept.
     AccountKept,
     /// The authority has made the account.
@@ -60,6 +68,10 @@ impl Point {
             Point::RoomHalfTold => "room-half-told",
             Point::RoomChanged => "room-changed",
             Point::RoomLoaded => "room-loaded",
+            Point::OutboxHandedOver => "outbox-handed-over",
+            Point::OutboxWritten => "outbox-written",
+            Point::OutboxConfirmed => "outbox-confirmed",
+            Point::OutboxCleared => "outbox-cleared",
             Point::AccountKept => "account-kept",
             Point::AccountMade => "account-made",
             Point::OrderKept => "order-kept",

@@ -164,6 +164,14 @@ metrics! {
     pub room_deliveries: Counter = counter,
     /// Entries of the ban lists that rooms go by.
     pub ban_list_entries: Level = level,
+    /// Streams with other servers, by who has opened them and how the other is proven.
+    server_streams: Family<TwoLabels, Level> = family,
+    /// Stanzas in memory that wait for other servers, or that these have not confirmed.
+    pub server_waiting_stanzas: Level = level,
+    /// Seconds for which the oldest of those that wait has done so.
+    pub server_oldest_seconds: Level = level,
+    /// Attempts to reach another server that failed, by cause.
+    server_failures: Family<OneLabel, Counter> = family,
     /// Messages recognised as sent again.
     pub resends_recognised: Counter = counter,
     /// Panics caught, each of which cost one session, or what one room had in memory.
@@ -249,6 +257,19 @@ impl Metrics {
             let counter = self.refused.get_or_create(&[("limit", limit)]);
             counter.inc_by(times.into());
         }
+    }
+
+    /// The level of streams with other servers that are opened and proven so.
+    pub fn server_streams(&self, direction: &'static str, proof: &'static str) -> Level {
+        let labels = [("direction", direction), ("proof", proof)];
+        self.server_streams.get_or_create_owned(&labels)
+    }
+
+    /// Counts one attempt to reach another server that failed.
+    pub fn server_not_reached(&self, cause: &'static str) {
+        self.server_failures
+            .get_or_create(&[("cause", cause)])
+            .inc();
     }
 
     /// The levels of one pool of connections.

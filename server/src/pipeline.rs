@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eider_storage::ArchiveDefault as Preference;
+use eider_storage::{ArchiveDefault as Preference, ResendKey};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -21,7 +21,7 @@ use crate::account::roster::Rosters;
 use crate::config::{ArchiveDefault, ArchiveForce, Config, Feature, Host};
 use crate::destination::Destination;
 use crate::sessions::Sessions;
-use crate::sessions::resends::resend_key;
+use crate::sessions::resends::{arrival_key, resend_key};
 use crate::spec::Component;
 use eider_xmpp::payload::carbons::Copies;
 
@@ -231,11 +231,7 @@ impl Pipeline {
             }
         }
         let text = self.text(out, &rows, &stanza);
-        let sender_keeps = rows.iter().any(|row| row.outgoing);
-        let resend_key = out
-            .sender
-            .filter(|_| !rows.is_empty() && !sender_keeps)
-            .and_then(|facts| resend_key(facts.id, &stanza, crate::clock::timestamp()));
+        let resend_key = out.resend_key(&rows, &stanza);
         let message = Message {
             carbons: copies(host, out, &stanza),
             takers: Some(takers),
@@ -396,6 +392,19 @@ impl Outgoing<'_> {
             .to(self.to.clone())
             .strip(&strip)
             .build()
+    }
+
+    /// What a message for an account is recognised by when it is sent again, where no archive has it to compare: the sender's, or
+    /// the addressee's where the sender is elsewhere.
+    fn resend_key(&self, rows: &[Row], stanza: &Stanza) -> Option<ResendKey> {
+        let (first, now) = (rows.first()?, crate::clock::timestamp);
+        match self.sender {
+            Some(facts) if !first.outgoing => resend_key(facts.id, stanza, now()),
+            None if !first.archived && self.is_from_elsewhere() => {
+                arrival_key(first.owner, stanza, now())
+            }
+            _ => None,
+        }
     }
 
     fn is_from_elsewhere(&self) -> bool {

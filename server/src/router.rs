@@ -268,12 +268,9 @@ impl Router {
         if !is_to_all && let Some(step) = self.sent_before(from, stanza, &message) {
             return step;
         }
-        let failed = {
-            let mut watch = from.resends.lock();
-            watch.forget_if_over(Instant::now());
-            let failed = watch.suspects(&message.stanza);
-            failed.filter(|_| is_to_all)
-        };
+        let failed = is_to_all
+            .then(|| self.said_before(from, &message))
+            .flatten();
         match self.rooms.message(from, message, failed) {
             Ok(answer) => Step::Committing(answer),
             Err(message) => {
@@ -291,6 +288,13 @@ impl Router {
         if let Some(step) = self.sent_before(from, stanza, &message) {
             return step;
         }
+        match message.rows.first().filter(|_| from.account.is_none()) {
+            Some(row) => self.commit_once(from, stanza, row.owner, message),
+            None => self.submit(from, message),
+        }
+    }
+
+    fn submit(&self, from: &SessionHandle, message: Message) -> Step {
         if message.over_bound {
             let error = StanzaError::new(StanzaCondition::ServiceUnavailable);
             let archived = message.rows.iter().any(|row| row.debt && row.archived);
@@ -520,7 +524,8 @@ where
     }))
 }
 
-/// Whether the access rules let the session send there: within this server, components included, to everyone.
+/// Whether the access rules let the session send there: within this server, components included, to everyone. Anonymous
+/// users reach no other server: anybody could send spam in the name of this one.
 fn may_send(
     policy: &Policy,
     config: &Config,
@@ -532,8 +537,10 @@ fn may_send(
         host: Some(from.bare.domain()),
         address: from.peer(),
     };
+    // Whoever acts for a host has no resource.
+    let is_anonymous = from.account.is_none() && from.full.resource().is_some();
     let is_outside = matches!(destination, Destination::Elsewhere)
-        && !policy.allows(Action::SendOutside, &subject())
+        && (is_anonymous || !policy.allows(Action::SendOutside, &subject()))
         && config.component(to.domain()).is_none();
     match is_outside {
         true => Err(StanzaError::new(StanzaCondition::NotAllowed)),

@@ -69,11 +69,9 @@ impl Component {
         let (_, name) = domain.split_once('.')?;
         let host = config.host(name)?;
         let found = Component::ALL.into_iter();
-        let mut found = found.filter(|component| component.domain(host) == domain);
-        let component = found.next()?;
-        component
-            .is_served(config, host)
-            .then_some((component, host))
+        let mut found = found.filter(|component| component.is_served(config, host));
+        let component = found.find(|component| component.domain(host) == domain)?;
+        Some((component, host))
     }
 }
 

@@ -34,7 +34,7 @@ const VISITORS_MIN: usize = 1_024;
 
 /// Requests of services that may be under way.
 const ASKED_MAX: usize = 64;
-/// How long one waits for its turn and its answer.
+/// How long one waits for its turn, and as long for its answer.
 const ASKED_PATIENCE: Duration = Duration::from_secs(120);
 
 /// Visitors whom somebody still holds: a room that they are in, a request that is being answered.
@@ -91,8 +91,20 @@ impl Outside {
         &self,
         request: impl FnOnce(&str) -> Stanza + Send,
     ) -> Result<Option<Element>, StanzaError> {
+        let turn = timeout(ASKED_PATIENCE, self.asking.acquire()).await;
+        let _turn = turn.map_err(|_| StanzaError::new(StanzaCondition::RemoteServerTimeout))?;
+        self.ask_now(request).await
+    }
+
+    /// The same for who sees to it that it has not too many under way.
+    ///
+    /// # Errors
+    /// See [`Outside::ask`].
+    pub async fn ask_now(
+        &self,
+        request: impl FnOnce(&str) -> Stanza + Send,
+    ) -> Result<Option<Element>, StanzaError> {
         let asked = async {
-            let _turn = self.asking.acquire().await;
             let mut expected = self.answers.expect();
             self.deliver(Outbound::fleeting(request(&expected.id)))?;
             let none = |_| StanzaError::new(StanzaCondition::RemoteServerTimeout);
@@ -127,11 +139,6 @@ impl Outside {
         let is_open = config.federation.enabled || config.component(domain).is_some();
         let way = self.way.get().filter(|_| is_open);
         way.and_then(Weak::upgrade)
-    }
-
-    /// Whether there is any way to a domain.
-    pub fn is_open(&self, domain: &str) -> bool {
-        self.way(domain).is_some()
     }
 
     /// Why somebody here cannot send there, where that is known before anything is stored.
@@ -177,18 +184,31 @@ impl Outside {
     }
 
     /// The same for what must arrive, as the answer to a request: it is kept until that server has it.
-    pub async fn keep(&self, stanza: Stanza) {
-        let writer = self.writer.get().and_then(WeakWriter::upgrade);
-        let ends = stanza.from().cloned().zip(stanza.to().cloned());
-        let (Some(writer), Some((from, to))) = (writer, ends) else {
-            return;
+    ///
+    /// # Errors
+    /// It may not go there, or could not be stored.
+    pub async fn keep(&self, stanza: Stanza) -> Result<(), StanzaError> {
+        let Some((from, to)) = stanza.from().cloned().zip(stanza.to().cloned()) else {
+            return Ok(());
         };
+        if let Some(condition) = self.forbids(&from, &to) {
+            return Err(StanzaError::new(condition));
+        }
         let message = Message {
             outward: Some(Outward::Kept(0)),
-            ..Message::new(stanza.clone(), from, to)
+            ..Message::new(stanza, from, to)
         };
-        if !matches!(writer.submit(message, SERVICE_WEIGHT).await, Ok(Ok(_))) {
-            self.tell(stanza);
+        let not_stored =
+            StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait);
+        let writer = self.writer.get().and_then(WeakWriter::upgrade);
+        match writer.map(|writer| writer.submit(message, SERVICE_WEIGHT)) {
+            Some(stored) => stored
+                .await
+                .ok()
+                .and_then(Result::ok)
+                .map(drop)
+                .ok_or(not_stored),
+            None => Err(not_stored),
         }
     }
 
@@ -247,8 +267,9 @@ impl Outside {
 
 impl Elsewhere for Outside {
     fn send(&self, outbound: Outbound) -> Result<(), Refused> {
-        let to = outbound.stanza.to().map(Jid::domain);
-        let way = to.and_then(|to| self.way(to));
+        let ends = outbound.stanza.from().zip(outbound.stanza.to());
+        let way =
+            ends.and_then(|(from, to)| self.way(to.domain()).filter(|way| way.allows(from, to)));
         way.ok_or(Refused::Closed)?.send(outbound)
     }
 

@@ -7,13 +7,15 @@ mod arrived;
 mod blocked;
 mod broadcast;
 mod directed;
+mod gaps;
 mod last_activity;
+mod records;
 mod subscriptions;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
-use eider_storage::{AccountId, LastActivity, RoomGone, Storage};
+use eider_storage::{AccountId, LastActivity, RoomGone, SessionRecord, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -35,7 +37,9 @@ use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::Component;
 
+use gaps::Gaps;
 use last_activity::LastActivities;
+use records::Records;
 pub use subscriptions::{Effects, roster_limits, roster_push};
 
 /// Hears of presence: what is sent to resources because of what they are (XEP-0163 §4.3).
@@ -105,6 +109,8 @@ pub struct Presence {
     metrics: Arc<Metrics>,
     outside: Arc<Outside>,
     last_activities: LastActivities,
+    gaps: Gaps,
+    records: Records,
     watchers: OnceLock<Vec<Arc<dyn PresenceWatcher>>>,
     stamp: OnceLock<Arc<dyn PresenceStamp>>,
     rooms: OnceLock<Arc<dyn RoomPresence>>,
@@ -143,6 +149,8 @@ impl Presence {
             storage,
             metrics,
             outside,
+            gaps: Gaps::default(),
+            records: Records::default(),
             watchers: OnceLock::new(),
             stamp: OnceLock::new(),
             rooms: OnceLock::new(),
@@ -158,6 +166,15 @@ impl Presence {
     ) {
         let set = self.watchers.set(watchers).is_ok() && self.stamp.set(stamp).is_ok();
         assert!(set && self.rooms.set(rooms).is_ok(), "set once");
+    }
+
+    /// Keeps what people elsewhere see true, for as long as this is polled. `left`: see [`Presence::left_records`].
+    pub async fn look_after(self: Arc<Self>, left: Vec<SessionRecord>) {
+        tokio::join!(
+            self.write_records(),
+            self.tell_of_left(left),
+            self.close_gaps()
+        );
     }
 
     /// Ends or changes a room where rooms are served here.
@@ -254,6 +271,10 @@ impl Presence {
         self.to_own(from, &stamped);
         self.broadcast(&own, &stamped, None).await;
         if initial {
+            let mut seers = own.contacts.iter().filter(|contact| contact.state.from());
+            if seers.any(|contact| config.host(contact.jid.domain()).is_none()) {
+                self.records.note(from);
+            }
             self.introduce(from, &own).await;
             self.show_requests(from, own.facts.as_deref()).await;
         }
@@ -343,6 +364,9 @@ impl Presence {
         }
         if was_shown || from.has_any_directed() {
             self.tell_gone(from, stanza, was_shown).await;
+        }
+        if from.is_recorded() {
+            self.records.note(from);
         }
     }
 

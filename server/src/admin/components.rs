@@ -39,9 +39,11 @@ pub struct Added {
     /// What it has to know.
     pub secret: Password,
     /// See the option of that name.
-    pub instances: u32,
+    pub further_names: Vec<String>,
     /// See the option of that name.
-    pub balancing: Balancing,
+    pub instances: Option<u32>,
+    /// See the option of that name.
+    pub balancing: Option<Balancing>,
 }
 
 impl From<&Added> for ExternalComponent {
@@ -49,6 +51,7 @@ impl From<&Added> for ExternalComponent {
         ExternalComponent {
             name: added.name.clone(),
             secret: Some(Secret::new(added.secret.0.clone())),
+            further_names: added.further_names.clone(),
             instances: added.instances,
             balancing: added.balancing,
             ..ExternalComponent::default()
@@ -62,6 +65,7 @@ impl From<&ExternalComponent> for Added {
         Added {
             name: component.name.clone(),
             secret: Password(secret.unwrap_or_default().to_owned()),
+            further_names: component.further_names.clone(),
             instances: component.instances,
             balancing: component.balancing,
         }
@@ -133,8 +137,18 @@ impl Registry<'_> {
 
     async fn add(&self, added: Added) -> Result<ComponentInfo, Failure> {
         let _turn = self.components.in_turn().await;
-        let name = named(&self.reloader.current(), &added.name)?;
-        let added = Added { name, ..added };
+        let config = self.reloader.current();
+        let name = named(&config, &added.name)?;
+        let further = added.further_names.iter().map(|name| named(&config, name));
+        let mut further_names = further.collect::<Result<Vec<_>, _>>()?;
+        further_names.sort();
+        further_names.dedup();
+        further_names.retain(|other| *other != name);
+        let added = Added {
+            name,
+            further_names,
+            ..added
+        };
         let mut all = self.reloader.added_components();
         all.push((&added).into());
         self.store(all).await?;

@@ -10,7 +10,7 @@ use super::{Global, output};
 use crate::admin::certificates::CertificateInfo;
 use crate::admin::check::{
     Finding, Severity, certificates, cluster, configuration, database, dns, listeners, logins,
-    page, proofs, system, uploads, web,
+    page, proofs, services, system, uploads, web,
 };
 use crate::admin::protocol::{
     AccountInfo, ClusterStatus, DatabaseInfo, Failure, FailureKind, Request, Status,
@@ -98,6 +98,7 @@ async fn all(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
         .filter(|one| one.from.as_deref() == Some("ordered"));
     let ordered: Vec<_> = ordered.map(|one| one.name.clone()).collect();
     findings.extend(certificates::check(config, seconds, &ordered));
+    findings.extend(services::check_certificates(config, now, &ordered));
     findings.extend(proofs::check_orders(&shown));
     findings.extend(status.iter().flat_map(logins::check));
     if running && config.cluster.is_on() {
@@ -112,6 +113,7 @@ async fn all(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
         match Dns::new(check.dns_server) {
             Ok(dns) => {
                 findings.extend(dns::check(&dns, config).await);
+                findings.extend(services::check_dns(&dns, config).await);
                 findings.extend(proofs::check(&dns, config, &shown).await);
                 if running {
                     findings.extend(web::check(&dns, config, seconds).await);

@@ -20,12 +20,15 @@ pub enum Component {
         name: String,
         #[command(flatten)]
         password: PasswordSource,
-        /// Connections that serve at once; 0 for any number
-        #[arg(long, default_value_t = 1)]
-        instances: u32,
+        /// Another domain that its connections speak for; may be given more than once
+        #[arg(long = "further-name", value_name = "DOMAIN")]
+        further_names: Vec<String>,
+        /// Connections that serve at once; 0 for any number. Without it 1, with --balancing 0
+        #[arg(long)]
+        instances: Option<u32>,
         /// By what each of them gets its share
-        #[arg(long, value_enum, default_value_t = Share::Local)]
-        balancing: Share,
+        #[arg(long, value_enum)]
+        balancing: Option<Share>,
     },
     /// Lets a component connect no more; what waits for it is returned
     Remove {
@@ -69,14 +72,16 @@ pub async fn run(global: &Global, command: Component) -> Result<(), Failure> {
         Component::Add {
             name,
             password,
+            further_names,
             instances,
             balancing,
         } => {
             let component = Added {
                 secret: password.read(&name)?,
                 name,
+                further_names,
                 instances,
-                balancing: balancing.into(),
+                balancing: balancing.map(Into::into),
             };
             (ComponentRequest::Add { component }, Some("may connect"))
         }

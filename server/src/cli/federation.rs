@@ -11,7 +11,7 @@ use crate::s2s::operators::{PairInfo, Step};
 /// Other XMPP servers
 #[derive(Debug, Subcommand)]
 pub enum Federation {
-    /// Lists the servers that something goes to, with what waits for them
+    /// Lists the servers that something goes to or comes from, with what waits for them
     List,
     /// Walks the way to a domain, from the DNS to an answer, and says where it ends
     Test {
@@ -26,7 +26,7 @@ pub enum Federation {
         /// The domain
         domain: String,
     },
-    /// Ends the streams to a domain; what waits goes by new ones
+    /// Ends the streams with a domain; what waits goes by new ones
     Close {
         /// The domain
         domain: String,
@@ -82,16 +82,22 @@ fn list(global: &Global, pairs: &[PairInfo]) {
             (None, Some(failure)) => failure.clone(),
             (None, None) => "no stream".to_owned(),
         };
+        let theirs = pair.their_proof.as_ref();
+        let theirs = theirs.map_or("no stream".to_owned(), |how| format!("connected, by {how}"));
         let oldest = match pair.waiting {
             0 => String::new(),
             _ => format!("{} s", pair.oldest_seconds),
         };
         let (to, from) = (pair.to.clone(), pair.from.clone());
-        vec![to, from, pair.waiting.to_string(), oldest, how]
+        vec![to, from, pair.waiting.to_string(), oldest, theirs, how]
     };
     let rows: Vec<_> = pairs.iter().map(row).collect();
-    let head = ["domain", "from", "waiting", "oldest", "how it is"];
-    output::table(&head, &rows, "nothing goes to other servers");
+    let head = ["domain", "here", "waiting", "oldest", "from it", "to it"];
+    output::table(
+        &head,
+        &rows,
+        "nothing goes to other servers, or comes from them",
+    );
 }
 
 fn tell(global: &Global, steps: &[Step]) -> Result<(), Failure> {
@@ -101,6 +107,9 @@ fn tell(global: &Global, steps: &[Step]) -> Result<(), Failure> {
             false => {
                 let mark = if step.ok { "ok  " } else { "FAIL" };
                 output::line(format_args!("{mark}  {:7} {}", step.what, step.found));
+                if let Some(remedy) = &step.remedy {
+                    output::line(format_args!("      to do:  {remedy}"));
+                }
             }
         }
     }

@@ -34,10 +34,11 @@ section! {
         pub connect: Vec<String> = Vec::new(),
         /// How many connections of it serve at once, each its share. A further one takes the place of the one that has been
         /// silent for longest, which is often dead and does not know it; what is for a missing one waits for it. 0 means any
-        /// number: then the others take over what was for one that ends.
-        pub instances: u32 = 1,
-        /// By what each of them gets its share, where there are more than one.
-        pub balancing: Balancing = Balancing::Local,
+        /// number: then the others take over what was for one that ends. Unset: 1; with `balancing`, or several addresses to
+        /// connect to, 0.
+        pub instances: Option<u32> = None,
+        /// By what each of them gets its share, where there are more than one. Unset: "local".
+        pub balancing: Option<Balancing> = None,
         /// The traffic class of its connections. Unset: "component".
         pub class: Option<String> = None,
         /// What it may do for accounts (XEP-0356). Only for whom you trust as you do this server.
@@ -129,6 +130,17 @@ choice! {
 }
 
 impl ExternalComponent {
+    /// How many connections serve at once; 0: any number.
+    pub fn instances(&self) -> u32 {
+        let is_shared = self.balancing.is_some() || self.connect.len() > 1;
+        self.instances.unwrap_or(u32::from(!is_shared))
+    }
+
+    /// By what they share the work.
+    pub fn balancing(&self) -> Balancing {
+        self.balancing.unwrap_or(Balancing::Local)
+    }
+
     /// All domains that it speaks for.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         std::iter::once(&self.name)
@@ -211,9 +223,14 @@ pub(super) fn faults(config: &Config) -> Vec<Fault> {
             let what = "must be an address or a name with a port, as 127.0.0.1:5348";
             fault("connect", address.as_str().into(), what.to_owned());
         }
-        if component.instances > INSTANCES_MAX {
+        let instances = component.instances();
+        if instances > INSTANCES_MAX {
             let what = format!("must be {INSTANCES_MAX} at most");
-            fault("instances", component.instances.into(), what);
+            fault("instances", instances.into(), what);
+        } else if instances > 0 && (instances as usize) < component.connect.len() {
+            let what =
+                "must be 0, or one for each address in connect: they would take each other's place";
+            fault("instances", instances.into(), what.to_owned());
         }
         let delegations = component.delegations.iter().map(|one| &one.namespace);
         let requests = component.privileges.requests.iter();

@@ -1,7 +1,8 @@
 //! Federation: how other XMPP servers are found, believed and waited for, and who may talk to whom.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use eider_xmpp::jid::prepare_domain;
 use ipnet::IpNet;
@@ -36,6 +37,9 @@ section! {
         pub answer_seconds: u32 = 60,
         /// Seconds after which a stream that nobody uses is closed.
         pub idle_seconds: u32 = 600,
+        /// Seconds that clients have to come back after this server has crashed. Then their contacts and rooms on other servers
+        /// are told that they are gone.
+        pub return_seconds: u32 = 60,
         /// Bytes that may wait for one domain in memory. Beyond them messages wait in the database, and all else is returned to its
         /// sender.
         pub domain_queue_bytes: u64 = 4 * 1024 * 1024,
@@ -51,6 +55,8 @@ section! {
         /// Networks where other servers may be, beside public addresses. The DNS of a stranger leads to no others: it could
         /// point at what only this machine is meant to reach.
         pub networks: Vec<IpNet> = Vec::new(),
+        /// The name server that is asked for other servers, as 192.0.2.53:53. Unset: those of the system.
+        pub name_server: Option<String> = None,
         /// File with authorities (PEM) that certificates of other servers may be from, beside those that the system trusts.
         pub authorities: Option<PathBuf> = None,
         /// Where servers are that the DNS does not tell, or tells wrongly.
@@ -137,6 +143,18 @@ choice! {
 }
 
 impl Federation {
+    /// The option of that name, as an address.
+    pub fn name_server(&self) -> Option<SocketAddr> {
+        self.name_server.as_ref()?.parse().ok()
+    }
+
+    /// The pause after so many attempts have failed; `chance` is any share between 0 and 1.
+    pub fn pause(&self, failures: u32, chance: f64) -> Duration {
+        let seconds = (self.pause_seconds).saturating_mul(1 << failures.min(16).saturating_sub(1));
+        let longest = f64::from(seconds.min(self.pause_max_seconds));
+        Duration::from_secs_f64(longest * (0.5 + chance / 2.0))
+    }
+
     /// What is set for a domain: by its own name, else by the nearest above it.
     pub fn domain(&self, domain: &str) -> Option<&FederationDomain> {
         let above = |one: &&FederationDomain| is_within(domain, &one.name);
@@ -168,6 +186,7 @@ pub(super) fn faults(config: &Config) -> Vec<Fault> {
         ("pause_max_seconds", federation.pause_max_seconds, 86_400),
         ("ping_seconds", federation.ping_seconds, 3_600),
         ("answer_seconds", federation.answer_seconds, 600),
+        ("return_seconds", federation.return_seconds, 3_600),
         ("idle_seconds", federation.idle_seconds, 86_400),
         (
             "domain_queue_stanzas",
@@ -195,6 +214,14 @@ pub(super) fn faults(config: &Config) -> Vec<Fault> {
     if all < one {
         let what = "must hold what may wait for one domain: federation.domain_queue_bytes at least";
         fault("queue_bytes", all, what.to_owned());
+    }
+    if let (Some(text), None) = (&federation.name_server, federation.name_server()) {
+        let what = "must be an address with a port, as 192.0.2.53:53".to_owned();
+        faults.push((
+            "federation.name_server".to_owned(),
+            text.as_str().into(),
+            what,
+        ));
     }
     for at in 0..federation.domains.len() {
         domain_faults(&federation.domains[..=at], &mut faults);

@@ -171,13 +171,6 @@ impl std::fmt::Display for Listener {
 }
 
 impl Listeners {
-    /// All that serve clients, each with its place.
-    pub fn of_clients(&self) -> Vec<(Listener, Accepting)> {
-        let mut all = self.all();
-        all.retain(|(listener, _)| matches!(listener, Listener::C2s(_) | Listener::Web(_)));
-        all
-    }
-
     /// All that serve clients, other servers or components, each with its place.
     pub fn all(&self) -> Vec<(Listener, Accepting)> {
         let c2s = (0..self.c2s.len()).map(Listener::C2s);

@@ -25,6 +25,7 @@ const AT_START: &[&str] = &[
     "limits.archive_queue_stanzas",
     "limits.caps_cache_entries",
     "limits.facts_cache_entries",
+    "federation.name_server",
     "logging.format",
     "uploads.directory",
     "uploads.bucket",
@@ -84,6 +85,10 @@ impl Config {
                 caps_cache_entries: running.limits.caps_cache_entries,
                 facts_cache_entries: running.limits.facts_cache_entries,
                 ..self.limits
+            },
+            federation: super::Federation {
+                name_server: running.federation.name_server.clone(),
+                ..self.federation
             },
             logging: Logging {
                 format: running.logging.format,

@@ -125,14 +125,17 @@ fn hosts<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         }
         found.accounts(&format!("hosts.{i}.admins"), &host.admins);
         let mut taken = BTreeSet::from(["upload"]);
-        for (service, label) in [("rooms", &host.rooms.label), ("pubsub", &host.pubsub.label)] {
+        for (service, label, switch) in [
+            ("rooms", &host.rooms.label, super::Feature::Rooms),
+            ("pubsub", &host.pubsub.label, super::Feature::Pubsub),
+        ] {
             let key = format!("hosts.{i}.{service}.label");
             let prepared = eider_xmpp::jid::prepare_domain(label);
             if label.contains('.') || prepared.as_deref() != Ok(label) {
                 let what = "must be one label of a domain, in lower case, as conference";
                 found.add(&key, label, what);
             }
-            if !taken.insert(label) {
+            if host.has(switch) && !taken.insert(label) {
                 found.add(&key, label, "is that of another service of the host");
             }
         }

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use eider_xmpp::error::StanzaError;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
 use eider_xmpp::payload::offline;
 use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza, error_reply};
 use futures_util::future::BoxFuture;
@@ -16,7 +17,7 @@ use crate::account::writer::SERVICE_WEIGHT;
 use crate::config::Config;
 use crate::destination::Destination;
 use crate::sessions::SessionHandle;
-use crate::sessions::elsewhere::{Arrivals, Outbound};
+use crate::sessions::elsewhere::{Arrivals, Outbound, StreamNews};
 
 impl Arrivals for Router {
     fn arrive(&self, stanza: Stanza) -> BoxFuture<'_, ()> {
@@ -47,7 +48,10 @@ impl Arrivals for Router {
                 return refuse(&visitor, &stanza, &error);
             }
             if stanza.kind() == Kind::Presence {
-                return self.presence.arrived(&config, &visitor, &stanza).await;
+                if let Err(error) = self.presence.arrived(&config, &visitor, &stanza).await {
+                    refuse(&visitor, &stanza, &error);
+                }
+                return;
             }
             self.take(&visitor, &stanza).await;
         })
@@ -56,7 +60,14 @@ impl Arrivals for Router {
     fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             self.metrics.stanza_error(&error);
-            let Some(reply) = error_reply(&outbound.stanza, &error) else {
+            let stanza = &outbound.stanza;
+            if stanza.kind() == Kind::Presence
+                && error.condition == StanzaCondition::RemoteServerTimeout
+                && let Some((from, to)) = stanza.from().zip(stanza.to())
+            {
+                self.presence.not_told(from, to);
+            }
+            let Some(reply) = error_reply(stanza, &error) else {
                 return;
             };
             let is_kept = outbound.kept.is_some();
@@ -65,6 +76,17 @@ impl Arrivals for Router {
                 self.arrive(reply).await;
             }
         })
+    }
+
+    fn stream(&self, theirs: &str, ours: &str, news: StreamNews) {
+        self.resends.elsewhere.stream(theirs, ours, news);
+        if news == StreamNews::Began {
+            self.presence.met(theirs);
+        }
+    }
+
+    fn gap(&self, theirs: &str) {
+        self.presence.gap(theirs);
     }
 }
 
@@ -80,7 +102,13 @@ impl Router {
         let is_read = match stanza.kind() {
             Kind::Message => {
                 let kind = stanza.message_type();
+                // Pages of an archive, and headlines of pubsub nodes, come because the account has asked.
+                let is_asked_for = match kind {
+                    MessageType::Headline => true,
+                    _ => to.resource().is_some() && stanza.has("result", ns::MAM),
+                };
                 !matches!(kind, MessageType::Groupchat | MessageType::Error)
+                    && (!is_asked_for || stanza.has("body", ns::CLIENT))
             }
             Kind::Presence => stanza.presence_type() == Ok(PresenceType::Subscribe),
             Kind::Iq => false,
@@ -96,6 +124,13 @@ impl Router {
         if contacts.is_ok_and(|contacts| contacts.find(from.bare_str()).is_some()) {
             return Ok(());
         }
+        // A room that it is in is no stranger; who is blocked uses up nothing that others need.
+        let facts = self.facts.load(&account).await.unwrap_or_default();
+        if self.presence.may_see(&account, &from.bare()) == Some(true)
+            || facts.is_some_and(|facts| facts.blocks(from))
+        {
+            return Ok(());
+        }
         let (limits, now) = (&config.federation, crate::clock::timestamp());
         self.outside
             .strangers()
@@ -109,6 +144,9 @@ impl Router {
                 Step::Done => return,
                 Step::Committing(stored) => {
                     if !matches!(stored.await, Ok(Ok(_))) {
+                        if let Some(to) = stanza.to() {
+                            self.resends.elsewhere.forget(&from.full, to);
+                        }
                         self.not_stored(from, stanza);
                     }
                     return;
@@ -124,10 +162,18 @@ impl Router {
 
     /// Between a component and whoever is not here either: nothing of it is stored here but what has to wait.
     async fn pass_on(&self, stanza: Stanza) {
-        if stanza.kind() == Kind::Message && offline::storable(&stanza, stanza.message_type()) {
-            return self.outside.keep(stanza).await;
-        }
-        if let Err(error) = self.outside.deliver(Outbound::fleeting(stanza.clone())) {
+        let is_kept = match stanza.kind() {
+            Kind::Message => offline::storable(&stanza, stanza.message_type()),
+            Kind::Presence => stanza
+                .type_attr()
+                .is_some_and(|kind| kind.contains("subscribe")),
+            Kind::Iq => false,
+        };
+        let passed = match is_kept {
+            true => self.outside.keep(stanza.clone()).await,
+            false => self.outside.deliver(Outbound::fleeting(stanza.clone())),
+        };
+        if let Err(error) = passed {
             self.delivery.bounce(&stanza, &error);
         }
     }

@@ -1,6 +1,8 @@
 //! RFC 6120 §4: the bytes of a stream with another server, whichever side has opened it
 
+use std::future::poll_fn;
 use std::io;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use eider_xmpp::element::Element;
@@ -10,12 +12,16 @@ use eider_xmpp::limits::Limits;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::Received;
 use eider_xmpp::stream::{CLOSE, Open, StreamContext, StreamHeader, write_error, write_open};
-use tokio::io::{
-    AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadHalf, WriteHalf,
-};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadHalf, WriteHalf};
+use tokio::time::timeout;
 
-/// One read takes at most this.
-const READ_BYTES: usize = 16 * 1024;
+use crate::metrics::Metrics;
+use crate::stream::wire::poll_read_into;
+
+/// More than this waiting to be written is written first.
+pub const WRITE_HIGH_BYTES: usize = 32 * 1024;
+/// The other side has so long to take the end of a stream.
+const CLOSING: Duration = Duration::from_secs(2);
 
 /// How a stream comes to its end.
 #[derive(Debug)]
@@ -28,6 +34,13 @@ pub enum End {
     Wrong(StreamError),
     /// The connection is gone.
     Broken(io::Error),
+}
+
+impl End {
+    /// Whether the other side has ended the stream with this error.
+    pub fn is_told(&self, condition: StreamCondition) -> bool {
+        matches!(self, End::Told(text) if text.starts_with(condition.as_str()))
+    }
 }
 
 impl std::fmt::Display for End {
@@ -65,8 +78,11 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
             if let Some(frame) = self.framer.next(&mut self.buffered)? {
                 return Ok(frame);
             }
-            self.buffered.reserve(READ_BYTES);
-            match self.half.read_buf(&mut self.buffered).await {
+            if self.buffered.is_empty() {
+                // An idle stream holds no buffer.
+                self.buffered = BytesMut::new();
+            }
+            match poll_fn(|cx| poll_read_into(&mut self.half, &mut self.buffered, cx)).await {
                 Ok(0) => return Err(End::Broken(io::ErrorKind::UnexpectedEof.into())),
                 Ok(read) => self.bytes += read as u64,
                 Err(error) => return Err(End::Broken(error)),
@@ -92,7 +108,18 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
 
     /// The next element.
     pub async fn received(&mut self) -> Result<Received, End> {
-        let bytes = match self.frame().await? {
+        let frame = self.frame().await?;
+        self.parse(frame)
+    }
+
+    /// The same where it was read already.
+    pub fn buffered(&mut self) -> Result<Option<Received>, End> {
+        let frame = self.framer.next(&mut self.buffered)?;
+        frame.map(|frame| self.parse(frame)).transpose()
+    }
+
+    fn parse(&self, frame: Frame) -> Result<Received, End> {
+        let bytes = match frame {
             Frame::Stanza(bytes) => bytes,
             Frame::Close => return Err(End::Closed),
             Frame::Open(_) => return Err(StreamCondition::BadFormat.into()),
@@ -135,6 +162,8 @@ fn told(error: &Element) -> String {
 pub struct Writer<T> {
     half: WriteHalf<T>,
     out: Vec<u8>,
+    /// How much of that is written.
+    written: usize,
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Writer<T> {
@@ -148,31 +177,60 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Writer<T> {
         self.out.len()
     }
 
-    /// Writes all that was sent, as one record where that is short.
+    /// Writes all that was sent, as one record where that is short. Whoever gives up waiting goes on where it stopped.
     pub async fn flush(&mut self) -> Result<(), End> {
         if self.out.is_empty() {
             return Ok(());
         }
-        // Taken first: whoever gives up waiting must not send the same again. And an idle stream holds no buffer.
-        let out = std::mem::take(&mut self.out);
-        let written = async {
-            self.half.write_all(&out).await?;
-            self.half.flush().await
-        };
-        written.await.map_err(End::Broken)
+        while self.written < self.out.len() {
+            match self.half.write(&self.out[self.written..]).await {
+                Ok(0) => return Err(End::Broken(io::ErrorKind::WriteZero.into())),
+                Ok(written) => self.written += written,
+                Err(error) => return Err(End::Broken(error)),
+            }
+        }
+        self.half.flush().await.map_err(End::Broken)?;
+        // An idle stream holds no buffer.
+        (self.out, self.written) = (Vec::new(), 0);
+        Ok(())
     }
 
-    /// Ends our stream, with the reason where there is one.
-    pub async fn close(&mut self, error: Option<&StreamError>) {
+    /// Sends the end of our stream, with the reason where there is one.
+    pub fn end(&mut self, error: Option<&StreamError>) {
         let mut last = String::new();
         if let Some(error) = error {
             write_error(&mut last, error);
         }
         last.push_str(CLOSE);
         self.send(last.as_bytes());
-        if self.flush().await.is_ok() {
-            let _ = self.half.shutdown().await;
+    }
+
+    /// Writes what is left, and ends the connection.
+    pub async fn shut_down(&mut self) {
+        let all = async {
+            if self.flush().await.is_ok() {
+                let _ = self.half.shutdown().await;
+            }
+        };
+        let _ = timeout(CLOSING, all).await;
+    }
+
+    /// Ends stream and connection.
+    pub async fn close(&mut self) {
+        self.end(None);
+        self.shut_down().await;
+    }
+
+    /// The same, and says what is wrong where that is for us to say.
+    pub async fn close_after(&mut self, end: &End, metrics: &Metrics) {
+        match end {
+            End::Wrong(error) => {
+                metrics.stream_error(error);
+                self.end(Some(error));
+            }
+            End::Closed | End::Told(_) | End::Broken(_) => self.end(None),
         }
+        self.shut_down().await;
     }
 }
 
@@ -199,6 +257,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Channel<T> {
             writer: Writer {
                 half: write,
                 out: Vec::new(),
+                written: 0,
             },
         }
     }

@@ -1,19 +1,77 @@
 //! XEP-0220: keys, by which a server shows that it speaks for a domain: whoever answers for that domain knows them
 
+use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::dialback::{self, Dialback, Says};
 
+use super::channel::End;
+use super::proofs::{DOMAINS_MAX, How, Proof, too_many};
 use super::rules::Terms;
+use super::stream::Stream;
 use super::{Shared, outgoing};
+use crate::config::{Direction, ServerProof};
 use crate::destination::is_served;
 
 /// What came of a key.
 pub struct Checked {
     /// What the other server is told.
-    pub answer: Dialback,
-    /// Why it is not believed.
-    pub why: String,
+    answer: Dialback,
+    /// How it is proven, or why it is not believed.
+    found: Result<How, String>,
+}
+
+impl Stream {
+    /// A key to believe, or a question about one of ours.
+    pub(super) fn on_dialback(&mut self, element: &Element) -> Result<(), End> {
+        let asked = Dialback::parse(element)?;
+        let Says::Key(key) = &asked.says else {
+            // An answer that nobody has asked for.
+            return Ok(());
+        };
+        if asked.id.is_some() {
+            let answer = self.shared.verify(&asked, key);
+            self.channel.writer.send(written(&answer).as_bytes());
+            return Ok(());
+        }
+        let pair = (asked.from.as_str(), asked.to.as_str());
+        let terms = self.peer.terms(&self.shared, pair, Direction::Incoming);
+        if self.handle.proven.lock().len() >= DOMAINS_MAX {
+            return Err(too_many());
+        }
+        let certified = terms.is_some() && self.peer.is_certified(&self.shared, &asked.from)?;
+        let allowed = terms.filter(|terms| certified || terms.proof != ServerProof::Certificate);
+        let (shared, id) = (self.shared.clone(), self.id.clone());
+        self.checks.push(Box::pin(async move {
+            shared.check(asked, &id, allowed, certified).await
+        }));
+        Ok(())
+    }
+
+    /// §2.2.1: tells them what came of their key.
+    ///
+    /// # Errors
+    /// Who lies about the only domain that it has named is let go.
+    pub(super) fn on_checked(&mut self, Checked { answer, found }: Checked) -> Result<(), End> {
+        self.channel.writer.send(written(&answer).as_bytes());
+        let (theirs, ours) = (answer.to, answer.from);
+        match found {
+            Ok(how) => self.believe(Proof { theirs, ours, how }),
+            Err(why) => tracing::info!(domain = theirs, "not believed: {why}"),
+        }
+        let is_lie = matches!(answer.says, Says::Invalid);
+        match is_lie && !self.is_proven() && self.checks.is_empty() {
+            true => Err(End::Closed),
+            false => Ok(()),
+        }
+    }
+}
+
+/// As it is sent.
+pub fn written(dialback: &Dialback) -> String {
+    let mut text = String::new();
+    dialback.write(&mut text);
+    text
 }
 
 impl Shared {
@@ -23,13 +81,14 @@ impl Shared {
     }
 
     /// §2.3: whether a key that somebody was shown is one of ours. Any member can say so: the secret is the database's.
-    pub(super) fn verify(&self, asked: &Dialback, key: &str) -> Dialback {
+    fn verify(&self, asked: &Dialback, key: &str) -> Dialback {
         if !self.is_ours(&asked.to) {
             return asked.answer(Says::Error(StanzaError::new(StanzaCondition::ItemNotFound)));
         }
         let id = asked.id.as_deref().unwrap_or_default();
-        let own = dialback::key(&self.secret, &asked.from, &asked.to, id);
-        asked.answer(match dialback::is_same(&own, key) {
+        let made = |secret: [u8; _]| dialback::key(&secret, &asked.from, &asked.to, id);
+        let own = self.secrets.both().map(made);
+        asked.answer(match own.iter().any(|own| dialback::is_same(own, key)) {
             true => Says::Valid,
             false => Says::Invalid,
         })
@@ -37,7 +96,7 @@ impl Shared {
 
     /// §2.2: whether whoever opened the stream `id` speaks for the domain it names. `terms`: none where it may not.
     /// `certified`: the certificate of the stream says so already (XEP-0344).
-    pub(super) async fn check(
+    async fn check(
         &self,
         asked: Dialback,
         id: &str,
@@ -46,7 +105,11 @@ impl Shared {
     ) -> Checked {
         let checked = |says, why: &str| Checked {
             answer: asked.answer(says),
-            why: why.to_owned(),
+            found: Err(why.to_owned()),
+        };
+        let valid = |how| Checked {
+            answer: asked.answer(Says::Valid),
+            found: Ok(how),
         };
         let error = |condition| Says::Error(StanzaError::new(condition));
         if !self.is_ours(&asked.to) {
@@ -62,7 +125,7 @@ impl Shared {
             return checked(says, "the rules ask for another proof, or forbid it");
         };
         if certified {
-            return checked(Says::Valid, "");
+            return valid(How::Certificate);
         }
         let question = Dialback {
             id: Some(id.to_owned()),
@@ -71,10 +134,11 @@ impl Shared {
             says: asked.says.clone(),
         };
         match outgoing::ask_about(self, &question, &terms).await {
-            Ok(true) => checked(Says::Valid, ""),
-            Ok(false) => checked(Says::Invalid, "its domain does not know the key"),
+            Ok(Some(How::Certificate)) => valid(How::Dialback),
+            Ok(Some(_)) => valid(How::Unproven),
+            Ok(None) => checked(Says::Invalid, "its domain does not know the key"),
             Err(failure) => {
-                let condition = match failure.is_final {
+                let condition = match failure.is_final() {
                     true => StanzaCondition::RemoteServerNotFound,
                     false => StanzaCondition::RemoteServerTimeout,
                 };

@@ -23,8 +23,8 @@ type Numbered = (u64, Stanza);
 type Handled = (BareJid, u64, usize);
 
 /// See the module's documentation.
-#[derive(Default)]
 pub struct Lanes {
+    handle: Box<Handle>,
     /// What waits behind the stanza of the same sender that is under way.
     waiting: HashMap<BareJid, VecDeque<Numbered>, RandomState>,
     under_way: FuturesUnordered<BoxFuture<'static, Handled>>,
@@ -38,8 +38,21 @@ pub struct Lanes {
 }
 
 impl Lanes {
-    /// Takes a stanza, which `handle` handles in its turn.
-    pub fn push(&mut self, stanza: Stanza, handle: &Handle) {
+    /// Nothing has come; `handle` handles what does.
+    pub fn new(handle: Box<Handle>) -> Lanes {
+        Lanes {
+            handle,
+            waiting: HashMap::default(),
+            under_way: FuturesUnordered::new(),
+            ahead: BTreeSet::new(),
+            handled: 0,
+            last: 0,
+            bytes: 0,
+        }
+    }
+
+    /// Takes a stanza, which is handled in its turn.
+    pub fn push(&mut self, stanza: Stanza) {
         let Some(sender) = stanza.from().map(Jid::bare) else {
             return self.skip();
         };
@@ -49,7 +62,7 @@ impl Lanes {
             Some(lane) => lane.push_back((self.last, stanza)),
             None => {
                 self.waiting.insert(sender.clone(), VecDeque::new());
-                self.begin(sender, (self.last, stanza), handle);
+                self.begin(sender, (self.last, stanza));
             }
         }
     }
@@ -61,8 +74,8 @@ impl Lanes {
     }
 
     /// Each has a task of its own: what others wait for, as a roster, is not kept by who waits for this server's socket.
-    fn begin(&mut self, sender: BareJid, (number, stanza): Numbered, handle: &Handle) {
-        let (cost, handled) = (cost(&stanza), to_its_end(handle(stanza)));
+    fn begin(&mut self, sender: BareJid, (number, stanza): Numbered) {
+        let (cost, handled) = (cost(&stanza), to_its_end((self.handle)(stanza)));
         self.under_way.push(Box::pin(async move {
             handled.await;
             (sender, number, cost)
@@ -70,7 +83,7 @@ impl Lanes {
     }
 
     /// Goes on until one more is handled; never done where nothing is under way.
-    pub async fn next(&mut self, handle: &Handle) {
+    pub async fn next(&mut self) {
         let Some((sender, number, cost)) = self.under_way.next().await else {
             return std::future::pending().await;
         };
@@ -78,7 +91,7 @@ impl Lanes {
         self.done(number);
         let next = self.waiting.get_mut(&sender).and_then(VecDeque::pop_front);
         match next {
-            Some(next) => self.begin(sender, next, handle),
+            Some(next) => self.begin(sender, next),
             None => drop(self.waiting.remove(&sender)),
         }
     }
@@ -146,17 +159,17 @@ mod tests {
                 })
             }
         };
-        let mut lanes = Lanes::default();
+        let mut lanes = Lanes::new(Box::new(handle));
         for (from, id) in [("a@x/1", "1"), ("a@x/2", "2"), ("b@x/1", "3")] {
-            lanes.push(stanza(from, id), &handle);
+            lanes.push(stanza(from, id));
         }
         lanes.skip();
-        lanes.next(&handle).await;
+        lanes.next().await;
         assert_eq!((seen.lock().join(" "), lanes.handled()), ("3".into(), 0));
         slow.notify_one();
-        lanes.next(&handle).await;
+        lanes.next().await;
         assert_eq!(lanes.handled(), 1);
-        lanes.next(&handle).await;
+        lanes.next().await;
         assert_eq!(
             (seen.lock().join(" "), lanes.handled()),
             ("3 1 2".into(), 4)

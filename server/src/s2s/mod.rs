@@ -1,26 +1,31 @@
 //! Other XMPP servers (RFC 6120 §3, §4.4, §13.7): streams to them and from them, and what waits for them
 //!
-//! Each pair of a domain here and one there has a queue and one stream ([`pair`]); what they send comes by streams of their
-//! own ([`incoming`]).
+//! Each pair of a domain here and one there has a queue ([`pair`]), and one [`stream`] at a time that sends what waits in it: one
+//! that we open ([`outgoing`]), or one that they have opened ([`incoming`]) and want to go both ways.
 
 pub mod channel;
 mod dialback;
+mod failure;
+mod handle;
 mod incoming;
-pub mod lanes;
+pub mod intake;
+mod lanes;
 pub mod operators;
 pub mod outbox;
 mod outgoing;
 mod pair;
+mod proofs;
 pub mod queue;
 pub mod resolve;
 pub mod rules;
+mod secrets;
 mod sending;
+mod stream;
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
-use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
 use eider_storage::Storage;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::Stanza;
@@ -30,12 +35,16 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use self::handle::StreamHandle;
+use self::outbox::Cleared;
 use self::pair::Pair;
 use self::queue::Bound;
 use self::resolve::Finder;
+use self::secrets::Secrets;
 use crate::access::Policy;
 use crate::ban_lists::BanLists;
 use crate::config::{ConfigWatch, Direction};
+use crate::fault::{self, Point};
 use crate::metrics::Metrics;
 use crate::sessions::answers::Answers;
 use crate::sessions::elsewhere::{Arrivals, Elsewhere, Outbound};
@@ -54,8 +63,6 @@ pub struct FederationParts {
     pub storage: Arc<dyn Storage>,
     /// Takes what comes.
     pub arrivals: Arc<dyn Arrivals>,
-    /// Keys of dialback are made from it, by all members alike.
-    pub secret: Vec<u8>,
     /// Traffic classes.
     pub policy: Arc<Policy>,
     /// Counters.
@@ -69,18 +76,40 @@ pub struct FederationParts {
 /// Pairs that something waits for, or that were used lately.
 const PAIRS_MAX: usize = 50_000;
 
-type Pairs = HashMap<(String, String), Arc<Pair>, RandomState>;
+/// By their domain; few of ours speak to the same.
+#[derive(Default)]
+struct Pairs {
+    by_domain: HashMap<String, Vec<Arc<Pair>>, RandomState>,
+    count: usize,
+}
+
+impl Pairs {
+    fn to(&self, domain: &str) -> &[Arc<Pair>] {
+        self.by_domain.get(domain).map_or(&[], Vec::as_slice)
+    }
+
+    fn find(&self, from: &str, to: &str) -> Option<&Arc<Pair>> {
+        self.to(to).iter().find(|pair| pair.from == from)
+    }
+
+    fn all(&self) -> Vec<Arc<Pair>> {
+        self.by_domain.values().flatten().cloned().collect()
+    }
+}
 
 struct Shared {
     config: ConfigWatch,
     tls: Arc<TlsContext>,
     storage: Arc<dyn Storage>,
     arrivals: Arc<dyn Arrivals>,
-    secret: Vec<u8>,
+    secrets: Secrets,
     policy: Arc<Policy>,
     metrics: Arc<Metrics>,
     finder: Finder,
     pairs: Mutex<Pairs>,
+    /// Those by which somebody may send to us.
+    streams: Mutex<HashMap<usize, Arc<StreamHandle>, RandomState>>,
+    cleared: Cleared,
     /// Bytes that wait for all other servers together.
     bytes: Arc<AtomicUsize>,
     ban_lists: Arc<BanLists>,
@@ -93,24 +122,44 @@ struct Shared {
 pub struct Federation(Arc<Shared>);
 
 impl Federation {
-    /// Nobody is connected.
-    pub fn new(parts: FederationParts) -> Federation {
-        Federation(Arc::new(Shared {
+    /// Nobody is connected yet; what an earlier run has left for other servers is on its way.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn start(parts: FederationParts) -> Result<Federation, eider_storage::Error> {
+        let secrets = Secrets::open(&*parts.storage).await?;
+        let left = parts.storage.outbox_pairs().await?;
+        let name_server = parts.config.borrow().federation.name_server();
+        let shared = Arc::new(Shared {
             config: parts.config,
             tls: parts.tls,
             storage: parts.storage,
             arrivals: parts.arrivals,
-            secret: parts.secret,
+            secrets,
             policy: parts.policy,
             metrics: parts.metrics,
-            finder: Finder::new(None),
+            finder: Finder::new(name_server),
             pairs: Mutex::default(),
+            streams: Mutex::default(),
+            cleared: Cleared::default(),
             bytes: Arc::default(),
             ban_lists: parts.ban_lists,
             answers: parts.answers,
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
-        }))
+        });
+        let config = shared.config.borrow().clone();
+        for (from, to) in left {
+            if config.federation.enabled && config.component(&to).is_none() {
+                let _ = shared.pair(&from, &to, |pair| {
+                    pair.take_up();
+                    Ok(())
+                });
+            }
+        }
+        operators::show_in_metrics(&shared);
+        shared.tasks.spawn(shared.clone().look_after());
+        Ok(Federation(shared))
     }
 
     /// Serves a connection of another server to its end.
@@ -121,35 +170,18 @@ impl Federation {
             .await;
     }
 
-    /// Goes on with what an earlier run has left for other servers.
-    ///
-    /// # Errors
-    /// Storage's.
-    pub async fn take_up(&self) -> Result<(), eider_storage::Error> {
-        let is_enabled = self.0.config.borrow().federation.enabled;
-        match is_enabled {
-            true => self.0.take_up_outbox().await,
-            false => Ok(()),
-        }
-    }
-
     /// Ends all streams; what others have by then is not sent again.
     pub async fn close(&self) {
         self.0.stop.cancel();
         self.0.tasks.close();
         self.0.tasks.wait().await;
+        self.0.cleared.write(&*self.0.storage).await;
     }
 }
 
 impl Elsewhere for Federation {
     fn send(&self, outbound: Outbound) -> Result<(), Refused> {
-        let (Some(from), Some(to)) = (outbound.stanza.from(), outbound.stanza.to()) else {
-            return Ok(());
-        };
-        let bound = Bound::of(&self.0.config.borrow().federation);
-        let (from, to) = (from.domain().to_owned(), to.domain().to_owned());
-        self.0
-            .pair(&from, &to, |pair| pair.queue.push(outbound, bound))
+        self.0.send(outbound)
     }
 
     fn allows(&self, from: &Jid, to: &Jid) -> bool {
@@ -160,11 +192,7 @@ impl Elsewhere for Federation {
 
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()> {
         let bound = Bound::of(&self.0.config.borrow().federation);
-        let pairs: Vec<Arc<Pair>> = {
-            let pairs = self.0.pairs.lock();
-            let to_it = pairs.values().filter(|pair| pair.to == domain);
-            to_it.cloned().collect()
-        };
+        let pairs = self.0.pairs.lock().to(domain).to_vec();
         Box::pin(async move {
             join_all(pairs.iter().map(|pair| pair.queue.half_empty(bound))).await;
         })
@@ -172,48 +200,87 @@ impl Elsewhere for Federation {
 }
 
 impl Shared {
+    /// What goes on beside all streams.
+    async fn look_after(self: Arc<Self>) {
+        let storage = &*self.storage;
+        let all = async { tokio::join!(self.cleared.run(storage), self.secrets.rotate(storage)) };
+        self.stop.run_until_cancelled(all).await;
+    }
+
+    fn send(self: &Arc<Self>, outbound: Outbound) -> Result<(), Refused> {
+        let stanza = outbound.stanza.clone();
+        let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
+            return Ok(());
+        };
+        let bound = Bound::of(&self.config.borrow().federation);
+        let is_kept = outbound.kept.is_some();
+        self.pair(from.domain(), to.domain(), |pair| {
+            pair.push(outbound, bound)
+        })?;
+        if is_kept {
+            fault::reached(Point::OutboxHandedOver);
+        }
+        Ok(())
+    }
+
     /// Gives the pair of two domains something to do, under the lock by which idle ones are forgotten.
     fn pair(
         self: &Arc<Self>,
         from: &str,
         to: &str,
-        ask: impl FnOnce(&Pair) -> Result<(), Refused>,
+        ask: impl FnOnce(&Arc<Pair>) -> Result<(), Refused>,
     ) -> Result<(), Refused> {
         let mut pairs = self.pairs.lock();
-        let key = (from.to_owned(), to.to_owned());
+        if let Some(pair) = pairs.find(from, to) {
+            return ask(pair);
+        }
         // Whoever has a domain has any number below it.
-        if pairs.len() >= PAIRS_MAX && !pairs.contains_key(&key) {
+        if pairs.count >= PAIRS_MAX {
             self.metrics.refused("federation.pairs");
             return Err(Refused::Full);
         }
-        let pair = pairs.entry(key).or_insert_with(|| {
-            let pair = Arc::new(Pair::new(from, to, self.bytes.clone()));
-            self.tasks.spawn(pair.clone().run(self.clone()));
-            pair
-        });
-        ask(pair)
+        let pair = Arc::new(Pair::new(from, to, self.bytes.clone()));
+        pairs.count += 1;
+        pairs
+            .by_domain
+            .entry(to.to_owned())
+            .or_default()
+            .push(pair.clone());
+        self.tasks.spawn(pair.clone().run(self.clone()));
+        ask(&pair)
     }
 
     /// Sends what nobody misses.
     fn tell(self: &Arc<Self>, stanza: Stanza) {
-        let _ = Federation(self.clone()).send(Outbound::fleeting(stanza));
+        let _ = self.send(Outbound::fleeting(stanza));
+    }
+
+    /// Somebody may send to us by this stream.
+    fn enter(&self, stream: &Arc<StreamHandle>) {
+        let key = Arc::as_ptr(stream).addr();
+        self.streams.lock().insert(key, stream.clone());
+    }
+
+    /// A server that speaks to us is back: what waits for it need not wait longer.
+    fn retry(&self, theirs: &str, ours: &str) {
+        if let Some(pair) = self.pairs.lock().find(ours, theirs) {
+            pair.retry();
+        }
     }
 
     /// A pair that has nothing to do is no more. False where it has.
     fn forget(&self, pair: &Pair) -> bool {
         let mut pairs = self.pairs.lock();
-        let is_idle = pair.queue.close_if_idle();
-        if is_idle {
-            pairs.remove(&(pair.from.clone(), pair.to.clone()));
+        if pair.has_stream() || !pair.queue.close_if_idle() {
+            return false;
         }
-        is_idle
-    }
-
-    /// Any number, so that servers do not all do the same at once.
-    fn chance(&self) -> u32 {
-        let mut bytes = [0; 4];
-        let filled = SystemRandom::new().fill(&mut bytes);
-        filled.expect("the system has randomness");
-        u32::from_ne_bytes(bytes)
+        pairs.count -= 1;
+        if let Some(to_it) = pairs.by_domain.get_mut(&pair.to) {
+            to_it.retain(|other| other.from != pair.from);
+            if to_it.is_empty() {
+                pairs.by_domain.remove(&pair.to);
+            }
+        }
+        true
     }
 }

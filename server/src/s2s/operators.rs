@@ -1,25 +1,31 @@
 //! What operators see of other servers, and what they do about them
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use eider_xmpp::payload::ping;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
-use super::outgoing::{self, Failure, Opened};
+use super::failure::{Cause, Failure};
+use super::handle::StreamHandle;
+use super::outgoing::{self, Opened};
 use super::rules;
 use super::{Federation, Shared};
 use crate::config::Direction;
 
-/// Streams from one of our domains to one of theirs, as commands show them.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// How it is between one of our domains and one of theirs, as commands show it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PairInfo {
     /// Ours.
     pub from: String,
     /// Theirs.
     pub to: String,
-    /// How the other server knows us, while there is a stream: `external` or `dialback`.
+    /// How the other server knows us, while there is a stream to it: `external`, `dialback` or `their stream`.
     pub proof: Option<String>,
+    /// How we know it, while it may send by a stream: `certificate`, `dialback` or `unproven-dialback`.
+    pub their_proof: Option<String>,
     /// Stanzas that wait, or that it has not confirmed.
     pub waiting: u64,
     /// For how long the oldest has waited.
@@ -37,6 +43,8 @@ pub struct Step {
     pub found: String,
     /// Whether that is as it should be.
     pub ok: bool,
+    /// What to do where it is not.
+    pub remedy: Option<String>,
 }
 
 impl Step {
@@ -44,6 +52,7 @@ impl Step {
         Step {
             what: what.into(),
             ok: done.is_ok(),
+            remedy: (done.as_ref().err()).map(|failure| failure.cause.remedy().to_owned()),
             found: match done {
                 Ok(_) => found.to_owned(),
                 Err(failure) => failure.text.clone(),
@@ -52,41 +61,70 @@ impl Step {
     }
 }
 
+/// Has the metrics show what waits.
+pub(super) fn show_in_metrics(shared: &Arc<Shared>) {
+    // Weak: metrics outlive a home.
+    let weak = Arc::downgrade(shared);
+    shared.metrics.on_scrape(move |metrics| {
+        let Some(shared) = weak.upgrade() else {
+            return;
+        };
+        let pairs = shared.pairs.lock().all();
+        let (counts, ages): (Vec<_>, Vec<_>) = pairs.iter().map(|pair| pair.queue.depth()).unzip();
+        let oldest = ages.into_iter().flatten().min();
+        let oldest = oldest.map_or(0, |since| since.elapsed().as_secs());
+        metrics
+            .server_waiting_stanzas
+            .set(counts.iter().sum::<usize>() as i64);
+        metrics.server_oldest_seconds.set(oldest as i64);
+    });
+}
+
 impl Federation {
     /// All pairs, by their domains.
     pub fn list(&self) -> Vec<PairInfo> {
-        let pairs: Vec<_> = self.0.pairs.lock().values().cloned().collect();
-        let mut all: Vec<PairInfo> = pairs
-            .iter()
-            .map(|pair| {
-                let (about, (waiting, oldest)) = (pair.about.lock().clone(), pair.queue.depth());
-                PairInfo {
-                    from: pair.from.clone(),
-                    to: pair.to.clone(),
-                    proof: about.proof.map(str::to_owned),
-                    waiting: waiting as u64,
-                    oldest_seconds: oldest.map_or(0, |since| since.elapsed().as_secs()),
-                    failure: about.failure,
-                }
-            })
-            .collect();
-        all.sort_by(|one, other| (&one.to, &one.from).cmp(&(&other.to, &other.from)));
-        all
+        let mut all = BTreeMap::new();
+        let pairs = self.0.pairs.lock().all();
+        for pair in pairs {
+            let ((proof, failure), (waiting, oldest)) = (pair.about(), pair.queue.depth());
+            let info = PairInfo {
+                proof: proof.map(str::to_owned),
+                waiting: waiting as u64,
+                oldest_seconds: oldest.map_or(0, |since| since.elapsed().as_secs()),
+                failure,
+                ..PairInfo::default()
+            };
+            all.insert((pair.to.clone(), pair.from.clone()), info);
+        }
+        for stream in self.0.streams.lock().values() {
+            for proof in stream.proven.lock().iter() {
+                let info = all.entry((proof.theirs.clone(), proof.ours.clone()));
+                info.or_default().their_proof = Some(proof.how.as_str().to_owned());
+            }
+        }
+        let named = |((to, from), info)| PairInfo { from, to, ..info };
+        all.into_iter().map(named).collect()
     }
 
     /// Has what waits for a domain tried at once. How many pairs that concerns.
     pub fn retry(&self, domain: &str) -> usize {
         let pairs = self.0.pairs.lock();
-        let named = pairs.values().filter(|pair| pair.to == domain);
-        named.map(|pair| pair.retry.notify_one()).count()
+        pairs.to(domain).iter().for_each(|pair| pair.retry());
+        pairs.to(domain).len()
     }
 
-    /// Ends our streams to a domain; what waits goes by new ones. How many pairs that concerns.
+    /// Ends all streams with a domain; what waits goes by new ones. How many they were.
     pub fn end(&self, domain: &str) -> usize {
-        let pairs = self.0.pairs.lock();
-        let named = pairs.values().filter(|pair| pair.to == domain);
-        let open = named.filter(|pair| pair.about.lock().proof.is_some());
-        open.map(|pair| pair.end.notify_one()).count()
+        let pairs = self.0.pairs.lock().to(domain).to_vec();
+        let mut streams: Vec<_> = pairs.iter().flat_map(|pair| pair.streams()).collect();
+        let is_its = |stream: &&Arc<StreamHandle>| {
+            stream.proven.lock().iter().any(|one| one.theirs == domain)
+        };
+        streams.extend(self.0.streams.lock().values().filter(is_its).cloned());
+        streams.sort_by_key(Arc::as_ptr);
+        streams.dedup_by_key(|stream| Arc::as_ptr(stream));
+        streams.iter().for_each(|stream| stream.end());
+        streams.len()
     }
 
     /// Walks the way to another server, from the DNS to an answer that comes back.
@@ -99,11 +137,11 @@ impl Shared {
     async fn walk(&self, from: &str, to: &str) -> Vec<Step> {
         let config = self.config.borrow().clone();
         if rules::terms(&config, from, to, Direction::Outgoing).is_none() {
-            let forbidden: Result<(), _> = Err(Failure::new("federation.rules forbids it"));
+            let forbidden: Result<(), _> = Err(Failure::new(Cause::Rule, "a rule forbids it"));
             return vec![Step::new("rules", &forbidden, "")];
         }
         let targets = self.finder.targets(&config, to).await;
-        let targets = targets.map_err(Failure::from);
+        let targets = targets.map_err(|error| Failure::not_found(&error, Cause::Dns));
         let names = targets.as_ref().map(|targets| {
             let names = targets.iter().map(ToString::to_string);
             names.collect::<Vec<_>>().join("; ")
@@ -112,8 +150,8 @@ impl Shared {
         if targets.is_err() {
             return steps;
         }
-        let opened = outgoing::open(self, from, to).await;
-        let how = opened.as_ref().map(|opened| match opened.proof {
+        let opened = outgoing::reach(self, (from, to), false).await;
+        let how = opened.as_ref().map(|opened| match opened.known_by {
             "external" => "the other server believes our certificate",
             _ => "the other server asks back whether we are who we say (dialback)",
         });
@@ -129,23 +167,20 @@ impl Shared {
     /// The answer comes by a stream that they open to us.
     async fn answer_to_ping(&self, opened: Opened, from: &str, to: &str) -> Result<(), Failure> {
         let mut expected = self.answers.expect();
-        let mut writer = opened.channel.writer;
+        let mut writer = opened.into_channel().writer;
         writer.send(ping::request(&expected.id, from, to).as_bytes());
         writer.flush().await?;
         let seconds = self.config.borrow().federation.attempt_seconds;
-        let since = Instant::now();
         let answered = timeout(Duration::from_secs(seconds.into()), &mut expected.answer).await;
-        writer.close(None).await;
+        writer.close().await;
         if matches!(answered, Ok(Ok(_))) {
-            tracing::debug!(
-                to,
-                milliseconds = since.elapsed().as_millis(),
-                "ping answered"
-            );
             return Ok(());
         }
-        Err(Failure::new(format!(
-            "no answer within {seconds} s: {to} may not reach {from} (SRV records, port 5269)"
-        )))
+        Err(Failure::new(
+            Cause::WayBack,
+            format!(
+                "no answer within {seconds} s: {to} may not reach {from} (SRV records, port 5269)"
+            ),
+        ))
     }
 }

@@ -1,18 +1,29 @@
 //! Messages that the database keeps until another server has them
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use eider_storage::{Error, OutboxKept, Storage};
+use eider_storage::{OutboxKept, Storage};
+use eider_xmpp::error::StanzaError;
 use eider_xmpp::stanza::Stanza;
-use tokio::time::Instant;
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
 
-use super::Shared;
-use super::pair::Pair;
 use super::queue::Waiting;
 use crate::clock;
-use crate::sessions::elsewhere::Outbound;
+use crate::fault::{self, Point};
+use crate::sessions::elsewhere::{Arrivals, Outbound};
 
+/// After this time an outbox that could not be read is tried again.
+pub const RETRY: Duration = Duration::from_secs(2);
+/// What is confirmed within this time leaves the outbox by one commit.
+const GATHER: Duration = Duration::from_millis(500);
+/// Numbers in one such commit.
+const CLEARED_MAX: usize = 10_000;
+/// Messages that are given back at once, and so share commits.
+const AT_ONCE: usize = 64;
 /// Read at once.
 const PAGE_MESSAGES: u32 = 500;
 const PAGE_BYTES: u64 = 1024 * 1024;
@@ -21,28 +32,24 @@ const PAGE_BYTES: u64 = 1024 * 1024;
 pub struct Page {
     /// The messages.
     pub found: Vec<Waiting>,
-    /// Numbers of those that nobody can read.
-    pub broken: Vec<i64>,
     /// The number to go on at.
     pub next: i64,
     /// Whether that was all.
     pub complete: bool,
 }
 
-/// What waits from this number on, from one of our domains to one that is elsewhere.
-///
-/// # Errors
-/// Storage's.
+/// What waits from this number on, from one of our domains to one that is elsewhere; `None` where that cannot be read now.
 pub async fn read(
     storage: &dyn Storage,
+    cleared: &Cleared,
     (ours, theirs): (&str, &str),
     from: i64,
-) -> Result<Page, Error> {
+) -> Option<Page> {
     let reading = storage.outbox_read(ours, theirs, from - 1, PAGE_MESSAGES, PAGE_BYTES);
-    let read = reading.await?;
+    let warn = |error: &_| tracing::warn!(%error, "the outbox is read later");
+    let read = reading.await.inspect_err(warn).ok()?;
     let mut page = Page {
         found: Vec::with_capacity(read.len()),
-        broken: Vec::new(),
         next: read.last().map_or(from, |last| last.seq + 1),
         complete: read.is_empty(),
     };
@@ -52,36 +59,69 @@ pub async fn read(
             Some(one) => page.found.push(one),
             None => {
                 tracing::error!(to = theirs, number, "a message of the outbox is unreadable");
-                page.broken.push(number);
+                cleared.add(number);
             }
         }
     }
-    Ok(page)
+    Some(page)
 }
 
-impl Shared {
-    /// What waits from this number on: with the number to go on at, and whether that was all.
-    pub(super) async fn read_outbox(
-        &self,
-        pair: &Pair,
-        from: i64,
-    ) -> Result<(Vec<Waiting>, i64, bool), Error> {
-        let page = read(&*self.storage, (&pair.from, &pair.to), from).await?;
-        pair.cleared.lock().extend(page.broken);
-        Ok((page.found, page.next, page.complete))
+/// Tells the senders of stanzas that nobody gets them.
+pub async fn give_back(
+    arrivals: &dyn Arrivals,
+    cleared: &Cleared,
+    given_up: Vec<Waiting>,
+    error: &StanzaError,
+) {
+    let one = |waiting: Waiting| async move {
+        let number = waiting.outbound.kept;
+        arrivals.returned(waiting.outbound, error.clone()).await;
+        // Only now: whoever dies before this tells it again.
+        if let Some(number) = number {
+            cleared.add(number);
+        }
+    };
+    iter(given_up).for_each_concurrent(AT_ONCE, one).await;
+}
+
+/// Numbers that the outbox may forget, whoever they were for: a commit for each domain would crowd out those of messages.
+#[derive(Default)]
+pub struct Cleared {
+    numbers: Mutex<Vec<i64>>,
+    news: Notify,
+}
+
+impl Cleared {
+    /// A message is confirmed, or was given back.
+    pub fn add(&self, number: i64) {
+        let mut numbers = self.numbers.lock();
+        if numbers.is_empty() {
+            self.news.notify_one();
+        }
+        numbers.push(number);
     }
 
-    /// Goes on with what an earlier run has left.
-    pub(super) async fn take_up_outbox(self: &Arc<Self>) -> Result<(), Error> {
-        let config = self.config.borrow().clone();
-        let pairs = self.storage.outbox_pairs().await?.into_iter();
-        for (from, to) in pairs.filter(|(_, to)| config.component(to).is_none()) {
-            let _ = self.pair(&from, &to, |pair| {
-                pair.queue.read_outbox();
-                Ok(())
-            });
+    /// Has the outbox forget them, as they come.
+    pub async fn run(&self, storage: &dyn Storage) {
+        loop {
+            self.news.notified().await;
+            while !self.numbers.lock().is_empty() {
+                sleep(GATHER).await;
+                self.write(storage).await;
+            }
         }
-        Ok(())
+    }
+
+    /// The same for those there are. They stay until it is done: whoever is cut off in this leaves them to the next.
+    pub async fn write(&self, storage: &dyn Storage) {
+        let numbers = self.numbers.lock().clone();
+        for some in numbers.chunks(CLEARED_MAX) {
+            if let Err(error) = storage.outbox_clear(&[], some).await {
+                return tracing::warn!(%error, "the outbox forgets what is delivered later");
+            }
+            fault::reached(Point::OutboxCleared);
+            self.numbers.lock().drain(..some.len());
+        }
     }
 }
 

@@ -1,9 +1,10 @@
 //! RFC 6120 §3, §5, §6: opens a stream to another server, up to where stanzas may be sent
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use eider_xmpp::element::Element;
-use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::ns;
 use eider_xmpp::payload::dialback::{self, Dialback, Says};
 use eider_xmpp::sasl;
@@ -12,8 +13,12 @@ use tokio_rustls::TlsStream;
 
 use super::Shared;
 use super::channel::{Channel, End};
-use super::resolve::{NotFound, Target};
+use super::dialback::written;
+use super::failure::{Cause, Failure};
+use super::proofs::{How, Peer, Proof};
+use super::resolve::Target;
 use super::rules::{self, Terms};
+use super::stream::Stream;
 use crate::clock;
 use crate::config::{Config, Direction, ServerProof};
 use crate::stream::{Bytes, limits_after_login};
@@ -21,152 +26,137 @@ use crate::stream::{Bytes, limits_after_login};
 /// A connection with another server, behind TLS. Its socket may be at another member.
 pub type Secure = TlsStream<Box<dyn Bytes>>;
 
-/// Why nothing can be sent there, as its senders are told.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Failure {
-    /// Whether trying again is of no use.
-    pub is_final: bool,
-    /// The cause, for people.
-    pub text: String,
-}
-
-impl Failure {
-    pub fn new(text: impl Into<String>) -> Failure {
-        Failure {
-            is_final: false,
-            text: text.into(),
-        }
-    }
-
-    /// What the sender of a stanza is told.
-    pub fn to_error(&self) -> StanzaError {
-        let error = match self.is_final {
-            true => StanzaError::new(StanzaCondition::RemoteServerNotFound),
-            false => StanzaError::new(StanzaCondition::RemoteServerTimeout).kind(ErrorType::Wait),
-        };
-        error.text(self.text.clone())
-    }
-}
-
-impl From<NotFound> for Failure {
-    fn from(error: NotFound) -> Failure {
-        Failure {
-            is_final: matches!(error, NotFound::Nothing(_)),
-            text: error.to_string(),
-        }
-    }
-}
-
-impl From<End> for Failure {
-    fn from(end: End) -> Failure {
-        Failure::new(end.to_string())
-    }
-}
-
 /// A stream behind TLS on which the other server has said what it offers.
-pub struct Offered {
-    /// The stream.
-    pub channel: Channel<Secure>,
-    /// Its id, which they have given.
-    pub id: String,
+struct Offered {
+    channel: Channel<Secure>,
+    peer: Peer,
+    /// Who it is.
+    proof: Proof,
+    /// The id of the stream, which they have given.
+    id: String,
     features: Element,
 }
 
 /// A stream on which stanzas may be sent.
 pub struct Opened {
-    /// The stream.
-    pub channel: Channel<Secure>,
-    /// Whether they acknowledge what they take (XEP-0198).
-    pub acknowledges: bool,
+    offered: Offered,
+    is_both_ways: bool,
     /// How they know us: `external` or `dialback`.
-    pub proof: &'static str,
+    pub known_by: &'static str,
 }
 
-/// Opens a stream from one of our domains to one of theirs.
+impl Opened {
+    /// Its bytes, for who says one thing and leaves.
+    pub fn into_channel(self) -> Channel<Secure> {
+        self.offered.channel
+    }
+}
+
+/// Opens a stream from one of our domains to one of theirs, which sends what waits for that pair once it is served.
 ///
 /// # Errors
 /// Why there is none, of the server that was tried last.
-pub async fn open(shared: &Shared, from: &str, to: &str) -> Result<Opened, Failure> {
-    let config = shared.config.borrow().clone();
-    let terms = rules::terms(&config, from, to, Direction::Outgoing).ok_or_else(|| Failure {
-        is_final: true,
-        text: format!("a rule forbids to talk to {to}"),
-    })?;
-    let mut last: Option<Failure> = None;
-    for target in shared.finder.targets(&config, to).await? {
-        let opening = async {
-            let offered = secure(shared, &config, &terms, (from, to), &target).await?;
-            log_in(shared, offered, (from, to)).await
-        };
-        match within(&config, opening).await {
-            Ok(opened) => return Ok(opened),
-            Err(failure) => {
-                let failure = at(&target, failure);
-                // One that is no more does not speak for those that are only away.
-                let is_final = last.is_none_or(|last| last.is_final) && failure.is_final;
-                last = Some(Failure {
-                    is_final,
-                    ..failure
-                });
-            }
-        }
+pub async fn open(shared: &Arc<Shared>, from: &str, to: &str) -> Result<Stream, Failure> {
+    let opened = reach(shared, (from, to), true).await?;
+    let Offered {
+        channel,
+        peer,
+        proof,
+        id,
+        features,
+    } = opened.offered;
+    let mut stream = Stream::new(shared, channel, peer);
+    (stream.id, stream.is_both_ways) = (id, opened.is_both_ways);
+    stream.count("outgoing", proof.how);
+    if opened.is_both_ways {
+        stream.believe(proof.clone());
     }
-    Err(last.unwrap_or_else(|| Failure::new(format!("no server speaks for {to}"))))
+    stream.sends_by.push(proof);
+    if features.has("sm", ns::SM) {
+        stream.sending.enable(&mut stream.channel.writer);
+    }
+    stream.sending.carry((from, to), opened.known_by);
+    Ok(stream)
 }
 
-/// XEP-0220 §2.2.2: asks the server of a domain whether it has made a key for a stream that was opened to us.
+/// The same up to where both know who the other is. `both_ways`: whether they may answer by it (XEP-0288).
+///
+/// # Errors
+/// See [`open`].
+pub async fn reach(
+    shared: &Shared,
+    (from, to): (&str, &str),
+    both_ways: bool,
+) -> Result<Opened, Failure> {
+    let config = shared.config.borrow().clone();
+    let terms = rules::terms(&config, from, to, Direction::Outgoing);
+    let terms = terms.filter(|_| shared.is_ours(from) && !shared.is_ours(to));
+    let forbidden = || Failure::new(Cause::Rule, format!("a rule forbids to talk to {to}"));
+    let terms = terms.ok_or_else(forbidden)?;
+    let (config, terms) = (&config, &terms);
+    let one = |target: Target| async move {
+        let offered = secure(shared, config, terms, (from, to), &target).await?;
+        log_in(shared, offered, both_ways).await
+    };
+    at_any(shared, config, to, one).await
+}
+
+/// XEP-0220 §2.2.2: asks the server of a domain whether it has made a key for a stream that was opened to us. If it has: how it
+/// is known itself.
 ///
 /// # Errors
 /// Why it could not be asked.
-pub async fn ask_about(shared: &Shared, asked: &Dialback, terms: &Terms) -> Result<bool, Failure> {
-    let config = shared.config.borrow().clone();
+pub async fn ask_about(
+    shared: &Shared,
+    asked: &Dialback,
+    terms: &Terms,
+) -> Result<Option<How>, Failure> {
+    let config = &shared.config.borrow().clone();
     let (from, to) = (asked.from.as_str(), asked.to.as_str());
-    let mut last = None;
-    for target in shared.finder.targets(&config, to).await? {
-        let asking = async {
-            let mut channel = secure(shared, &config, terms, (from, to), &target)
-                .await?
-                .channel;
-            let mut text = String::new();
-            asked.write(&mut text);
-            channel.writer.send(text.as_bytes());
-            channel.writer.flush().await?;
-            let said = answer_to(&mut channel, asked).await?;
-            channel.writer.close(None).await;
-            Ok(said)
-        };
-        match within(&config, asking).await {
-            Ok(Says::Valid) => return Ok(true),
-            Ok(Says::Invalid | Says::Key(_)) => return Ok(false),
-            Ok(Says::Error(error)) => {
-                last = Some(Failure {
-                    // It does not serve that domain at all (XEP-0220 §2.5).
-                    is_final: error.condition == StanzaCondition::ItemNotFound,
-                    text: refusal(&error),
-                });
+    let one = |target: Target| async move {
+        let mut offered = secure(shared, config, terms, (from, to), &target).await?;
+        let said = ask(&mut offered.channel, asked).await?;
+        offered.channel.writer.close().await;
+        match said {
+            Says::Valid => Ok(Some(offered.proof.how)),
+            Says::Invalid | Says::Key(_) => Ok(None),
+            // It does not serve that domain at all (XEP-0220 §2.5).
+            Says::Error(error) if error.condition == StanzaCondition::ItemNotFound => {
+                Err(Failure::new(Cause::NoDomain, refusal(&error)))
             }
-            Err(failure) => last = Some(at(&target, failure)),
+            Says::Error(error) => Err(Failure::new(Cause::Stream, refusal(&error))),
+        }
+    };
+    at_any(shared, config, to, one).await
+}
+
+/// Tries the servers of a domain in their order, each for the time of an attempt.
+async fn at_any<T, F: Future<Output = Result<T, Failure>>>(
+    shared: &Shared,
+    config: &Config,
+    domain: &str,
+    one: impl Fn(Target) -> F,
+) -> Result<T, Failure> {
+    let targets = shared.finder.targets(config, domain).await;
+    let targets = targets.map_err(|error| Failure::not_found(&error, Cause::Dns))?;
+    let seconds = config.federation.attempt_seconds;
+    let mut last: Option<Failure> = None;
+    for target in targets {
+        let failure = match timeout(Duration::from_secs(seconds.into()), one(target.clone())).await
+        {
+            Ok(Ok(done)) => return Ok(done),
+            Ok(Err(failure)) => failure,
+            Err(_) => Failure::new(Cause::Silence, format!("no answer within {seconds} s")),
+        };
+        // One that is no more does not speak for those that are only away.
+        if !failure.is_final() || last.as_ref().is_none_or(Failure::is_final) {
+            last = Some(Failure::new(
+                failure.cause,
+                format!("{target}: {}", failure.text),
+            ));
         }
     }
-    Err(last.unwrap_or_else(|| Failure::new(format!("no server speaks for {to}"))))
-}
-
-async fn within<T>(
-    config: &Config,
-    trying: impl Future<Output = Result<T, Failure>>,
-) -> Result<T, Failure> {
-    let seconds = config.federation.attempt_seconds;
-    match timeout(Duration::from_secs(seconds.into()), trying).await {
-        Ok(done) => done,
-        Err(_) => Err(Failure::new(format!("no answer within {seconds} s"))),
-    }
-}
-
-fn at(target: &Target, failure: Failure) -> Failure {
-    Failure {
-        text: format!("{target}: {}", failure.text),
-        ..failure
-    }
+    Err(last.unwrap_or_else(|| Failure::new(Cause::Dns, format!("no server speaks for {domain}"))))
 }
 
 /// Connects, and has TLS with whoever speaks for the domain by the terms that hold for it.
@@ -177,84 +167,76 @@ async fn secure(
     (from, to): (&str, &str),
     target: &Target,
 ) -> Result<Offered, Failure> {
-    let socket = shared.finder.connect(config, target).await?;
+    let socket = shared.finder.connect(config, target).await;
+    let socket = socket.map_err(|error| Failure::not_found(&error, Cause::Connection))?;
     let mut socket: Box<dyn Bytes> = Box::new(socket);
     let limits = limits_after_login(config);
     if !target.direct {
         let mut channel = Channel::new(socket, limits);
         let (_, features) = channel.begin(from, to).await?;
         if !features.has("starttls", ns::TLS) {
-            return Err(Failure::new("the server does not offer TLS"));
+            return Err(Failure::new(Cause::Tls, "the server does not offer TLS"));
         }
         let starttls = Element::new("starttls", ns::TLS).to_xml();
         channel.writer.send(starttls.as_bytes());
         channel.writer.flush().await?;
         if !channel.reader.element().await?.is("proceed", ns::TLS) {
-            return Err(Failure::new("the server refuses TLS"));
+            return Err(Failure::new(Cause::Tls, "the server refuses TLS"));
         }
         socket = channel.into_connection()?;
     }
     let tls = shared
         .tls
         .connect_server(socket, from, to, target.direct, terms.min_version);
-    let tls = tls.await.map_err(|error| Failure::new(error.to_string()))?;
-    if terms.proof != ServerProof::UnprovenDialback {
-        let authorities = shared.tls.server_authorities();
-        let proven = tls.shown.proves(to, &authorities, clock::now());
-        proven.map_err(|error| Failure::new(error.to_string()))?;
-    }
+    let tls = tls.await.map_err(|error| Failure::new(Cause::Tls, error))?;
+    let authorities = shared.tls.server_authorities();
+    let how = match tls.shown.proves(to, &authorities, clock::now()) {
+        Ok(()) => How::Certificate,
+        Err(_) if terms.proof == ServerProof::UnprovenDialback => How::Unproven,
+        Err(error) => return Err(Failure::new(Cause::Certificate, error)),
+    };
     let mut channel = Channel::new(tls.stream, limits);
     let (header, features) = channel.begin(from, to).await?;
+    let (theirs, ours) = (to.to_owned(), from.to_owned());
     Ok(Offered {
         channel,
+        peer: Peer::new(tls.shown, tls.version),
+        proof: Proof { theirs, ours, how },
         id: header.id.unwrap_or_default(),
         features,
     })
 }
 
 /// Shows who we are, by our certificate or by dialback on the same stream (XEP-0178 §4).
-async fn log_in(
-    shared: &Shared,
-    offered: Offered,
-    (from, to): (&str, &str),
-) -> Result<Opened, Failure> {
-    let Offered {
-        mut channel,
-        id,
-        mut features,
-    } = offered;
-    let mut proof = "dialback";
-    if offers_external(&features) {
+async fn log_in(shared: &Shared, mut offered: Offered, both_ways: bool) -> Result<Opened, Failure> {
+    let (channel, proof) = (&mut offered.channel, &offered.proof);
+    let is_both_ways = both_ways
+        && offered.features.has("bidi", ns::BIDI_FEATURE)
+        && (offered.peer.allowed(shared, proof, Direction::Incoming)).is_some();
+    if is_both_ways {
+        let bidi = Element::new("bidi", ns::BIDI).to_xml();
+        channel.writer.send(bidi.as_bytes());
+    }
+    let mut known_by = "dialback";
+    if offers_external(&offered.features) {
         let auth = Element::new("auth", ns::SASL)
             .with_attr("mechanism", "EXTERNAL")
-            .with_text(sasl::encode(from.as_bytes()));
+            .with_text(sasl::encode(proof.ours.as_bytes()));
         channel.writer.send(auth.to_xml().as_bytes());
         channel.writer.flush().await?;
         if channel.reader.element().await?.is("success", ns::SASL) {
-            features = channel.begin(from, to).await?.1;
-            proof = "external";
+            let (header, features) = channel.begin(&proof.ours, &proof.theirs).await?;
+            (offered.id, offered.features) = (header.id.unwrap_or_default(), features);
+            known_by = "external";
         }
     }
-    if proof == "dialback" {
-        prove_by_key(shared, &mut channel, &id, (from, to)).await?;
-    }
-    let mut acknowledges = false;
-    if features.has("sm", ns::SM) {
-        let enable = Element::new("enable", ns::SM).to_xml();
-        channel.writer.send(enable.as_bytes());
-        channel.writer.flush().await?;
-        // Some say their features again before.
-        acknowledges = loop {
-            let answer = channel.reader.element().await?;
-            if answer.ns() == ns::SM {
-                break answer.name() == "enabled";
-            }
-        };
+    if known_by == "dialback" {
+        prove_by_key(shared, channel, &offered.id, proof).await?;
     }
     Ok(Opened {
-        channel,
-        acknowledges,
-        proof,
+        offered,
+        is_both_ways,
+        known_by,
     })
 }
 
@@ -269,25 +251,23 @@ async fn prove_by_key(
     shared: &Shared,
     channel: &mut Channel<Secure>,
     id: &str,
-    (from, to): (&str, &str),
+    Proof { theirs, ours, .. }: &Proof,
 ) -> Result<(), Failure> {
+    let [secret, _] = shared.secrets.both();
     let asked = Dialback {
         id: None,
-        from: from.to_owned(),
-        to: to.to_owned(),
-        says: Says::Key(dialback::key(&shared.secret, to, from, id)),
+        from: ours.clone(),
+        to: theirs.clone(),
+        says: Says::Key(dialback::key(&secret, theirs, ours, id)),
     };
-    let mut text = String::new();
-    asked.write(&mut text);
-    channel.writer.send(text.as_bytes());
-    channel.writer.flush().await?;
-    match answer_to(channel, &asked).await? {
-        Says::Valid => Ok(()),
-        Says::Invalid | Says::Key(_) => Err(Failure::new(format!(
-            "the server does not believe that this one speaks for {from}"
-        ))),
-        Says::Error(error) => Err(Failure::new(refusal(&error))),
-    }
+    let why = match ask(channel, &asked).await? {
+        Says::Valid => return Ok(()),
+        Says::Invalid | Says::Key(_) => {
+            format!("the server does not believe that this one speaks for {ours}")
+        }
+        Says::Error(error) => refusal(&error),
+    };
+    Err(Failure::new(Cause::NotBelieved, why))
 }
 
 fn refusal(error: &StanzaError) -> String {
@@ -299,7 +279,9 @@ fn refusal(error: &StanzaError) -> String {
 }
 
 /// Waits for the answer to this very question; others are nobody's.
-async fn answer_to(channel: &mut Channel<Secure>, asked: &Dialback) -> Result<Says, End> {
+async fn ask(channel: &mut Channel<Secure>, asked: &Dialback) -> Result<Says, End> {
+    channel.writer.send(written(asked).as_bytes());
+    channel.writer.flush().await?;
     loop {
         let element = channel.reader.element().await?;
         if element.ns() != ns::DIALBACK {

@@ -1,4 +1,7 @@
 //! From one of our domains to one of theirs: one stream at a time, one attempt for all that waits
+//!
+//! The stream is one that we have opened, or one of theirs that goes both ways (XEP-0288). It takes from the queue itself;
+//! the pair's task does what needs the database or the DNS.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -8,25 +11,34 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::Shared;
-use super::outgoing::{self, Failure};
+use super::failure::{Cause, Failure};
+use super::handle::StreamHandle;
 use super::queue::{Bound, Queue, Waiting};
-use super::sending::{self, Sent};
+use super::{Shared, outbox, outgoing};
+use crate::sessions::elsewhere::Outbound;
+use crate::sessions::mailbox::Refused;
 
 /// A pair without a stream and without work is forgotten after this time.
 const LINGER: Duration = Duration::from_secs(60);
-/// After this time an outbox that could not be read or written is tried again.
-pub const RETRY: Duration = Duration::from_secs(2);
-/// Streams that ended at one and the same message before its sender gets it back: the others behind it wait no longer.
+/// Streams that the other server has ended with an error at one and the same message before its sender gets it back: the others behind it wait no longer.
 const TRIES_OF_ONE: u32 = 3;
 
-/// What operators are shown of a pair.
-#[derive(Debug, Clone, Default)]
-pub struct About {
-    /// How the other server knows us, while there is a stream.
-    pub proof: Option<&'static str>,
+/// What a stream was good for.
+pub enum Outcome {
+    /// Something was confirmed, or nothing had to be.
+    Good,
+    /// What was sent was not confirmed.
+    Nothing(Failure),
+}
+
+#[derive(Default)]
+struct State {
+    /// Streams that can send for it, each with how the other server knows us there. The first one does.
+    streams: Vec<(Arc<StreamHandle>, &'static str)>,
+    /// Of the last one that ended, until the task has looked.
+    outcome: Option<Outcome>,
     /// Why the last attempt failed.
-    pub failure: Option<String>,
+    failure: Option<String>,
 }
 
 /// See the module's documentation.
@@ -37,14 +49,10 @@ pub struct Pair {
     pub to: String,
     /// What waits.
     pub queue: Queue,
-    /// For operators.
-    pub about: Mutex<About>,
-    /// An operator wants the next attempt now.
-    pub retry: Notify,
-    /// An operator wants the stream to end.
-    pub end: Notify,
-    /// Numbers that the outbox may forget.
-    pub cleared: Mutex<Vec<i64>>,
+    state: Mutex<State>,
+    /// Its task has something to do.
+    news: Notify,
+    retry: Notify,
 }
 
 impl Pair {
@@ -54,149 +62,225 @@ impl Pair {
             from: from.to_owned(),
             to: to.to_owned(),
             queue: Queue::new(all_bytes),
-            about: Mutex::default(),
+            state: Mutex::default(),
+            news: Notify::new(),
             retry: Notify::new(),
-            end: Notify::new(),
-            cleared: Mutex::default(),
         }
     }
 
-    /// Sends what waits, for as long as something does and the server runs.
+    /// Takes a stanza.
+    ///
+    /// # Errors
+    /// The queue's.
+    pub fn push(&self, outbound: Outbound, bound: Bound) -> Result<(), Refused> {
+        self.queue.push(outbound, bound)?;
+        if !self.wake_stream() || self.queue.has_stored() {
+            self.news.notify_one();
+        }
+        Ok(())
+    }
+
+    /// False where there is none.
+    fn wake_stream(&self) -> bool {
+        let state = self.state.lock();
+        let first = state.streams.first();
+        first.map(|(stream, _)| stream.news.notify_one()).is_some()
+    }
+
+    /// A stream can send for it. Where one does already, that goes on, or nothing would keep the order; but it is often dead
+    /// and does not know it.
+    pub fn offer(&self, stream: &Arc<StreamHandle>, proof: &'static str) {
+        let mut state = self.state.lock();
+        state.streams.iter().for_each(|(other, _)| other.doubt());
+        state.streams.push((stream.clone(), proof));
+        state.failure = None;
+        self.retry.notify_waiters();
+    }
+
+    /// The next stanza for a stream, if it is that one's turn.
+    pub fn take(&self, stream: &Arc<StreamHandle>) -> Option<Waiting> {
+        let state = self.state.lock();
+        let first = state.streams.first();
+        first.filter(|(first, _)| Arc::ptr_eq(first, stream))?;
+        let taken = self.queue.take();
+        if taken.is_none() && self.queue.has_stored() {
+            self.news.notify_one();
+        }
+        taken
+    }
+
+    /// A stream has ended, and put back what it had. The newest of the others goes on.
+    pub fn leave(&self, stream: &Arc<StreamHandle>, outcome: Option<Outcome>) {
+        let mut state = self.state.lock();
+        let is_it = |(one, _): &(Arc<StreamHandle>, _)| Arc::ptr_eq(one, stream);
+        if let Some(at) = state.streams.iter().position(is_it) {
+            state.streams.swap_remove(at);
+            if at == 0 {
+                state.outcome = outcome;
+            }
+        }
+        drop(state);
+        self.wake_stream();
+        self.news.notify_one();
+    }
+
+    /// Whether a stream sends for it.
+    pub fn has_stream(&self) -> bool {
+        !self.state.lock().streams.is_empty()
+    }
+
+    /// Its streams.
+    pub fn streams(&self) -> Vec<Arc<StreamHandle>> {
+        let state = self.state.lock();
+        state.streams.iter().map(|(one, _)| one.clone()).collect()
+    }
+
+    /// How the other server knows us while there is a stream, and why the last attempt failed.
+    pub fn about(&self) -> (Option<&'static str>, Option<String>) {
+        let state = self.state.lock();
+        let proof = state.streams.first().map(|(_, proof)| *proof);
+        (proof, state.failure.clone())
+    }
+
+    /// Ends the pause before the next attempt.
+    pub fn retry(&self) {
+        self.retry.notify_waiters();
+    }
+
+    /// There may be something in the outbox from an earlier run.
+    pub fn take_up(&self) {
+        self.queue.read_outbox();
+        self.news.notify_one();
+    }
+
+    /// Sees to it that what waits is sent or returned, for as long as something does and the server runs.
     pub async fn run(self: Arc<Pair>, shared: Arc<Shared>) {
-        let stop = shared.stop.clone();
-        let mut failures = 0;
-        while !stop.is_cancelled() {
-            if !self.queue.has_work() {
-                let waiting = timeout(LINGER, self.queue.news());
-                let _ = stop.run_until_cancelled(waiting).await;
-                self.clear(&shared).await;
-                let is_over = !self.queue.has_work() && self.cleared.lock().is_empty();
-                if is_over && shared.forget(&self) {
-                    return;
+        let (mut failures, mut breaks) = (0, 0);
+        while !shared.stop.is_cancelled() {
+            // Boxed, as what follows: most pairs only wait, and have no room for these.
+            Box::pin(self.read_outbox(&shared)).await;
+            let outcome = self.state.lock().outcome.take();
+            let failure = match outcome {
+                Some(Outcome::Good) => {
+                    (failures, breaks) = (0, 0);
+                    continue;
                 }
+                Some(Outcome::Nothing(failure)) => {
+                    breaks += u32::from(failure.cause == Cause::Refusal);
+                    failure
+                }
+                None if self.has_stream() || !self.queue.has_work() => {
+                    let waiting = timeout(LINGER, self.news.notified());
+                    let waited = shared.stop.run_until_cancelled(waiting).await;
+                    if matches!(waited, Some(Err(_))) && shared.forget(&self) {
+                        return;
+                    }
+                    continue;
+                }
+                None => match Box::pin(self.open(&shared)).await {
+                    Some(failure) => failure,
+                    None => continue,
+                },
+            };
+            if self.has_stream() {
                 continue;
             }
-            self.read_outbox(&shared).await;
-            let opening = outgoing::open(&shared, &self.from, &self.to);
-            let (failure, has_begun) = match stop.run_until_cancelled(opening).await {
-                None => break,
-                Some(Err(failure)) => (failure, false),
-                Some(Ok(opened)) => {
-                    *self.about.lock() = About {
-                        proof: Some(opened.proof),
-                        failure: None,
-                    };
-                    let sent = sending::run(&self, &shared, opened).await;
-                    self.about.lock().proof = None;
-                    match sent {
-                        Sent::Some => {
-                            failures = 0;
-                            continue;
-                        }
-                        Sent::Nothing(failure) => (failure, true),
-                    }
-                }
-            };
             failures += 1;
-            self.give_up(&shared, &failure, has_begun && failures >= TRIES_OF_ONE)
-                .await;
-            self.pause(&shared, failures).await;
+            let gives_up_first = breaks == TRIES_OF_ONE;
+            breaks %= TRIES_OF_ONE;
+            Box::pin(self.give_up(&shared, &failure, gives_up_first)).await;
+            Box::pin(self.pause(&shared, failures)).await;
         }
-        self.clear(&shared).await;
+    }
+
+    /// One attempt; why it failed.
+    async fn open(&self, shared: &Arc<Shared>) -> Option<Failure> {
+        // They may come by a stream of their own meanwhile. Ours is not given up for that: they could do the same.
+        let meanwhile = async {
+            loop {
+                self.news.notified().await;
+                self.read_outbox(shared).await;
+            }
+        };
+        tokio::select! {
+            opened = outgoing::open(shared, &self.from, &self.to) => match opened {
+                Ok(stream) => drop(shared.tasks.spawn(Box::new(stream).serve())),
+                Err(failure) => return Some(failure),
+            },
+            () = meanwhile => {}
+            () = shared.stop.cancelled() => {}
+        }
+        None
     }
 
     /// Messages that did not fit into memory, or that an earlier run has left. False where they could not be read.
-    pub async fn read_outbox(&self, shared: &Shared) -> bool {
+    async fn read_outbox(&self, shared: &Shared) -> bool {
         let bound = Bound::of(&shared.config.borrow().federation);
         let Some(from) = self.queue.stored_from(bound) else {
             return true;
         };
-        match shared.read_outbox(self, from).await {
-            Ok((read, next, complete)) => {
-                self.queue.refill(read, next, complete);
-                true
-            }
-            Err(error) => {
-                tracing::warn!(%error, "the outbox is read later");
-                false
-            }
+        let pair = (self.from.as_str(), self.to.as_str());
+        let page = outbox::read(&*shared.storage, &shared.cleared, pair, from).await;
+        let has_read = page.is_some();
+        match page {
+            Some(page) => self.queue.refill(page.found, page.next, page.complete),
+            None => sleep(outbox::RETRY).await,
         }
-    }
-
-    /// Has the outbox forget what is confirmed or was returned.
-    pub async fn clear(&self, shared: &Shared) {
-        let numbers = std::mem::take(&mut *self.cleared.lock());
-        if !numbers.is_empty()
-            && let Err(error) = shared.storage.outbox_clear(&[], &numbers).await
-        {
-            tracing::warn!(%error, "the outbox forgets what is delivered later");
-            self.cleared.lock().extend(numbers);
-        }
+        self.wake_stream();
+        has_read
     }
 
     /// Who waits for one attempt has had it; messages are tried for their time. `gives_up_first`: the first is what streams
     /// end at.
-    async fn give_up(&self, shared: &Shared, failure: &Failure, gives_up_first: bool) {
+    async fn give_up(&self, shared: &Shared, failure: &Failure, mut gives_up_first: bool) {
         let (from, to) = (&self.from, &self.to);
         tracing::info!(from, to, "not reached: {}", failure.text);
-        self.about.lock().failure = Some(failure.text.clone());
+        shared.metrics.server_not_reached(failure.cause.as_str());
+        self.state.lock().failure = Some(failure.text.clone());
         let patience = shared.config.borrow().federation.message_seconds;
         let patience = Duration::from_secs(patience.into());
-        let mut is_first_round = gives_up_first;
         loop {
             let given_up = self.queue.give_up(|one: &Waiting, is_first| {
-                failure.is_final
+                failure.is_final()
                     || one.outbound.kept.is_none()
                     || one.since.elapsed() >= patience
-                    || (is_first && is_first_round)
+                    || (is_first && gives_up_first)
             });
-            is_first_round = false;
+            gives_up_first = false;
             if given_up.is_empty() {
-                break;
+                return;
             }
-            for waiting in given_up {
-                let number = waiting.outbound.kept;
-                let returned = shared
-                    .arrivals
-                    .returned(waiting.outbound, failure.to_error());
-                returned.await;
-                // Only now: whoever dies before this tells it again.
-                self.cleared.lock().extend(number);
-            }
+            let error = failure.to_error();
+            outbox::give_back(&*shared.arrivals, &shared.cleared, given_up, &error).await;
             if !self.read_outbox(shared).await {
-                break;
+                return;
             }
         }
-        self.clear(shared).await;
     }
 
     /// Pauses grow and are random, so that servers that come back are not run over. Somebody who looks at a screen does not
     /// wait for a long one.
     async fn pause(&self, shared: &Shared, failures: u32) {
-        let (first, longest) = {
-            let settings = &shared.config.borrow().federation;
-            (settings.pause_seconds, settings.pause_max_seconds)
-        };
-        let seconds = first.saturating_mul(1 << failures.min(16).saturating_sub(1));
-        let share = f64::from(shared.chance()) / f64::from(u32::MAX);
-        let pause = f64::from(seconds.min(longest)) * (0.5 + share / 2.0);
-        let end = Instant::now() + Duration::from_secs_f64(pause);
-        let soonest = end.min(Instant::now() + Duration::from_secs(first.into()));
+        let settings = shared.config.borrow().clone();
+        let settings = &settings.federation;
+        let now = Instant::now();
+        let end = now + settings.pause(failures, crate::stream::random::chance());
+        let soonest = end.min(now + Duration::from_secs(settings.pause_seconds.into()));
         let urgent = async {
             while !self.queue.is_urgent() {
-                self.queue.news().await;
+                self.news.notified().await;
             }
             sleep_until(soonest).await;
         };
+        let retry = self.retry.notified();
+        if self.has_stream() {
+            return;
+        }
         tokio::select! {
             () = sleep_until(end) => {}
             () = urgent => {}
-            () = self.retry.notified() => {}
+            () = retry => {}
             () = shared.stop.cancelled() => {}
-        }
-        if self.queue.has_stored() {
-            // Where it cannot be read, this is no reason to try without a pause.
-            sleep(Duration::from_millis(100)).await;
         }
     }
 }

@@ -13,6 +13,9 @@ use crate::config::Federation;
 use crate::sessions::elsewhere::Outbound;
 use crate::sessions::mailbox::{Refused, STANZA_OVERHEAD_BYTES};
 
+/// Stanzas that an empty queue keeps room for.
+const IDLE_ROOM: usize = 64;
+
 /// How much may wait.
 #[derive(Debug, Clone, Copy)]
 pub struct Bound {
@@ -73,7 +76,6 @@ pub struct Queue {
     inner: Mutex<Inner>,
     /// Bytes of all queues.
     all_bytes: Arc<AtomicUsize>,
-    news: Notify,
     room: Notify,
 }
 
@@ -83,7 +85,6 @@ impl Queue {
         Queue {
             inner: Mutex::default(),
             all_bytes,
-            news: Notify::new(),
             room: Notify::new(),
         }
     }
@@ -118,8 +119,6 @@ impl Queue {
                 });
             }
         }
-        drop(inner);
-        self.news.notify_one();
         Ok(())
     }
 
@@ -139,7 +138,6 @@ impl Queue {
     /// There may be something in the outbox from an earlier run.
     pub fn read_outbox(&self) {
         self.inner.lock().stored_from = Some(1);
-        self.news.notify_one();
     }
 
     /// From which number on the outbox is to be read now, because there is room and nothing stands before it.
@@ -164,7 +162,12 @@ impl Queue {
 
     /// The next one, which counts until [`Queue::done`].
     pub fn take(&self) -> Option<Waiting> {
-        self.inner.lock().waiting.pop_front()
+        let mut inner = self.inner.lock();
+        let taken = inner.waiting.pop_front();
+        if taken.is_none() {
+            inner.waiting.shrink_to(IDLE_ROOM);
+        }
+        taken
     }
 
     /// A stanza is confirmed, or given up.
@@ -208,11 +211,6 @@ impl Queue {
     pub fn is_urgent(&self) -> bool {
         let inner = self.inner.lock();
         inner.waiting.iter().any(|one| one.outbound.kept.is_none())
-    }
-
-    /// Waits for something new.
-    pub async fn news(&self) {
-        self.news.notified().await;
     }
 
     /// Done once half of it is free.

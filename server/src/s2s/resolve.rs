@@ -19,6 +19,7 @@ use tokio::time::timeout;
 
 use crate::config::{Config, TlsMode};
 use crate::dns::Dns;
+use crate::stream::random::chance;
 use crate::tls::ascii;
 
 /// Where a system says whom to ask.
@@ -150,7 +151,7 @@ impl Finder {
         let all = [direct, starttls].into_iter().flatten().flatten();
         let all: Vec<_> = all.collect();
         let has_records = !all.is_empty();
-        let targets = in_order(all, fraction);
+        let targets = in_order(all, chance);
         match (targets.is_empty(), failed, has_records) {
             (false, ..) => Ok(targets),
             (true, Some(failed), _) => Err(failed),
@@ -159,7 +160,7 @@ impl Finder {
                 Err(NotFound::Nothing(what))
             }
             (true, None, false) => {
-                addresses(&dns, &own.host).await?;
+                addresses(&dns, &own.host, OTHER_FAMILY).await?;
                 Ok(vec![own])
             }
         }
@@ -170,20 +171,42 @@ impl Finder {
     /// # Errors
     /// [`NotFound`]; [`NotFound::Nothing`] says that this server has no address: others of its domain may have some.
     pub async fn connect(&self, config: &Config, target: &Target) -> Result<TcpStream, NotFound> {
-        let found = match address_of(&target.host) {
-            Some(address) => vec![address],
-            None => addresses(&*self.dns()?, &target.host).await?,
+        if let Some(address) = address_of(&target.host) {
+            return self.connect_to(config, target, vec![address]).await;
+        }
+        let dns = self.dns()?;
+        let first = addresses(&dns, &target.host, OTHER_FAMILY).await?;
+        let failure = match self.connect_to(config, target, first.clone()).await {
+            Ok(connected) => return Ok(connected),
+            Err(failure) => failure,
         };
+        // The family that this machine has may be the one whose answer came late.
+        let mut late = addresses(&dns, &target.host, ACCEPT)
+            .await
+            .unwrap_or_default();
+        late.retain(|ip| !first.contains(ip));
+        match late.is_empty() {
+            true => Err(failure),
+            false => self.connect_to(config, target, late).await,
+        }
+    }
+
+    async fn connect_to(
+        &self,
+        config: &Config,
+        target: &Target,
+        found: Vec<IpAddr>,
+    ) -> Result<TcpStream, NotFound> {
         let networks = &config.federation.networks;
         let may = |ip: &IpAddr| target.is_named || is_open(*ip, networks);
         let allowed: Vec<_> = found.iter().copied().filter(may).collect();
         if let (true, Some(first)) = (allowed.is_empty(), found.first()) {
             let what = "is no public address, and in none of federation.networks";
-            return Err(NotFound::Unknown(format!("{target}: {first} {what}")));
+            return Err(NotFound::Unknown(format!("{first} {what}")));
         }
         let connected = timeout(ACCEPT, race(in_turns(allowed, target.port))).await;
         let connected = connected.unwrap_or_else(|_| Err("no answer".to_owned()));
-        connected.map_err(|reason| NotFound::Unknown(format!("{target}: {reason}")))
+        connected.map_err(NotFound::Unknown)
     }
 }
 
@@ -235,15 +258,8 @@ fn in_order(found: Vec<(SRV, bool)>, mut random: impl FnMut() -> f64) -> Vec<Tar
     targets
 }
 
-/// A random number from 0 up to 1.
-fn fraction() -> f64 {
-    let mut bytes = [0; 4];
-    aws_lc_rs::rand::fill(&mut bytes).expect("the system has randomness");
-    f64::from(u32::from_be_bytes(bytes)) / (f64::from(u32::MAX) + 1.0)
-}
-
-/// The addresses of a name. Once there is one, those of the other family are not waited for long.
-async fn addresses(dns: &Dns, name: &str) -> Result<Vec<IpAddr>, NotFound> {
+/// The addresses of a name. Once there is one, those of the other family are waited for so long.
+async fn addresses(dns: &Dns, name: &str, patience: Duration) -> Result<Vec<IpAddr>, NotFound> {
     let full = format!("{name}.");
     let asked = [RecordType::AAAA, RecordType::A].map(|kind| dns.lookup(&full, kind));
     let mut asked: FuturesUnordered<_> = asked.into_iter().collect();
@@ -251,7 +267,7 @@ async fn addresses(dns: &Dns, name: &str) -> Result<Vec<IpAddr>, NotFound> {
     loop {
         let answer = match found.is_empty() {
             true => asked.next().await,
-            false => timeout(OTHER_FAMILY, asked.next()).await.ok().flatten(),
+            false => timeout(patience, asked.next()).await.ok().flatten(),
         };
         match answer {
             Some(Ok(data)) => found.extend(data.into_iter().filter_map(|data| match data {

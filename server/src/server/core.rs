@@ -53,8 +53,6 @@ const STANZA_ID_KEY: &str = "stanza_id_key";
 const RESUMPTION_ID_KEY: &str = "resumption_id_key";
 /// Where the key of occupants' ids is kept: people are known by them for as long as their rooms.
 const OCCUPANT_ID_KEY: &str = "occupant_id_key";
-/// Where the key is kept that keys of dialback are made from: any member may be asked about one.
-const DIALBACK_KEY: &str = "dialback_key";
 /// How long rooms, and publish-subscribe services, may take to end.
 const SERVICES_PATIENCE: Duration = Duration::from_secs(10);
 /// Saved sessions read at once at a start.
@@ -133,6 +131,11 @@ impl Core {
                 self.restore(saved, watermark, now);
             }
         }
+        let presence = self.parts.presence.clone();
+        let left = presence.left_records().await?;
+        // Not through the drain: what is told of sessions that end then may not get out, and the next run tells it again.
+        let draining = self.parts.draining.clone();
+        tokio::spawn(draining.run_until_cancelled_owned(presence.look_after(left)));
         self.parts.router.rooms().follow_ban_lists().await;
         self.parts.router.pubsub().start();
         Ok(restored)
@@ -406,19 +409,18 @@ async fn ways_over(
         policy: parts.policy.clone(),
         metrics: parts.metrics.clone(),
     }));
-    let federation = Arc::new(Federation::new(FederationParts {
+    let federation = Federation::start(FederationParts {
         config: parts.config.clone(),
         tls,
         storage: storage.clone(),
         arrivals: parts.router.clone(),
-        secret: secret::<KEY_LEN_BYTES>(storage.as_ref(), DIALBACK_KEY).await?,
         policy: parts.policy.clone(),
         metrics: parts.metrics.clone(),
         ban_lists: parts.router.rooms().ban_lists().clone(),
         answers: outside.answers().clone(),
-    }));
+    });
     // First: what an earlier run has left goes before anything new.
-    federation.take_up().await?;
+    let federation = Arc::new(federation.await?);
     components.take_up().await?;
     let ways = Arc::new(Ways {
         config: parts.config.clone(),

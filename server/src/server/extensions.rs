@@ -177,6 +177,7 @@ fn discovery_routes(
         pep: pep.clone(),
         accounts: accounts.clone(),
         commands: commands.clone(),
+        outside: parts.outside.clone(),
     });
     let mut routes = commands.routes();
     routes.extend(disco.routes());

@@ -44,6 +44,17 @@ pub trait Elsewhere: Send + Sync {
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()>;
 }
 
+/// What happens to a stream by which another server sends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StreamNews {
+    /// It is proven.
+    Began,
+    /// It has ended, and the other server knows what became of all that it sent.
+    Closed,
+    /// It has ended otherwise: they may send something again.
+    Broke,
+}
+
 /// Takes what other servers send.
 pub trait Arrivals: Send + Sync {
     /// A stanza whose `from` is proven. Done once it is stored, delivered or refused; an answer is on its way by then. What one
@@ -52,6 +63,12 @@ pub trait Arrivals: Send + Sync {
 
     /// A stanza of ours that cannot be delivered there, with the reason for its sender. With it goes what the outbox keeps of it.
     fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, ()>;
+
+    /// Of a stream from a domain of theirs to one of ours.
+    fn stream(&self, theirs: &str, ours: &str, news: StreamNews);
+
+    /// Presence may have been lost on the way to a domain or from it, or with its server.
+    fn gap(&self, theirs: &str);
 }
 
 /// How long somebody waits for room on the way to another server.

@@ -72,6 +72,7 @@ pub struct SessionHandle {
     interested: AtomicBool,
     blocking_interest: AtomicBool,
     may_block: AtomicBool,
+    is_recorded: AtomicBool,
     presence: Mutex<Option<Stanza>>,
     /// In order, each once. Most have none or a few.
     directed: Mutex<Vec<Jid>>,
@@ -121,6 +122,7 @@ impl SessionHandle {
             interested: AtomicBool::new(false),
             blocking_interest: AtomicBool::new(false),
             may_block: AtomicBool::new(true),
+            is_recorded: AtomicBool::new(false),
             presence: Mutex::new(None),
             directed: Mutex::default(),
             interests: Mutex::new(None),
@@ -246,6 +248,16 @@ impl SessionHandle {
     /// See [`SessionHandle::may_block`].
     pub fn set_may_block(&self, may_block: bool) {
         self.may_block.store(may_block, Ordering::Release);
+    }
+
+    /// Whether storage may have a record of it, because somebody elsewhere has seen it.
+    pub fn is_recorded(&self) -> bool {
+        self.is_recorded.load(Ordering::Acquire)
+    }
+
+    /// See [`SessionHandle::is_recorded`].
+    pub fn set_recorded(&self) {
+        self.is_recorded.store(true, Ordering::Release);
     }
 
     /// RFC 6121 §4.6: whom this resource has sent its presence to, beside its contacts.

@@ -10,6 +10,7 @@
 //! quickly: where the session it fails to resume began longer ago than `FOREBEARS_COUNT`, it has had the time to read
 //! what was acknowledged, and what earlier ones sent is new when it comes again.
 
+pub mod elsewhere;
 mod likeness;
 
 use std::collections::{HashMap, HashSet};
@@ -22,8 +23,9 @@ use parking_lot::Mutex;
 use smallvec::SmallVec;
 use tokio::time::Instant;
 
-pub use self::likeness::resend_key;
+pub use self::likeness::{arrival_key, resend_key};
 
+use self::elsewhere::Doubts;
 use self::likeness::{Key, Likeness, Sent, is_comparable};
 use crate::sessions::resumable::{Lineage, Resumable};
 
@@ -248,12 +250,15 @@ impl Suspects {
 pub struct Resends {
     storage: Arc<dyn Storage>,
     suspects: Mutex<Suspects>,
+    /// The same for what other servers send.
+    pub elsewhere: Doubts,
 }
 
 impl Resends {
     /// Every account is suspect after a start, which is now.
     pub fn new(storage: Arc<dyn Storage>, time: Timestamp) -> Resends {
         Resends {
+            elsewhere: Doubts::new(storage.clone()),
             storage,
             suspects: Mutex::new(Suspects::new(Instant::now(), time)),
         }

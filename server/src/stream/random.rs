@@ -22,3 +22,10 @@ pub fn localpart(random: &dyn SecureRandom) -> String {
         .expect("the system's random source does not fail once seeded");
     format!("{:032x}", u128::from_be_bytes(bytes))
 }
+
+/// Any share from 0 up to 1, so that not all do the same at once.
+pub fn chance() -> f64 {
+    let mut bytes = [0; 4];
+    aws_lc_rs::rand::fill(&mut bytes).expect("the system has randomness");
+    f64::from(u32::from_ne_bytes(bytes)) / (f64::from(u32::MAX) + 1.0)
+}

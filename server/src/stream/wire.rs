@@ -29,6 +29,24 @@ thread_local! {
     static SPARE: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
 }
 
+/// Reads once, behind what is there; how many bytes that was. No room is made before something has come.
+pub fn poll_read_into(
+    socket: &mut (impl AsyncRead + Unpin),
+    buffered: &mut BytesMut,
+    cx: &mut Context<'_>,
+) -> Poll<std::io::Result<usize>> {
+    SCRATCH.with_borrow_mut(|scratch| {
+        let mut buf = ReadBuf::new(&mut scratch[..]);
+        std::task::ready!(Pin::new(socket).poll_read(cx, &mut buf))?;
+        if buffered.is_empty() {
+            *buffered = BytesMut::from(buf.filled());
+        } else {
+            buffered.extend_from_slice(buf.filled());
+        }
+        Poll::Ready(Ok(buf.filled().len()))
+    })
+}
+
 /// Write buffers kept per thread.
 const SPARE_MAX: usize = 16;
 /// A larger one is given back to the allocator.
@@ -102,21 +120,10 @@ impl Wire {
 
     /// Reads once.
     pub fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<Read> {
-        SCRATCH.with_borrow_mut(|scratch| {
-            let mut buf = ReadBuf::new(&mut scratch[..]);
-            match Pin::new(&mut self.transport).poll_read(cx, &mut buf) {
-                Poll::Pending => Poll::Pending,
-                Poll::Ready(Err(error)) => Poll::Ready(Read::Broken(error)),
-                Poll::Ready(Ok(())) if buf.filled().is_empty() => Poll::Ready(Read::End),
-                Poll::Ready(Ok(())) => {
-                    if self.buffered.is_empty() {
-                        self.buffered = BytesMut::from(buf.filled());
-                    } else {
-                        self.buffered.extend_from_slice(buf.filled());
-                    }
-                    Poll::Ready(Read::Some(buf.filled().len()))
-                }
-            }
+        poll_read_into(&mut self.transport, &mut self.buffered, cx).map(|read| match read {
+            Ok(0) => Read::End,
+            Ok(read) => Read::Some(read),
+            Err(error) => Read::Broken(error),
         })
     }
 

@@ -1,10 +1,20 @@
 //! XEP-0114: Jabber Component Protocol, with what trusted components may do. They are connected in `component/external`,
 //! and `router` gives them their way
 
-use eider_xmpp::ns;
+use std::time::Duration;
 
+use eider_xmpp::element::Element;
+use eider_xmpp::ns;
+use eider_xmpp::payload::disco::{self, Info};
+use futures_util::future::join_all;
+
+use super::Request;
+use crate::account::outside::Outside;
 use crate::config::{Config, Host};
 use crate::spec::{Spec, Status, Target};
+
+/// So long a client waits for what components add to a host's features.
+const NESTING: Duration = Duration::from_secs(5);
 
 /// See [`Spec`].
 pub const SPEC: Spec = Spec {
@@ -23,7 +33,7 @@ pub const DELEGATION_SPEC: Spec = Spec {
     name: "Namespace Delegation",
     version: "0.5",
     status: Status::Partial,
-    note: "as the configuration says; users delegate nothing themselves",
+    note: "as the configuration says; users delegate nothing themselves, and discovery of nodes is not delegated",
     features: &[(Target::Server, ns::DELEGATION)],
     switch: None,
 };
@@ -43,4 +53,58 @@ pub const PRIVILEGE_SPEC: Spec = Spec {
 pub fn is_delegating(config: &Config, host: &Host) -> bool {
     let mut components = config.components.iter();
     components.any(|one| !one.delegations.is_empty() && config.trusts(one, &host.name))
+}
+
+/// XEP-0355 §7.2: what a host or an account says of itself, where components say what they do in the place of what this server
+/// does. `separator` tells them which of both is meant.
+pub async fn nested(
+    outside: &Outside,
+    request: &Request,
+    separator: &str,
+    mut info: Info,
+) -> Element {
+    let (config, host) = (&request.config, &request.host().name);
+    let trusted = config
+        .components
+        .iter()
+        .filter(|one| config.trusts(one, host));
+    let mut asked = Vec::new();
+    for (component, delegation) in
+        trusted.flat_map(|one| one.delegations.iter().map(move |d| (one, d)))
+    {
+        let namespace = delegation.namespace.as_str();
+        // With attributes only some of it is delegated.
+        if delegation.attributes.is_empty() {
+            let rest = |feature: &str| {
+                feature
+                    .strip_prefix(namespace)
+                    .map(|rest| rest.chars().next())
+            };
+            info.features
+                .retain(|feature| !matches!(rest(feature), Some(None | Some('#'))));
+        }
+        let node = format!("{}{separator}{namespace}", ns::DELEGATION);
+        let request = move |id: &str| disco::request(id, host, &component.name, Some(&node));
+        asked.push(tokio::time::timeout(NESTING, outside.ask_now(request)));
+    }
+    let answers = join_all(asked)
+        .await
+        .into_iter()
+        .flatten()
+        .flatten()
+        .flatten();
+    for theirs in answers.filter_map(|query| Info::parse(&query).ok()) {
+        add_new(&mut info.identities, theirs.identities);
+        add_new(&mut info.features, theirs.features);
+        add_new(&mut info.forms, theirs.forms);
+    }
+    info.to_element()
+}
+
+fn add_new<T: PartialEq>(all: &mut Vec<T>, more: Vec<T>) {
+    for one in more {
+        if !all.contains(&one) {
+            all.push(one);
+        }
+    }
 }

@@ -10,10 +10,12 @@ use eider_xmpp::payload::caps::{Caps, Hash};
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
 use eider_xmpp::payload::disco::{Identity, Info, Item, items};
 
+use crate::account::outside::Outside;
 use crate::config::{Config, Feature, Host};
 use crate::pubsub::{ACCOUNT_IDENTITY, Audience};
 use crate::spec::Component;
 use crate::xep::commands::Commands;
+use crate::xep::components::{is_delegating, nested};
 use crate::xep::pep::Pep;
 use crate::xep::pep::audience::Accounts;
 use crate::xep::{
@@ -81,6 +83,8 @@ pub struct Disco {
     pub accounts: Arc<Accounts>,
     /// Commands of hosts.
     pub commands: Arc<Commands>,
+    /// Components that answer in the place of hosts.
+    pub outside: Arc<Outside>,
 }
 
 /// What a host says of itself.
@@ -98,6 +102,10 @@ pub fn host_info(config: &Config, host: &Host) -> Info {
 
 /// The host's capabilities, for stream features (XEP-0115 §6.3).
 pub fn host_caps(config: &Config, host: &Host) -> Option<Element> {
+    // What components add, they say only when asked.
+    if is_delegating(config, host) {
+        return None;
+    }
     let caps = Caps::new(CAPS_NODE, Hash::Sha1, &host_info(config, host)).ok()?;
     Some(caps.to_element())
 }
@@ -205,7 +213,7 @@ impl Disco {
         }
         let is_info = request.payload.ns() == ns::DISCO_INFO;
         match (target, is_info) {
-            (Target::Server, true) => self.host_info(request).map(Some),
+            (Target::Server, true) => self.host_info(request).await.map(Some),
             (Target::Server, false) => result_sets::page(self.host_items(request)?, request),
             (Target::Component(_), is_info) => upload_answer(is_info, request).map(Some),
             (Target::Account, true) => self.account_info(request).await.map(Some),
@@ -213,10 +221,10 @@ impl Disco {
         }
     }
 
-    fn host_info(&self, request: &Request) -> Result<Element, StanzaError> {
+    async fn host_info(&self, request: &Request) -> Result<Element, StanzaError> {
         let info = host_info(&request.config, request.host());
         let Some(node) = request.payload.attr("node") else {
-            return Ok(info.to_element());
+            return Ok(nested(&self.outside, request, "::", info).await);
         };
         let own = Caps::new(CAPS_NODE, Hash::Sha1, &info).ok();
         if own.is_some_and(|caps| caps.disco_node() == node) {
@@ -258,7 +266,10 @@ impl Disco {
             return Err(StanzaError::new(StanzaCondition::ServiceUnavailable));
         }
         match request.payload.attr("node") {
-            None => Ok(account_info(&request.config, request.host()).to_element()),
+            None => {
+                let info = account_info(&request.config, request.host());
+                Ok(nested(&self.outside, request, ":bare:", info).await)
+            }
             Some(_) if request.host().has(Feature::Pep) => self.pep.disco(request).await,
             Some(_) => Err(StanzaError::new(StanzaCondition::ItemNotFound)),
         }

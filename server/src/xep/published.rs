@@ -44,6 +44,7 @@ const ELSEWHERE: &[Spec] = &[
     elsewhere(203, "Delayed Delivery", "2.0"),
     elsewhere(206, "XMPP Over BOSH", "1.4"),
     elsewhere(220, "Server Dialback", "1.1.1"),
+    elsewhere(288, "Bidirectional Server-to-Server Connections", "1.0.1"),
     elsewhere(368, "SRV records for XMPP over TLS", "1.1.0"),
     elsewhere(440, "SASL Channel-Binding Type Capability", "1.0.0"),
     elsewhere(478, "Stream Limits Advertisement", "0.2.0"),

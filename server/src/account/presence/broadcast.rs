@@ -311,6 +311,7 @@ impl Presence {
                 }
                 let presence = presence.rewrite().to(to.clone()).build();
                 if is_outside {
+                    self.records.note(handle);
                     self.outside.tell(presence.clone());
                 }
                 for viewer in viewers.iter().filter(|v| v.priority().is_some()) {

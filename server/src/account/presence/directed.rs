@@ -62,6 +62,7 @@ impl Presence {
         };
         let stamped = stamped.addressed(&from.full, to);
         if is_outside {
+            self.records.note(from);
             return self.outside.deliver(Outbound::fleeting(stamped));
         }
         self.deliver(to, &stamped).await;

@@ -125,19 +125,23 @@ impl Presence {
         let stamped = stanza.rewrite();
         let stanza = stamped.from(from.bare.clone()).to(to.clone()).build();
         let is_elsewhere = matches!(destination, Destination::Elsewhere);
-        let is_unreachable = is_elsewhere && !self.outside.is_open(to.domain());
+        let forbidden = self.outside.forbids(&from.full, &to.to_jid());
+        let forbidden = forbidden.filter(|_| is_elsewhere);
+        // A subscription can always be ended here, whoever cannot be told.
+        let begins = matches!(request, Request::Subscribe | Request::Subscribed);
+        if begins && forbidden == Some(StanzaCondition::NotAllowed) {
+            return Err(StanzaError::new(StanzaCondition::NotAllowed));
+        }
         let (this, config) = (self.clone(), config.clone());
         let from = from.bare.clone();
         let task =
             tokio::spawn(
                 async move { this.send(&config, account, from, to, request, stanza).await },
             );
-        match task.await {
-            Ok(Ok(true)) if is_unreachable => {
-                Err(StanzaError::new(StanzaCondition::RemoteServerNotFound))
-            }
-            Ok(done) => done.map(drop),
-            Err(_) => Err(StanzaError::new(StanzaCondition::InternalServerError)),
+        let failed = |_| Err(StanzaError::new(StanzaCondition::InternalServerError));
+        match (task.await.unwrap_or_else(failed)?, forbidden) {
+            (true, Some(condition)) => Err(StanzaError::new(condition)),
+            _ => Ok(()),
         }
     }
 
@@ -195,19 +199,24 @@ impl Presence {
     }
 
     /// A subscription stanza that came from another server.
-    pub(super) fn arrived_request(
-        from: BareJid,
-        to: BareJid,
+    ///
+    /// # Errors
+    /// It could not be stored.
+    pub(super) async fn arrived_request(
+        self: &Arc<Self>,
+        config: &Arc<Config>,
+        (from, to): (&BareJid, &BareJid),
         request: Request,
         stanza: &Stanza,
-    ) -> Effects {
-        let stanza = stanza.rewrite().from(from.clone()).to(to.clone()).build();
-        Effects(VecDeque::from([Effect::Told {
-            from,
-            to,
-            request,
-            stanza,
-        }]))
+    ) -> Result<(), StanzaError> {
+        let stanza = stanza.rewrite().from(from).to(to).build();
+        let received = self.receive(config, from, to, request, &stanza).await;
+        if let Some(decision) = received.map_err(|error| error.to_error())? {
+            let mut effects = Effects::default();
+            effects.follow(from, to, &decision);
+            self.carry_out(config, effects).await;
+        }
+        Ok(())
     }
 
     /// RFC 6121 §2.5.2: what follows from the removal of an item.
@@ -239,7 +248,10 @@ impl Presence {
                     stanza,
                 } if self.outside.has(&to.to_jid()) => {
                     tracing::debug!(%from, %to, request = request.as_str(), "to another server");
-                    self.outside.keep(stanza).await;
+                    if self.outside.keep(stanza.clone()).await.is_err() {
+                        // The roster says it already: one try is better than none.
+                        self.outside.tell(stanza);
+                    }
                 }
                 Effect::Told {
                     from,

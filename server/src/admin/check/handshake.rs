@@ -17,6 +17,8 @@ use crate::tls::{self, covers};
 
 /// The ALPN of XEP-0368.
 pub const XMPP: &str = "xmpp-client";
+/// The same of servers.
+pub const XMPP_SERVER: &str = "xmpp-server";
 
 /// What a listener shows a client.
 #[derive(Debug, Clone, PartialEq, Eq)]

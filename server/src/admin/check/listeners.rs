@@ -4,14 +4,16 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
+use eider_xmpp::ns;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::finding::{Finding, Kind, Severity, Symptom};
-use super::handshake::{XMPP, handshake};
+use super::handshake::{XMPP, XMPP_SERVER, handshake};
 use crate::admin::protocol::Failure;
 use crate::config::{C2sListener, Config, Listener, TlsMode, WebTls};
+use crate::dns::is_public;
 use crate::tls;
 
 /// How long an answer may take.
@@ -116,6 +118,24 @@ const NO_BROWSERS: Kind = Kind {
     remedy: "ss -ltnp 'sport = :{port}'; end that program or put another port under [[listeners.web]], then restart",
 };
 
+const NO_SERVERS: Kind = Kind {
+    id: "server-port-taken",
+    severity: Severity::Warning,
+    symptom: Symptom::Ports,
+    what: "another program has port {port}, so the server goes without that port for other servers",
+    effect: "people of other servers do not reach anybody here",
+    remedy: "ss -ltnp 'sport = :{port}'; end that program or put another port under [[listeners.s2s]], then restart",
+};
+
+const NO_COMPONENTS: Kind = Kind {
+    id: "component-port-taken",
+    severity: Severity::Warning,
+    symptom: Symptom::Ports,
+    what: "another program has port {port}, so the server goes without its port for components",
+    effect: "gateways cannot connect",
+    remedy: "ss -ltnp 'sport = :{port}'; end that program or put another port under [[listeners.component]], then restart",
+};
+
 const HTTP_OPEN: Kind = Kind {
     id: "http-open",
     severity: Severity::Warning,
@@ -138,6 +158,8 @@ pub const KINDS: &[&Kind] = &[
     &NO_ADDRESS,
     &ONLY_LOOPBACK,
     &NO_BROWSERS,
+    &NO_SERVERS,
+    &NO_COMPONENTS,
     &HTTP_OPEN,
 ];
 
@@ -153,7 +175,10 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
     if !running {
         findings.push(NOT_RUNNING.found(&[]));
     }
-    for (listener, accepting) in config.listeners.of_clients() {
+    for (listener, accepting) in config.listeners.all() {
+        if matches!(listener, Listener::S2s(_)) && !config.federation.enabled {
+            continue;
+        }
         let addresses = accepting.socket_addresses().unwrap_or_default();
         let ipv6_alone = config.listeners.is_ipv6_alone(listener);
         let first = addresses
@@ -166,7 +191,9 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
         // The server starts without the one that nobody has named.
         let is_away = |one: &Finding| [REFUSED.id, MUTE.id, TAKEN.id].contains(&one.id);
         match config.listeners.is_unnamed(listener) && found.iter().any(is_away) {
-            true => findings.push(NO_BROWSERS.found(&[("port", &accepting.port)])),
+            true => findings.extend(
+                without(config, listener).map(|kind| kind.found(&[("port", &accepting.port)])),
+            ),
             false => findings.extend(found),
         }
     }
@@ -193,6 +220,17 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// What it means that the server goes without a listener that nobody has named.
+fn without(config: &Config, listener: Listener) -> Option<&'static Kind> {
+    match listener {
+        Listener::C2s(_) | Listener::Web(_) => Some(&NO_BROWSERS),
+        Listener::S2s(_) => {
+            (config.hosts.iter().any(|host| is_public(&host.name))).then_some(&NO_SERVERS)
+        }
+        Listener::Component(_) => (!config.components.is_empty()).then_some(&NO_COMPONENTS),
+    }
 }
 
 /// An unspecified address is reached over loopback.
@@ -230,11 +268,15 @@ async fn answers(
             WebTls::None => None,
         },
         Listener::S2s(place) => Some(config.listeners.s2s[place].tls),
-        // It speaks to no clients.
-        Listener::Component(_) => return findings,
+        // It says nothing before it is told a component's name.
+        Listener::Component(_) => None,
+    };
+    let speech = match listener {
+        Listener::S2s(_) => (ns::SERVER, XMPP_SERVER),
+        _ => (ns::CLIENT, XMPP),
     };
     for host in &config.hosts {
-        let met = match timeout(ANSWER, meet(mode, address, &host.name, now)).await {
+        let met = match timeout(ANSWER, meet(mode, speech, address, &host.name, now)).await {
             Ok(met) => met,
             Err(_) => Err((&MUTE, "time-out".to_owned())),
         };
@@ -254,9 +296,10 @@ async fn answers(
     findings
 }
 
-/// Connects as a client of the host up to and with TLS, where there is any; what is wrong and why.
+/// Connects to the host with this namespace and ALPN, up to and with TLS where there is any; what is wrong and why.
 async fn meet(
     mode: Option<TlsMode>,
+    (namespace, protocol): (&str, &'static str),
     address: SocketAddr,
     host: &str,
     now: i64,
@@ -270,7 +313,7 @@ async fn meet(
     };
     let name = tls::ascii(host);
     if mode == TlsMode::Starttls {
-        let offered = offers_starttls(&mut stream, &name).await;
+        let offered = offers_starttls(&mut stream, namespace, &name).await;
         if !offered.map_err(because(&MUTE))? {
             return Err((&MUTE, "it does not offer STARTTLS".to_owned()));
         }
@@ -279,7 +322,7 @@ async fn meet(
             return Err((&HANDSHAKE, "STARTTLS is refused".to_owned()));
         }
     }
-    let protocol = (mode == TlsMode::Direct).then_some(XMPP);
+    let protocol = (mode == TlsMode::Direct).then_some(protocol);
     let shown = handshake(stream, &name, protocol).await;
     let (_, shown) = shown.map_err(because(&HANDSHAKE))?;
     match shown.fault(&name, now) {
@@ -289,9 +332,13 @@ async fn meet(
 }
 
 /// Opens a stream (RFC 6120 §4.2) and looks for the offer of STARTTLS in the features.
-async fn offers_starttls(stream: &mut TcpStream, domain: &str) -> io::Result<bool> {
+async fn offers_starttls(
+    stream: &mut TcpStream,
+    namespace: &str,
+    domain: &str,
+) -> io::Result<bool> {
     let header = format!(
-        "<?xml version='1.0'?><stream:stream to='{domain}' version='1.0' xmlns='jabber:client' \
+        "<?xml version='1.0'?><stream:stream to='{domain}' version='1.0' xmlns='{namespace}' \
          xmlns:stream='http://etherx.jabber.org/streams'>"
     );
     stream.write_all(header.as_bytes()).await?;

@@ -15,6 +15,7 @@ pub mod logins;
 pub mod page;
 pub mod proofs;
 mod rights;
+pub mod services;
 pub mod system;
 pub mod uploads;
 pub mod web;
@@ -30,6 +31,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         proofs::KINDS,
         logins::KINDS,
         dns::KINDS,
+        services::KINDS,
         web::KINDS,
         uploads::KINDS,
         database::KINDS,

@@ -11,7 +11,7 @@ const SHARES: u32 = 16;
 
 /// How many shares there are.
 pub fn shares(component: &ExternalComponent) -> u32 {
-    match component.instances {
+    match component.instances() {
         0 => SHARES,
         instances => instances,
     }
@@ -23,7 +23,7 @@ pub fn share(component: &ExternalComponent, from: &Jid, to: &Jid) -> u32 {
     if shares == 1 {
         return 0;
     }
-    let (from, to) = match component.balancing {
+    let (from, to) = match component.balancing() {
         Balancing::Local | Balancing::Random => (from.bare_str(), to.bare_str()),
         Balancing::Source => (from.as_str(), ""),
         Balancing::Destination => ("", to.as_str()),
@@ -60,11 +60,11 @@ pub struct Candidate {
 
 /// The connection that has a share; `None`: the share waits.
 pub fn chosen(component: &ExternalComponent, share: u32, all: &[Candidate]) -> Option<u64> {
-    if component.instances > 0 {
+    if component.instances() > 0 {
         let its = all.iter().find(|one| one.number == share);
         return its.map(|one| one.key);
     }
-    let prefers_local = component.balancing == Balancing::Local;
+    let prefers_local = component.balancing() == Balancing::Local;
     let is_any_local = all.iter().any(|one| one.is_local);
     let fitting = all
         .iter()
@@ -80,11 +80,11 @@ pub fn place<T: Ord>(
     all: &[Candidate],
     heard: impl Fn(&Candidate) -> T,
 ) -> (u32, Option<u64>) {
-    if component.instances == 0 {
+    if component.instances() == 0 {
         return (0, None);
     }
     let is_free = |number: &u32| all.iter().all(|one| one.number != *number);
-    if let Some(free) = (0..component.instances).find(is_free) {
+    if let Some(free) = (0..component.instances()).find(is_free) {
         return (free, None);
     }
     // Mostly it is dead, and nobody knows.
@@ -100,8 +100,8 @@ mod tests {
 
     fn component(balancing: Balancing, instances: u32) -> ExternalComponent {
         ExternalComponent {
-            balancing,
-            instances,
+            balancing: Some(balancing),
+            instances: Some(instances),
             ..ExternalComponent::default()
         }
     }

@@ -15,7 +15,7 @@ use super::Shared;
 use super::stream::{ComponentChannel, handshake, serve_as};
 use crate::config::{Config, ExternalComponent};
 use crate::s2s::channel::{Channel, End};
-use crate::stream::limits_after_login;
+use crate::stream::{limits_after_login, random};
 
 /// Begins to connect wherever the configuration says so and nobody does.
 pub fn begin(shared: &Arc<Shared>, config: &Config) {
@@ -58,13 +58,8 @@ async fn keep(shared: Arc<Shared>, target: (String, String)) {
             address,
             "a component is connected to again soon: {why}"
         );
-        let (first, longest) = (
-            config.federation.pause_seconds,
-            config.federation.pause_max_seconds,
-        );
-        let pause = first.saturating_mul(1 << failures.min(16)).min(longest);
         failures += 1;
-        let pausing = sleep(Duration::from_secs(pause.into()));
+        let pausing = sleep(config.federation.pause(failures, random::chance()));
         if shared.stop.run_until_cancelled(pausing).await.is_none() {
             break;
         }

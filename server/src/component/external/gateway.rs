@@ -117,8 +117,6 @@ struct Inner {
 pub struct Gateway {
     inner: Mutex<Inner>,
     all_bytes: Arc<AtomicUsize>,
-    /// Numbers that the outbox may forget.
-    pub cleared: Mutex<Vec<i64>>,
 }
 
 impl Gateway {
@@ -132,7 +130,6 @@ impl Gateway {
                 left: Instant::now(),
             }),
             all_bytes,
-            cleared: Mutex::default(),
         }
     }
 
@@ -229,7 +226,6 @@ impl Gateway {
     pub fn confirm(&self, written: &Written) {
         let Written { line, waiting } = written;
         line.queue.done(waiting);
-        self.cleared.lock().extend(waiting.outbound.kept);
         if line.let_go(1) {
             let inner = self.inner.lock();
             if inner.places.len() > 1 {

@@ -30,6 +30,7 @@ use self::gateway::Gateway;
 use crate::access::Policy;
 use crate::config::{ConfigWatch, ExternalComponent};
 use crate::metrics::Metrics;
+use crate::s2s::outbox::Cleared;
 use crate::s2s::queue::Bound;
 use crate::sessions::Sessions;
 use crate::sessions::elsewhere::{Arrivals, Outbound};
@@ -65,6 +66,7 @@ struct Shared {
     gateways: Mutex<HashMap<String, Arc<Gateway>, RandomState>>,
     /// Bytes that wait for all of them together.
     bytes: Arc<AtomicUsize>,
+    cleared: Cleared,
     turn: tokio::sync::Mutex<()>,
     /// Components that are connected to from here, each with its address.
     targets: Mutex<BTreeSet<(String, String)>>,
@@ -82,6 +84,7 @@ impl Components {
             parts,
             gateways: Mutex::default(),
             bytes: Arc::default(),
+            cleared: Cleared::default(),
             turn: tokio::sync::Mutex::default(),
             targets: Mutex::default(),
             stop: CancellationToken::new(),
@@ -123,10 +126,7 @@ impl Components {
         self.0.stop.cancel();
         self.0.tasks.close();
         self.0.tasks.wait().await;
-        let gateways = self.0.gateways.lock().clone();
-        for gateway in gateways.values() {
-            self.0.clear(gateway).await;
-        }
+        self.0.cleared.write(&*self.0.parts.storage).await;
     }
 
     /// Done once half of the room for a domain is free.

@@ -1,103 +1,89 @@
 //! What a component sends: from its own addresses alone, on the way of what other servers send
 
-use std::sync::Arc;
-
 use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::{IqType, Kind, Received, Stanza, error_reply};
-use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep_until};
 
 use super::Shared;
 use super::gateway::Place;
-use crate::access::{Meter, Verdict};
-use crate::config::{COMPONENTS, ExternalComponent};
+use crate::config::{COMPONENTS, Config, ExternalComponent};
 use crate::s2s::channel::{End, Reader};
-use crate::s2s::lanes::{Handle, Lanes};
-use crate::sessions::elsewhere::{Arrivals, Outbound};
-
-/// Nothing more is read while so much of what was read is not handled.
-const UNHANDLED_BYTES: usize = 1024 * 1024;
-/// Senders whose stanzas are handled at once.
-const LANES_MAX: usize = 256;
+use crate::s2s::intake::Intake;
+use crate::sessions::elsewhere::Outbound;
 
 /// See the module's documentation.
 pub struct Reading<'a> {
     shared: &'a Shared,
-    component: &'a ExternalComponent,
+    /// As the configuration has it now.
+    component: ExternalComponent,
     place: &'a Place,
-    handle: Box<Handle>,
-    lanes: Lanes,
-    meter: Meter,
-    /// Nothing is read until then: it sends more than its traffic class allows.
-    paused_until: Instant,
+    /// What was read and is not handled yet.
+    pub intake: Intake,
 }
 
 impl<'a> Reading<'a> {
-    pub fn new(
-        shared: &'a Shared,
-        component: &'a ExternalComponent,
-        place: &'a Place,
-    ) -> Reading<'a> {
-        let class = component.class.as_deref().unwrap_or(COMPONENTS);
-        let class = shared.parts.policy.named_class(class);
+    pub fn new(shared: &'a Shared, component: &ExternalComponent, place: &'a Place) -> Reading<'a> {
         Reading {
             shared,
-            component,
+            component: component.clone(),
             place,
-            handle: handle(&shared.parts.arrivals),
-            lanes: Lanes::default(),
-            meter: Meter::new(class, std::time::Instant::now()),
-            paused_until: Instant::now(),
+            intake: Intake::new(shared.parts.arrivals.clone()),
         }
+    }
+
+    /// A reload holds for open streams too: for their names, their secret and their class.
+    fn follow(&mut self, config: &Config) -> Result<(), End> {
+        let now = config.component(&self.component.name);
+        let now = now.filter(|now| now.name == self.component.name);
+        let now = now.ok_or(StreamCondition::HostGone)?;
+        if now.secret != self.component.secret {
+            let text = "the secret is another one now";
+            return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
+        }
+        let class = now.class.as_deref().unwrap_or(COMPONENTS);
+        self.intake
+            .set_class(self.shared.parts.policy.named_class(class));
+        self.component = now.clone();
+        Ok(())
     }
 
     /// Reads until the stream ends.
     pub async fn run<T: AsyncRead + AsyncWrite + Unpin>(&mut self, reader: &mut Reader<T>) -> End {
+        let mut config = self.shared.parts.config.clone();
+        config.mark_changed();
         loop {
-            let is_busy = self.lanes.bytes() >= UNHANDLED_BYTES || self.lanes.busy() >= LANES_MAX;
-            let reads = !is_busy && self.paused_until <= Instant::now();
+            let now = Instant::now();
+            let (reads, paused) = (self.intake.has_room(now), self.intake.paused_until());
             tokio::select! {
-                received = reader.received(), if reads => {
-                    let taken = match received {
-                        Ok(Received::Stanza(stanza)) => self.on_stanza(stanza),
-                        Ok(Received::Other(_)) => Err(StreamCondition::UnsupportedStanzaType.into()),
-                        Err(end) => Err(end),
-                    };
-                    let bytes = std::mem::take(&mut reader.bytes);
-                    if let Err(end) = taken.and_then(|()| self.charge(bytes)) {
+                biased;
+                Ok(()) = config.changed() => {
+                    let now = config.borrow_and_update().clone();
+                    if let Err(end) = self.follow(&now) {
                         return end;
                     }
                 }
-                () = self.lanes.next(&*self.handle) => {}
-                () = sleep_until(self.paused_until), if !is_busy && !reads => {}
+                () = self.intake.lanes.next() => {}
+                received = reader.received(), if reads => {
+                    let bytes = std::mem::take(&mut reader.bytes);
+                    if let Err(end) = received.and_then(|received| self.on_read(received, bytes)) {
+                        return end;
+                    }
+                }
+                () = sleep_until(paused.unwrap_or(now)), if paused.is_some() => {}
             }
         }
     }
 
-    /// What is under way when the stream ends is not left half done.
-    pub async fn handle_all(&mut self) {
-        while self.lanes.busy() > 0 {
-            self.lanes.next(&*self.handle).await;
-        }
-    }
-
-    fn charge(&mut self, bytes: u64) -> Result<(), End> {
+    fn on_read(&mut self, received: Received, bytes: u64) -> Result<(), End> {
+        let Received::Stanza(stanza) = received else {
+            return Err(StreamCondition::UnsupportedStanzaType.into());
+        };
+        self.on_stanza(stanza)?;
         let now = Instant::now();
         *self.place.heard.lock() = now;
-        match self.meter.take(bytes, 1, now.into_std()) {
-            Verdict::Go => {}
-            Verdict::Wait(time) => {
-                self.shared.parts.metrics.refused("traffic");
-                self.paused_until = now + time;
-            }
-            Verdict::Disconnect => {
-                let over = StreamError::new(StreamCondition::PolicyViolation);
-                return Err(over.limit("traffic").into());
-            }
-        }
-        Ok(())
+        self.intake.charge(bytes, now, &self.shared.parts.metrics)
     }
 
     /// XEP-0114 §3: both addresses are there, and the sender is the component's.
@@ -110,7 +96,7 @@ impl<'a> Reading<'a> {
         if stanza.to().is_none() {
             self.refuse(from, &stanza);
         } else if !self.answers_question(&stanza) {
-            self.lanes.push(stanza, &*self.handle);
+            self.intake.lanes.push(stanza);
         }
         Ok(())
     }
@@ -147,12 +133,4 @@ impl<'a> Reading<'a> {
         }
         is_asked
     }
-}
-
-fn handle(arrivals: &Arc<dyn Arrivals>) -> Box<Handle> {
-    let arrivals = arrivals.clone();
-    Box::new(move |stanza: Stanza| -> BoxFuture<'static, ()> {
-        let arrivals = arrivals.clone();
-        Box::pin(async move { arrivals.arrive(stanza).await })
-    })
 }

@@ -22,9 +22,7 @@ use crate::config::{Config, ExternalComponent, Secret};
 use crate::s2s::channel::{Channel, End};
 use crate::stream::{Bytes, limits_after_login, limits_before_login, random};
 
-/// What was read is handled though the stream has ended, within this time.
-const LAST_STANZAS: Duration = Duration::from_secs(5);
-/// A component may take so long to confirm what it has when the server stops, and to take the end of its stream.
+/// A component may take so long to confirm what it has when the server stops.
 const LAST_WORDS: Duration = Duration::from_secs(2);
 
 /// A connection that a component has made.
@@ -81,7 +79,10 @@ pub async fn serve(shared: Arc<Shared>, accepted: Accepted) {
         }
         Err(end) => {
             tracing::warn!(%peer, "a component was not let in: {end}");
-            close(&shared, &mut channel, &end).await;
+            channel
+                .writer
+                .close_after(&end, &shared.parts.metrics)
+                .await;
         }
     }
 }
@@ -94,18 +95,10 @@ pub async fn serve_as(
     from: (SocketAddr, bool),
 ) {
     let end = run(shared, component, &mut channel, from).await;
-    close(shared, &mut channel, &end).await;
-}
-
-async fn close(shared: &Shared, channel: &mut ComponentChannel, end: &End) {
-    let error = match end {
-        End::Wrong(error) => {
-            shared.parts.metrics.stream_error(error);
-            Some(error)
-        }
-        End::Closed | End::Told(_) | End::Broken(_) => None,
-    };
-    let _ = timeout(LAST_WORDS, channel.writer.close(error)).await;
+    channel
+        .writer
+        .close_after(&end, &shared.parts.metrics)
+        .await;
 }
 
 /// Header and handshake: who it is.
@@ -187,7 +180,7 @@ async fn run(
     };
     tracing::info!(%peer, name, "a component has left: {end}");
     gateway.leave(&place, writing.unconfirmed());
-    let _ = timeout(LAST_STANZAS, reading.handle_all()).await;
+    reading.intake.handle_all().await;
     end
 }
 

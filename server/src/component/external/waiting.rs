@@ -17,6 +17,13 @@ const LOOK: Duration = Duration::from_secs(1);
 
 /// Sees to what no connection does, for as long as the server runs.
 pub async fn look_after(shared: Arc<Shared>) {
+    tokio::select! {
+        () = shared.cleared.run(&*shared.parts.storage) => {}
+        () = look(&shared) => {}
+    }
+}
+
+async fn look(shared: &Arc<Shared>) {
     let mut looks = interval(LOOK);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut config = shared.parts.config.clone();
@@ -27,12 +34,11 @@ pub async fn look_after(shared: Arc<Shared>) {
             () = shared.stop.cancelled() => return,
         }
         let now = config.borrow_and_update().clone();
-        connecting::begin(&shared, &now);
+        connecting::begin(shared, &now);
         let gateways = shared.gateways.lock().clone();
         for (name, gateway) in gateways {
             let component = now.component(&name).filter(|one| one.name == name);
             shared.look_at(&now, component, &gateway).await;
-            shared.clear(&gateway).await;
             let is_idle = gateway.forget_idle();
             if is_idle && component.is_none() {
                 shared.gateways.lock().remove(&name);
@@ -54,7 +60,7 @@ impl Shared {
             }
             let error = StanzaError::new(StanzaCondition::RemoteServerNotFound);
             for line in gateway.all_lines() {
-                self.give_up(gateway, &line, &error, |_| true).await;
+                self.give_up(&line, &error, |_| true).await;
             }
             return;
         };
@@ -63,12 +69,12 @@ impl Shared {
             .text("the component is not connected");
         let patience = Duration::from_secs(config.federation.message_seconds.into());
         for line in gateway.lines_of_nobody(component) {
-            self.read_outbox(config, component, gateway, &line).await;
+            self.read_outbox(config, component, &line).await;
             let is_over = |kept: bool, age: Duration| match kept {
                 true => age >= patience,
                 false => age >= RETURN,
             };
-            let give_up = self.give_up(gateway, &line, &error, |one| {
+            let give_up = self.give_up(&line, &error, |one| {
                 is_over(one.outbound.kept.is_some(), one.since.elapsed())
             });
             give_up.await;
@@ -76,57 +82,26 @@ impl Shared {
     }
 
     /// Returns to their senders what `over` holds for.
-    async fn give_up(
-        &self,
-        gateway: &Gateway,
-        line: &Line,
-        error: &StanzaError,
-        over: impl Fn(&Waiting) -> bool,
-    ) {
-        for waiting in line.queue.give_up(|one, _| over(one)) {
-            let number = waiting.outbound.kept;
-            let arrivals = &self.parts.arrivals;
-            arrivals.returned(waiting.outbound, error.clone()).await;
-            // Only now: whoever dies before this tells it again.
-            gateway.cleared.lock().extend(number);
-        }
+    async fn give_up(&self, line: &Line, error: &StanzaError, over: impl Fn(&Waiting) -> bool) {
+        let given_up = line.queue.give_up(|one, _| over(one));
+        outbox::give_back(&*self.parts.arrivals, &self.cleared, given_up, error).await;
     }
 
-    /// Messages that did not fit into memory, or that an earlier run has left. False where they could not be read.
+    /// Messages that did not fit into memory, or that an earlier run has left.
     pub(super) async fn read_outbox(
         &self,
         config: &Config,
         component: &ExternalComponent,
-        gateway: &Gateway,
         line: &Line,
-    ) -> bool {
+    ) {
         let Some(from) = line.queue.stored_from(Bound::of(&config.federation)) else {
-            return true;
+            return;
         };
         let pair = (line.from.as_str(), line.to.as_str());
-        match outbox::read(&*self.parts.storage, pair, from).await {
-            Ok(page) => {
-                gateway.cleared.lock().extend(page.broken);
-                let found = page.found.into_iter();
-                let its = found.filter(|one| line.has(component, one)).collect();
-                line.queue.refill(its, page.next, page.complete);
-                true
-            }
-            Err(error) => {
-                tracing::warn!(%error, "the outbox is read later");
-                false
-            }
-        }
-    }
-
-    /// Has the outbox forget what is confirmed or was returned.
-    pub(super) async fn clear(&self, gateway: &Gateway) {
-        let numbers = std::mem::take(&mut *gateway.cleared.lock());
-        if !numbers.is_empty()
-            && let Err(error) = self.parts.storage.outbox_clear(&[], &numbers).await
-        {
-            tracing::warn!(%error, "the outbox forgets what is delivered later");
-            gateway.cleared.lock().extend(numbers);
+        if let Some(page) = outbox::read(&*self.parts.storage, &self.cleared, pair, from).await {
+            let found = page.found.into_iter();
+            let its = found.filter(|one| line.has(component, one)).collect();
+            line.queue.refill(its, page.next, page.complete);
         }
     }
 }

@@ -14,13 +14,9 @@ use super::Shared;
 use super::gateway::{Gateway, Place, Written};
 use super::trusted::{announcements, presence_for};
 use crate::config::Config;
-use crate::s2s::channel::{End, Writer};
+use crate::s2s::channel::{End, WRITE_HIGH_BYTES, Writer};
+use crate::s2s::outbox::RETRY;
 use crate::stream::random;
-
-/// More than this waiting to be written is written first.
-const WRITE_HIGH_BYTES: usize = 32 * 1024;
-/// An outbox that could not be read is tried again after this time.
-const RETRY: Duration = Duration::from_secs(2);
 
 /// What the component was asked.
 struct Asked {
@@ -103,6 +99,10 @@ impl<'a> Writing<'a> {
     ) -> Result<(), End> {
         let config = self.shared.parts.config.borrow().clone();
         self.announce(&config, writer);
+        // Whether it answers has to be known before its silence can say that it is dead.
+        if let Some(host) = config.hosts.first() {
+            self.ping(writer, &host.name, self.name);
+        }
         let component = config.component(self.name);
         let Some(component) = component.filter(|one| one.privileges.presence) else {
             return Ok(());
@@ -202,9 +202,7 @@ impl<'a> Writing<'a> {
             return;
         };
         for line in self.gateway.lines_of(component, self.place) {
-            self.shared
-                .read_outbox(config, component, self.gateway, &line)
-                .await;
+            self.shared.read_outbox(config, component, &line).await;
             while writer.waiting() < WRITE_HIGH_BYTES
                 && let Some(waiting) = line.take(self.place.key())
             {
@@ -227,8 +225,18 @@ impl<'a> Writing<'a> {
             // Nothing among it is missed if it is lost.
             return self.confirm(self.written);
         }
+        let line = first.line.clone();
+        self.ping(writer, &line.from, &line.to);
+    }
+
+    fn ping<T: AsyncRead + AsyncWrite + Unpin>(
+        &mut self,
+        writer: &mut Writer<T>,
+        from: &str,
+        to: &str,
+    ) {
         let id = random::token::<12>(&SystemRandom::new());
-        let ping = ping::request(&id, &first.line.from, &first.line.to);
+        let ping = ping::request(&id, from, to);
         writer.send(ping.as_bytes());
         *self.place.asked.lock() = Some(id);
         self.asked = Some(Asked {
@@ -266,6 +274,9 @@ impl<'a> Writing<'a> {
             && let Some(confirmed) = self.unconfirmed.pop_front()
         {
             self.gateway.confirm(&confirmed);
+            if let Some(number) = confirmed.waiting.outbound.kept {
+                self.shared.cleared.add(number);
+            }
         }
     }
 

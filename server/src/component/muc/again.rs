@@ -33,6 +33,15 @@ pub struct Earlier {
     told: Stanza,
 }
 
+/// A client, and since when it may say something again: somebody of another server stays who it is, however often its stream
+/// breaks.
+pub type Sayer = (u64, Option<Resumable>);
+
+/// Of a message.
+pub fn sayer(ask: &Ask, failed: &[Resumable]) -> Sayer {
+    (ask.from.key, failed.first().copied())
+}
+
 impl Task {
     /// What everybody got when this was said first, where its sender has said it before. Each is recognised once.
     pub(super) async fn said_before(
@@ -40,7 +49,7 @@ impl Task {
         ask: &Ask,
         failed: &[Resumable],
     ) -> Result<Option<Stanza>, eider_storage::Error> {
-        let session = ask.from.key;
+        let session = sayer(ask, failed);
         if !self.earlier.contains_key(&session) {
             let earlier = self.read_earlier(ask).await?;
             if self.earlier.len() == CLIENTS_MAX {
@@ -104,9 +113,9 @@ impl Task {
         match first {
             Ok(first) => {
                 self.shared.metrics.resends_recognised.inc();
-                first
-                    .into_iter()
-                    .for_each(|told| here::answer(&ask.from, told));
+                if let Some(told) = first {
+                    here::answer(&ask.from, told);
+                }
             }
             Err(error) => out.refuse(ask, &storage_error(&error)),
         }

@@ -66,8 +66,8 @@ impl<'a> Missed<'a> {
 }
 
 impl Task {
-    /// Says who was away when this was said; what is to be posted for it.
-    pub(super) fn report(&self, message: &Stanza, position: i64, at: Timestamp) -> Effects {
+    /// Says who was away when this was said; what is to be posted for it, to those who would have heard it inside.
+    pub(super) async fn report(&self, message: &Stanza, position: i64, at: Timestamp) -> Effects {
         let Known::Room(room) = &self.known else {
             return Effects::default();
         };
@@ -78,11 +78,17 @@ impl Task {
             at,
         };
         let who = self.shared.who_was_away.iter();
-        let letters = who.flat_map(|one| one.said(&missed));
-        Effects(
-            letters
-                .map(|letter| Effect::Post(Box::new(letter)))
-                .collect(),
-        )
+        let letters: Vec<Letter> = who.flat_map(|one| one.said(&missed)).collect();
+        let mut out = Effects::default();
+        for letter in letters {
+            let account = letter.to.bare();
+            let known = self.shared.facts.load(&account).await.unwrap_or_default();
+            let blocks =
+                known.is_some_and(|facts| message.from().is_some_and(|by| facts.blocks(by)));
+            if !blocks && self.shared.banned(&account, self.jid.domain()).is_none() {
+                out.0.push(Effect::Post(Box::new(letter)));
+            }
+        }
+        out
     }
 }

@@ -189,6 +189,9 @@ impl Task {
     /// A client had no room for something: it reads on once it has. One whose session has ended does where that is resumed
     /// after a restart.
     fn fall_behind(&mut self, to: &Arc<SessionHandle>, heard: Heard, refused: Refused) {
+        if refused == Refused::Closed {
+            self.lose(to);
+        }
         if let Some(room) = self.room() {
             room.hear(to.key, Hearing::Behind(heard));
         }
@@ -268,6 +271,8 @@ impl Task {
                 RETRY
             };
             self.read_on(to.clone(), heard, pause);
+        } else if self.is_visitor(to) {
+            return self.apply(Event::Lost(to.clone()));
         }
         Effects::default()
     }

@@ -15,17 +15,15 @@ use crate::metrics::Metrics;
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::{Delivery, Refused};
 
-/// What a client has asked for.
-pub fn answer(to: &Arc<SessionHandle>, stanza: Stanza) {
+/// What a client has asked for. False where it could not be told.
+pub fn answer(to: &Arc<SessionHandle>, stanza: Stanza) -> bool {
     forget_address(to, &stanza);
-    let _ = to.mailbox.push(Delivery::answer(stanza));
+    to.mailbox.push(Delivery::answer(stanza)).is_ok()
 }
 
-/// Shows who enters what others have said, but nothing of those that it blocks: it would not see them go either.
-pub async fn show(to: &Arc<SessionHandle>, stanza: Stanza, facts: &AccountFacts) {
-    if !(to.may_block() && blocks(facts, to, &stanza).await) {
-        answer(to, stanza);
-    }
+/// Who enters is shown what others have said, but nothing of those that it blocks: it would not see them go either.
+pub async fn is_shown(to: &SessionHandle, stanza: &Stanza, facts: &AccountFacts) -> bool {
+    !(to.may_block() && blocks(facts, to, stanza).await)
 }
 
 /// Whether by this somebody is not inside any more.

@@ -72,12 +72,6 @@ impl History {
         }
     }
 
-    /// Whether a message of this id was reflected lately.
-    pub fn has(&self, id: &str) -> bool {
-        let mut ids = self.said.iter().rev().map(|said| said.stanza.id());
-        ids.any(|said| said.as_deref() == Some(id))
-    }
-
     /// The newest that fit all of what is wanted, oldest first.
     pub fn wanted(&self, wanted: &HistoryWanted, now: Timestamp) -> Vec<Stanza> {
         let since = wanted.since.unwrap_or(i64::MIN);

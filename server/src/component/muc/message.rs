@@ -1,5 +1,8 @@
 //! XEP-0045 §7.4, §7.5, §8.1: what is said to all, to one, and the subject.
 
+use std::collections::VecDeque;
+use std::hash::BuildHasher as _;
+
 use eider_storage::Timestamp;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
@@ -7,6 +10,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::muc::{Affiliation, Role, user};
 use eider_xmpp::payload::{hints, stanza_id};
 use eider_xmpp::stanza::{Child, MessageType, Stanza};
+use foldhash::fast::FixedState;
 use smallvec::SmallVec;
 
 use super::change::{Change, Lasting};
@@ -22,6 +26,30 @@ use crate::account::message::Message;
 pub(super) fn is_subject(stanza: &Stanza) -> bool {
     let has = |name| stanza.has(name, ns::CLIENT);
     has("subject") && !has("body") && !has("thread") && !stanza.has("retract", ns::RETRACTION)
+}
+
+/// Private messages that are remembered.
+const WHISPERED_MAX: usize = 256;
+
+/// The last private messages, by who got them and their ids: by that alone an error tells what it answers.
+#[derive(Default)]
+pub(super) struct Whispered(VecDeque<u64>);
+
+impl Whispered {
+    fn name(client: u64, message: &Stanza) -> u64 {
+        FixedState::default().hash_one((client, message.id()))
+    }
+
+    fn note(&mut self, client: u64, message: &Stanza) {
+        if self.0.len() == WHISPERED_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back(Whispered::name(client, message));
+    }
+
+    fn has(&self, client: u64, error: &Stanza) -> bool {
+        self.0.contains(&Whispered::name(client, error))
+    }
 }
 
 impl Room {
@@ -123,7 +151,7 @@ impl Room {
 
     /// §7.5: to every client of the other occupant.
     fn whisper(
-        &self,
+        &mut self,
         ask: &Ask,
         own: Option<Box<Message>>,
         nick: &str,
@@ -142,6 +170,9 @@ impl Room {
         let mut clients: SmallVec<[_; 1]> =
             target.clients.iter().map(|c| c.handle.clone()).collect();
         clients.sort_by_key(|handle| !handle.has_stream());
+        for client in &clients {
+            self.whispered.note(client.key, &ask.stanza);
+        }
         let first = clients.remove(0);
         let letter = Letter {
             stanza: said,
@@ -160,8 +191,7 @@ impl Room {
         let Some(speaker) = self.occupants.of(ask.from.key) else {
             return;
         };
-        let id = ask.stanza.id();
-        if id.is_some_and(|id| self.history.has(&id)) {
+        if !self.whispered.has(ask.from.key, &ask.stanza) {
             if is_unreachable(&ask.stanza) {
                 self.lost(&ask.from, out);
             }

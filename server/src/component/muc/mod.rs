@@ -38,6 +38,7 @@ mod slow_mode;
 mod task;
 #[cfg(test)]
 mod tests;
+mod visitors;
 
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 

@@ -81,6 +81,9 @@ impl Task {
             .await;
         fault::reached(Point::RoomLoaded);
         self.known = Known::Room(Box::new(room));
+        if clients.iter().any(|client| self.is_visitor(client)) {
+            self.visitors_changed();
+        }
         Ok(news)
     }
 

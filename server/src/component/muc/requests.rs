@@ -72,10 +72,12 @@ impl Room {
         if holder.is_some_and(|holder| holder != account.as_str()) {
             return Err(refuse(StanzaCondition::Conflict));
         }
+        // Admins decide on who could not enter by itself: members are told what mentions them.
+        let is_inside = self.occupants.of(ask.from.key).is_some();
+        let lacks_password = self.config.password.is_some() && !is_inside;
         let entry = Entry {
             affiliation: affiliation.max(Affiliation::Member),
-            // Into a members-only room admins let people.
-            pending: !is_known && self.config.members_only,
+            pending: !is_known && (self.config.members_only || lacks_password),
             nick: Some(nick.to_owned()),
             ..Entry::none_of(entry)
         };

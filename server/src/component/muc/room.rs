@@ -25,6 +25,7 @@ use super::config::RoomConfig;
 use super::hearing::{Heard, Notes};
 use super::history::{History, delayed};
 use super::iq::Passed;
+use super::message::Whispered;
 use super::moderation::Retraction;
 use super::occupant::{Client, Forms, Occupant, Occupants};
 use super::pace::Pace;
@@ -224,6 +225,7 @@ pub struct Room {
     /// It is destroyed.
     pub(super) is_over: bool,
     pub(super) passed: Passed,
+    pub(super) whispered: Whispered,
     /// When the forms of presences were forgotten.
     rested_at: Timestamp,
     pace: Pace,
@@ -260,6 +262,7 @@ impl Room {
             is_new: false,
             is_over: false,
             passed: Passed::default(),
+            whispered: Whispered::default(),
             rested_at: Timestamp::default(),
             pace: Pace::default(),
             bounds,

@@ -434,8 +434,15 @@ impl Shared {
         let (Some(payload), Some(routes)) = (payload, self.routes()) else {
             return;
         };
+        let stanza = ask.stanza.addressed(&from, &account.to_jid());
+        if self.outside.has(&account.to_jid()) {
+            let answer = self.outside.ask(|id| stanza.rewrite().id(id).build()).await;
+            // The rest of an error may say whose it is.
+            let plain = |error: StanzaError| StanzaError::new(error.condition);
+            return self.answer(ask, answer.map_err(plain));
+        }
         let request = Request {
-            stanza: ask.stanza.addressed(&from, &account.to_jid()),
+            stanza,
             payload,
             set: request_kind(&ask.stanza).unwrap_or_default(),
             from,

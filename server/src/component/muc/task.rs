@@ -15,9 +15,9 @@ use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
-use super::again::Earlier;
+use super::again::{Earlier, Sayer, sayer};
 use super::catching_up::Lacked;
 use super::change::{Change, Lasting};
 use super::closing::Inside;
@@ -88,6 +88,7 @@ pub(super) enum Known {
 enum Next {
     Job(Job),
     Committed(Result<Stored, oneshot::error::RecvError>),
+    Visitors,
     Pause,
     Close,
 }
@@ -122,7 +123,9 @@ pub struct Task {
     /// How far everybody was before what is being told.
     pub(super) telling: Option<Heard>,
     /// What clients that may send something again have said before, by their sessions.
-    pub(super) earlier: HashMap<u64, Vec<Earlier>>,
+    pub(super) earlier: HashMap<Sayer, Vec<Earlier>>,
+    /// When to store who of other servers is inside.
+    pub(super) note_visitors_at: Option<Instant>,
 }
 
 impl Task {
@@ -143,6 +146,7 @@ impl Task {
             is_off: false,
             telling: None,
             earlier: HashMap::new(),
+            note_visitors_at: None,
         }
     }
 
@@ -170,6 +174,7 @@ impl Task {
             }
             Next::Job(job) => self.held = Some(job),
             Next::Committed(answer) => self.committed(answer).await,
+            Next::Visitors => self.note_visitors().await,
             Next::Pause if self.pause().await => return Step::End,
             Next::Pause => {}
             Next::Close => return Step::Close,
@@ -182,7 +187,7 @@ impl Task {
     fn overlaps(&self, what: &What) -> bool {
         let ask = match what {
             What::Event(Event::Asked(ask, _)) => ask,
-            What::Again(ask, ..) if self.earlier.contains_key(&ask.from.key) => ask,
+            What::Again(ask, _, failed) if self.earlier.contains_key(&sayer(ask, failed)) => ask,
             _ => return false,
         };
         ask.stanza.kind() == Kind::Message
@@ -205,6 +210,10 @@ impl Task {
         {
             return Next::Job(job);
         }
+        let visitors_at = self.note_visitors_at;
+        if visitors_at.is_some_and(|at| at <= Instant::now()) {
+            return Next::Visitors;
+        }
         let may_take = self.held.is_none() && self.committing.len() < COMMITTING_MAX;
         let is_waiting = !self.committing.is_empty();
         let first = self.committing.front_mut();
@@ -219,6 +228,7 @@ impl Task {
             answer = committed => Next::Committed(answer),
             job = self.jobs.recv(), if may_take => job.map_or(Next::Close, Next::Job),
             () = self.shared.closing.cancelled(), if !is_waiting => Next::Close,
+            () = sleep_until(visitors_at.unwrap_or(self.said_at)), if visitors_at.is_some() => Next::Visitors,
             () = tokio::time::sleep(PAUSE), if !is_waiting => Next::Pause,
             Ok(()) = self.reloads.changed(), if !is_waiting => Next::Pause,
         }
@@ -382,8 +392,12 @@ impl Task {
         done: &mut Option<oneshot::Sender<Stored>>,
     ) -> Effects {
         match effect {
-            Effect::Answer(to, stanza) => here::answer(&to, stanza),
-            Effect::Show(to, stanza) => here::show(&to, stanza, &self.shared.facts).await,
+            Effect::Answer(to, stanza) => self.answer(&to, stanza),
+            Effect::Show(to, stanza) => {
+                if here::is_shown(&to, &stanza, &self.shared.facts).await {
+                    self.answer(&to, stanza);
+                }
+            }
             Effect::Send(to, stanza) if stanza.kind() == Kind::Iq => {
                 if let Some(event) = here::request(&to, stanza) {
                     return self.apply(event);
@@ -397,11 +411,7 @@ impl Task {
             {
                 self.put_off(&to);
             }
-            Effect::Send(to, stanza) => {
-                if let Err(refused) = here::send(&to, stanza) {
-                    self.missed(&to, refused);
-                }
-            }
+            Effect::Send(to, stanza) => self.send(&to, stanza),
             Effect::Tell(frame) => return self.tell(&frame).await,
             Effect::Read(to, heard) => self.read_on(to, heard, Duration::ZERO),
             Effect::Commit(stanza, _, false) if self.committing.is_empty() => {
@@ -431,7 +441,7 @@ impl Task {
                 }
             }
             Effect::Retract(retraction) => return self.retract(*retraction, done).await,
-            Effect::Report(said, position, at) => return self.report(&said, position, at),
+            Effect::Report(said, position, at) => return self.report(&said, position, at).await,
         }
         Effects::default()
     }

@@ -55,6 +55,11 @@ impl Carrier for Shared {
             return true;
         }
         if only_there || message.message_type() == MessageType::Headline {
+            if self.outside.has(to) {
+                // Who is there, its own server knows.
+                self.outside.tell(message.rewrite().to(to.clone()).build());
+                return true;
+            }
             let there = self.there(to);
             let (Some(first), Some(service)) = (there.first(), message.from()) else {
                 return true;

@@ -65,6 +65,7 @@ pub struct Shared {
     pub(super) pep: Arc<Pep>,
     pub(super) sessions: Arc<Sessions>,
     pub(super) facts: Arc<AccountFacts>,
+    pub(super) outside: Arc<Outside>,
     pub(super) post: Post,
     pub(super) rooms: Rooms,
     /// Subscribers are to be told something.
@@ -102,7 +103,12 @@ impl PubsubServices {
             outside,
             rooms,
         } = parts;
-        let pipeline = Pipeline::new(sessions.clone(), facts.clone(), rosters.clone(), outside);
+        let pipeline = Pipeline::new(
+            sessions.clone(),
+            facts.clone(),
+            rosters.clone(),
+            outside.clone(),
+        );
         let post = Post {
             config: config.clone(),
             pipeline,
@@ -112,6 +118,7 @@ impl PubsubServices {
             writer,
         };
         PubsubServices(Arc::new(Shared {
+            outside,
             config,
             pep,
             sessions,

@@ -28,6 +28,8 @@ enum Stored {
     Id = 2,
     /// An origin-id, and the readable body.
     OriginId = 3,
+    /// Not sent by the account, but to it from another server.
+    Arrived = 4,
 }
 
 /// What an origin-id names.
@@ -157,6 +159,24 @@ pub fn resend_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<
         }
     }
     Some(ResendKey { account, key, at })
+}
+
+/// What a message of another server is known by: sender, addressee, id and payload.
+pub fn arrived(stanza: &Stanza) -> Option<Key> {
+    id_digest(stanza, jid_digest(stanza.from()?.as_str())).map(short)
+}
+
+/// The same for an account that does not archive it.
+pub fn arrival_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<ResendKey> {
+    let mut key = vec![Stored::Arrived as u8];
+    key.extend(arrived(stanza)?.get().to_be_bytes());
+    Some(ResendKey { account, key, at })
+}
+
+/// Reads that back; `None` for a key of what the account has sent.
+pub fn stored_arrival(stored: &ResendKey) -> Option<Key> {
+    let key = stored.key.strip_prefix(&[Stored::Arrived as u8])?;
+    Key::new(u64::from_be_bytes(key.try_into().ok()?))
 }
 
 /// An empty one names nothing.

@@ -7,6 +7,7 @@ use crate::error::{StanzaCondition, StanzaError};
 use crate::jid::Jid;
 use crate::ns;
 use crate::payload::data_forms::Form;
+use crate::stanza::Stanza;
 
 /// What an entity is.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -141,6 +142,17 @@ impl Item {
             .with_attr_opt("node", self.node.as_deref())
             .with_attr_opt("name", self.name.as_deref())
     }
+}
+
+/// Asks somebody what it is, or one of its nodes.
+pub fn request(id: &str, from: &str, to: &str, node: Option<&str>) -> Stanza {
+    let request = Element::new("iq", ns::CLIENT)
+        .with_attr("type", "get")
+        .with_attr("id", id)
+        .with_attr("from", from)
+        .with_attr("to", to)
+        .with_child(Element::new("query", ns::DISCO_INFO).with_attr_opt("node", node));
+    Stanza::from_element(&request)
 }
 
 /// A `disco#items` answer.

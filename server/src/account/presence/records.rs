@@ -1,0 +1,153 @@
+//! Session records: who is shown as available elsewhere. Contacts and rooms there outlive a crash of this server, so the next run
+//! tells them of people who do not come back.
+//!
+//! Only sessions that somebody elsewhere sees have a record, and nobody waits for it: it is written behind, as it is by then.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use eider_storage::{AccountId, SessionRecord};
+use eider_xmpp::jid::Jid;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::sleep;
+
+use super::{Presence, unavailable_of};
+use crate::sessions::SessionHandle;
+
+/// Between two commits.
+const GATHER: Duration = Duration::from_millis(250);
+/// After this time a database that did not answer is asked again.
+const RETRY: Duration = Duration::from_secs(2);
+/// Records that are read or written at once.
+const PAGE: usize = 1_000;
+
+/// Records that may be other than stored.
+#[derive(Default)]
+pub(super) struct Records {
+    changed: Mutex<HashMap<Jid, AccountId>>,
+    news: Notify,
+}
+
+impl Records {
+    /// Somebody elsewhere sees this session from now on, or no longer.
+    pub(super) fn note(&self, session: &SessionHandle) {
+        if let Some(account) = session.account {
+            session.set_recorded();
+            self.change(session.full.clone(), account);
+        }
+    }
+
+    fn change(&self, jid: Jid, account: AccountId) {
+        self.changed.lock().insert(jid, account);
+        self.news.notify_one();
+    }
+}
+
+impl Presence {
+    /// The records that earlier runs have left. To be read before any client comes: its own would take their place.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn left_records(&self) -> Result<Vec<SessionRecord>, eider_storage::Error> {
+        let mut all: Vec<SessionRecord> = Vec::new();
+        loop {
+            let page = self
+                .storage
+                .session_records(all.last(), PAGE as u32)
+                .await?;
+            if page.is_empty() {
+                return Ok(all);
+            }
+            all.extend(page);
+        }
+    }
+
+    /// Writes records as they change.
+    pub(super) async fn write_records(&self) {
+        loop {
+            self.records.news.notified().await;
+            let changed: Vec<_> = self.records.changed.lock().drain().collect();
+            for some in changed.chunks(PAGE) {
+                let (mut kept, mut removed) = (Vec::new(), Vec::new());
+                for (jid, account) in some {
+                    match self.record_of(jid, *account) {
+                        (record, true) => kept.push(record),
+                        (record, false) => removed.push(record),
+                    }
+                }
+                while let Err(error) = self.storage.session_records_set(&kept, &removed).await {
+                    tracing::warn!(%error, "session records are written later");
+                    sleep(RETRY).await;
+                }
+            }
+            sleep(GATHER).await;
+        }
+    }
+
+    /// The record of a full JID as it is now, and whether anybody may see it.
+    fn record_of(&self, jid: &Jid, account: AccountId) -> (SessionRecord, bool) {
+        let session = jid.to_full().and_then(|full| self.sessions.find(&full));
+        let session = session.filter(|session| session.account == Some(account));
+        let directed = session.iter().flat_map(|session| session.directed());
+        let directed = directed.filter(|to| self.outside.has(to));
+        let record = SessionRecord {
+            account,
+            resource: jid.resource().unwrap_or_default().to_owned(),
+            bare: jid.bare_str().to_owned(),
+            directed: directed.map(|to| to.as_str().to_owned()).collect(),
+        };
+        let is_available = session.as_ref().is_some_and(|one| one.presence().is_some());
+        let is_seen = is_available || !record.directed.is_empty();
+        if let Some(session) = session.filter(|_| is_seen) {
+            session.set_recorded();
+        }
+        (record, is_seen)
+    }
+
+    /// Once clients have had their time to come back, whoever saw one that has not is told.
+    pub(super) async fn tell_of_left(&self, left: Vec<SessionRecord>) {
+        let seconds = self.config.borrow().federation.return_seconds;
+        sleep(Duration::from_secs(seconds.into())).await;
+        for record in left {
+            let Ok(jid) = Jid::parse(&format!("{}/{}", record.bare, record.resource)) else {
+                continue;
+            };
+            let own = loop {
+                match self.stored(&jid.bare()).await {
+                    Ok(own) => break own,
+                    Err(_) => sleep(RETRY).await,
+                }
+            };
+            // Who has the name anew has other contacts.
+            let is_its = own
+                .facts
+                .as_ref()
+                .is_some_and(|facts| facts.id == record.account);
+            let contacts = own.contacts.iter().filter(|one| is_its && one.state.from());
+            let contacts = contacts.map(|one| (one.jid.to_jid(), true));
+            let directed = record.directed.iter().filter_map(|to| Jid::parse(to).ok());
+            for (to, is_contact) in contacts.chain(directed.map(|to| (to, false))) {
+                if self.outside.has(&to) && !own.blocks(&to) {
+                    self.gaps.pace().await;
+                    self.tell_if_gone(&jid, to, is_contact);
+                }
+            }
+            self.records.change(jid, record.account);
+        }
+    }
+
+    /// Under the account's lock, so that it overtakes nothing that a new session of that name says.
+    fn tell_if_gone(&self, jid: &Jid, to: Jid, is_contact: bool) {
+        self.sessions.with(jid.bare_str(), |entry| {
+            let session = entry.and_then(|entry| entry.find(jid.resource()?));
+            let is_seen = session.is_some_and(|session| {
+                session.has_directed(to.bare_str()) || (is_contact && session.presence().is_some())
+            });
+            if !is_seen {
+                self.outside
+                    .tell(unavailable_of(jid).rewrite().to(to).build());
+            }
+        });
+    }
+}

@@ -1,0 +1,85 @@
+//! Checks of what other servers need to reach rooms, pubsub nodes and components: each has a name of its own, which they look for
+//! in the DNS and in the certificate.
+
+use std::time::SystemTime;
+
+use hickory_resolver::proto::rr::RecordType;
+
+use super::finding::{Finding, Kind, Severity, Symptom};
+use crate::config::{Config, Host, TlsMode};
+use crate::dns::{Dns, is_public};
+use crate::tls::{self, Directory};
+
+const NO_CERTIFICATE: Kind = Kind {
+    id: "service-certificate-missing",
+    severity: Severity::Warning,
+    symptom: Symptom::Certificates,
+    what: "no certificate names {name}",
+    effect: "people of other servers cannot use it",
+    remedy: "have the certificate of {host} name it too, then: eider reload (with acme.agree_terms = true: eider certificate list)",
+};
+
+const NOT_FOUND: Kind = Kind {
+    id: "dns-srv-service-missing",
+    severity: Severity::Warning,
+    symptom: Symptom::Ports,
+    what: "{name} has neither an SRV record for servers nor an address",
+    effect: "people of other servers cannot use it",
+    remedy: "add to the zone: {line}",
+};
+
+/// Every kind of this area.
+pub const KINDS: &[&Kind] = &[&NO_CERTIFICATE, &NOT_FOUND];
+
+/// The names that other servers reach, each with its host.
+fn names(config: &Config) -> impl Iterator<Item = (&Host, String)> {
+    let hosts = config.hosts.iter().filter(|_| config.federation.enabled);
+    hosts.flat_map(|host| {
+        let components = config.components_of(&host.name).map(str::to_owned);
+        let names = host.service_domains().chain(components);
+        names.map(move |name| (host, tls::ascii(&name)))
+    })
+}
+
+/// Names that lack the certificate which their host has. `ordered`: those that have one of a public authority.
+pub fn check_certificates(config: &Config, now: SystemTime, ordered: &[String]) -> Vec<Finding> {
+    // What is wrong with the directory is told elsewhere.
+    let Ok(found) = Directory::read(config, now) else {
+        return Vec::new();
+    };
+    let has = |name: &String| ordered.contains(name) || found.shown(name).is_some();
+    let lacking = names(config).filter(|(_, name)| is_public(name) && !has(name));
+    let lacking = lacking.filter(|(host, _)| has(&tls::ascii(&host.name)));
+    lacking
+        .map(|(host, name)| NO_CERTIFICATE.found(&[("name", &name), ("host", &host.name)]))
+        .collect()
+}
+
+/// Names of which the DNS says clearly that there is nothing.
+pub async fn check_dns(dns: &Dns, config: &Config) -> Vec<Finding> {
+    let Some(listener) = config.listeners.s2s.first() else {
+        return Vec::new();
+    };
+    let service = match listener.tls {
+        TlsMode::Starttls => "_xmpp-server._tcp",
+        TlsMode::Direct => "_xmpps-server._tcp",
+    };
+    let mut findings = Vec::new();
+    for (host, name) in names(config).filter(|(_, name)| dns.can_know(name)) {
+        let has_none = async |service: &str| {
+            let found = dns
+                .lookup(&format!("{service}.{name}."), RecordType::SRV)
+                .await;
+            found.is_ok_and(|found| found.is_empty())
+        };
+        if has_none("_xmpp-server._tcp").await
+            && has_none("_xmpps-server._tcp").await
+            && dns.addresses(&name).await.is_ok_and(|all| all.is_empty())
+        {
+            let (port, host) = (listener.port, tls::ascii(&host.name));
+            let line = format!("{service}.{name}. 3600 IN SRV 0 5 {port} {host}.");
+            findings.push(NOT_FOUND.found(&[("name", &name), ("line", &line)]));
+        }
+    }
+    findings
+}

@@ -1,0 +1,99 @@
+//! Occupants of other servers. Their clients notice nothing of what happens here, so the room itself has to tell them where they
+//! are not inside any more.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_xmpp::stanza::{Kind, Stanza};
+use tokio::time::Instant;
+
+use super::closing::Inside;
+use super::hearing::Hearing;
+use super::here;
+use super::room::Event;
+use super::task::{Job, Known, Task, What};
+use crate::sessions::SessionHandle;
+
+/// Visitors who come and go within this time are noted by one commit.
+const GATHER: Duration = Duration::from_secs(2);
+
+impl Task {
+    /// Whether a client is of another server or a component.
+    pub(super) fn is_visitor(&self, client: &SessionHandle) -> bool {
+        client.account.is_none() && self.shared.outside.has(&client.full)
+    }
+
+    /// A visitor may have come or gone.
+    pub(super) fn visitors_changed(&mut self) {
+        self.note_visitors_at.get_or_insert(Instant::now() + GATHER);
+    }
+
+    /// Stores who they are, without what would let them in again: after a crash nobody knows what they have heard, and they
+    /// are put outside once the room is loaded.
+    pub(super) async fn note_visitors(&mut self) {
+        self.note_visitors_at = None;
+        let Known::Room(room) = &self.known else {
+            return;
+        };
+        let clients = room.occupants().clients();
+        let visitors = clients.map(|(_, client)| self.is_visitor(&client.handle));
+        let all = Inside::of(room, room.now())
+            .occupants
+            .into_iter()
+            .zip(visitors);
+        let mut noted: Vec<_> = all.filter_map(|(who, is)| is.then_some(who)).collect();
+        noted.iter_mut().for_each(|who| who.presence = Bytes::new());
+        let storage = &self.shared.storage;
+        if let Err(error) = storage.room_occupants_set(room.id(), &noted).await {
+            tracing::warn!(room = %self.jid, %error, "visitors are noted later");
+            self.visitors_changed();
+        }
+    }
+
+    /// What a client has asked for. For sessions here there is always room for that, on the way to another server not.
+    pub(super) fn answer(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
+        if stanza.kind() == Kind::Presence && self.is_visitor(to) {
+            self.visitors_changed();
+        }
+        if !here::answer(to, stanza) {
+            self.lose(to);
+        }
+    }
+
+    /// Tells one client.
+    pub(super) fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
+        if here::is_farewell(&stanza) && self.is_visitor(to) {
+            self.visitors_changed();
+        }
+        if let Err(refused) = here::send(to, stanza) {
+            self.missed(to, refused);
+        }
+    }
+
+    /// Puts a visitor outside that has missed what nobody tells it again, once there is room to tell it that.
+    pub(super) fn lose(&mut self, client: &Arc<SessionHandle>) {
+        let is_visitor = self.is_visitor(client);
+        let Some(room) = self.room().filter(|_| is_visitor) else {
+            return;
+        };
+        if !matches!(
+            room.hearing(client.key),
+            Some(Hearing::Live | Hearing::Dozing(_))
+        ) {
+            return;
+        }
+        // It is told nothing more until then, and is not lost a second time.
+        room.hear(client.key, Hearing::Behind(room.now()));
+        let (shared, jid, client) = (self.shared.clone(), self.jid.clone(), client.clone());
+        tokio::spawn(async move {
+            let room = shared
+                .closing
+                .run_until_cancelled(client.mailbox.half_empty());
+            if room.await.is_some() {
+                let what = What::Event(Event::Lost(client));
+                shared.tell(&jid, Job { what, done: None }).await;
+            }
+        });
+    }
+}

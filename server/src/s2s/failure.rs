@@ -1,0 +1,142 @@
+//! Why another server cannot be reached: what senders are told, what the metrics count, and what an operator can do
+
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError, StreamCondition};
+
+use super::channel::End;
+use super::resolve::NotFound;
+
+/// Where the way ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Cause {
+    /// A rule of ours forbids it.
+    Rule,
+    /// The DNS says that there is nothing.
+    NoDomain,
+    /// The DNS does not answer, or leads nowhere.
+    Dns,
+    /// Nobody takes the connection.
+    Connection,
+    /// There is no TLS with them.
+    Tls,
+    /// Their certificate proves nothing.
+    Certificate,
+    /// They do not believe that we are who we say.
+    NotBelieved,
+    /// They take too long.
+    Silence,
+    /// They have ended the stream with an error.
+    Refusal,
+    /// The stream has ended otherwise.
+    Stream,
+    /// They have no way to us.
+    WayBack,
+}
+
+impl Cause {
+    /// In the metrics.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Cause::Rule => "rule",
+            Cause::NoDomain => "no-domain",
+            Cause::Dns => "dns",
+            Cause::Connection => "connection",
+            Cause::Tls => "tls",
+            Cause::Certificate => "certificate",
+            Cause::NotBelieved => "not-believed",
+            Cause::Silence => "silence",
+            Cause::Refusal => "refusal",
+            Cause::Stream => "stream",
+            Cause::WayBack => "way-back",
+        }
+    }
+
+    /// What an operator can do.
+    pub fn remedy(self) -> &'static str {
+        match self {
+            Cause::Rule => "change [[federation.rules]], then: eider reload",
+            Cause::NoDomain => {
+                "look at the spelling; where the DNS does not know that server, name it under [[federation.domains]]"
+            }
+            Cause::Dns => {
+                "look at /etc/resolv.conf; or name that server under [[federation.domains]]"
+            }
+            Cause::Connection | Cause::Silence => {
+                "see whether a firewall here keeps this machine from that port, and whether federation.networks has that \
+                 address if it is a private one; else that server is down: tell its operator"
+            }
+            Cause::Tls => {
+                "tell its operator; if this server asks for a newer TLS than they have, lower min_version in [[federation.rules]]"
+            }
+            Cause::Certificate => {
+                "ask its operator for a valid certificate; name an authority of their own in federation.authorities, or do \
+                 without by proof = \"unproven-dialback\" in [[federation.rules]]"
+            }
+            Cause::NotBelieved | Cause::WayBack => {
+                "eider check says what is wrong with the certificate, the SRV records or port 5269 of this server"
+            }
+            Cause::Refusal | Cause::Stream => "tell its operator what it says",
+        }
+    }
+}
+
+/// Why nothing can be sent there, as its senders are told.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Failure {
+    /// Where the way ends.
+    pub cause: Cause,
+    /// The same for people.
+    pub text: String,
+}
+
+impl Failure {
+    pub fn new(cause: Cause, text: impl ToString) -> Failure {
+        Failure {
+            cause,
+            text: text.to_string(),
+        }
+    }
+
+    /// Whether trying again is of no use.
+    pub fn is_final(&self) -> bool {
+        matches!(self.cause, Cause::Rule | Cause::NoDomain)
+    }
+
+    /// What the sender of a stanza is told.
+    pub fn to_error(&self) -> StanzaError {
+        let error = match self.cause {
+            Cause::Rule => StanzaError::new(StanzaCondition::NotAllowed),
+            Cause::NoDomain => StanzaError::new(StanzaCondition::RemoteServerNotFound),
+            _ => StanzaError::new(StanzaCondition::RemoteServerTimeout).kind(ErrorType::Wait),
+        };
+        error.text(self.text.clone())
+    }
+
+    /// What a look for a server or its address has come to; `otherwise`: where that is not final.
+    pub fn not_found(error: &NotFound, otherwise: Cause) -> Failure {
+        match error {
+            NotFound::Nothing(_) => Failure::new(Cause::NoDomain, error),
+            NotFound::Unknown(_) => Failure::new(otherwise, error),
+        }
+    }
+}
+
+impl From<&End> for Failure {
+    fn from(end: &End) -> Failure {
+        let is_refusal =
+            matches!(end, End::Told(_)) && !end.is_told(StreamCondition::SystemShutdown);
+        Failure::new(
+            if is_refusal {
+                Cause::Refusal
+            } else {
+                Cause::Stream
+            },
+            end,
+        )
+    }
+}
+
+impl From<End> for Failure {
+    fn from(end: End) -> Failure {
+        Failure::from(&end)
+    }
+}

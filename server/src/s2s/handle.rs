@@ -1,0 +1,43 @@
+//! What others may know and do about a stream with another server
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use super::proofs::Proof;
+
+/// See the module's documentation.
+#[derive(Default)]
+pub struct StreamHandle {
+    /// Who may send to us by it.
+    pub proven: Mutex<Vec<Proof>>,
+    /// It has something to do.
+    pub news: Notify,
+    is_doubted: AtomicBool,
+    is_to_end: AtomicBool,
+}
+
+impl StreamHandle {
+    /// Has it find out whether the other server is still there: that has opened another stream.
+    pub fn doubt(&self) {
+        self.is_doubted.store(true, Ordering::Relaxed);
+        self.news.notify_one();
+    }
+
+    /// Whether it was told that since it has looked last.
+    pub fn take_doubt(&self) -> bool {
+        self.is_doubted.swap(false, Ordering::Relaxed)
+    }
+
+    /// Has it end cleanly.
+    pub fn end(&self) {
+        self.is_to_end.store(true, Ordering::Relaxed);
+        self.news.notify_one();
+    }
+
+    /// Whether it was told that.
+    pub fn is_to_end(&self) -> bool {
+        self.is_to_end.load(Ordering::Relaxed)
+    }
+}

@@ -1,0 +1,99 @@
+//! What another server or a component has sent, until it is handled: how much of that there may be, and how fast it may come
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_xmpp::error::{StreamCondition, StreamError};
+use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
+use tokio::time::{Instant, timeout};
+
+use super::channel::End;
+use super::lanes::Lanes;
+use crate::access::{Class, Meter, Verdict};
+use crate::metrics::Metrics;
+use crate::sessions::elsewhere::Arrivals;
+
+/// Nothing more is read while so much of what was read is not handled.
+const UNHANDLED_BYTES: usize = 1024 * 1024;
+/// Senders whose stanzas are handled at once.
+const LANES_MAX: usize = 256;
+/// What was read is handled though the stream has ended, within this time.
+const LAST_STANZAS: Duration = Duration::from_secs(5);
+
+/// See the module's documentation.
+pub struct Intake {
+    /// What is under way.
+    pub lanes: Lanes,
+    /// None until it is known who sends.
+    meter: Option<Meter>,
+    paused_until: Option<Instant>,
+}
+
+impl Intake {
+    /// Nothing has come.
+    pub fn new(arrivals: Arc<dyn Arrivals>) -> Intake {
+        let handle = move |stanza: Stanza| -> BoxFuture<'static, ()> {
+            let arrivals = arrivals.clone();
+            Box::pin(async move { arrivals.arrive(stanza).await })
+        };
+        Intake {
+            lanes: Lanes::new(Box::new(handle)),
+            meter: None,
+            paused_until: None,
+        }
+    }
+
+    /// What comes counts against this traffic class from now on.
+    pub fn set_class(&mut self, class: Arc<Class>) {
+        match &mut self.meter {
+            Some(meter) => meter.set_class(class),
+            None => self.meter = Some(Meter::new(class, std::time::Instant::now())),
+        }
+    }
+
+    /// Whether more may be read.
+    pub fn has_room(&mut self, now: Instant) -> bool {
+        self.paused_until.take_if(|until| *until <= now);
+        self.paused_until.is_none()
+            && self.lanes.bytes() < UNHANDLED_BYTES
+            && self.lanes.busy() < LANES_MAX
+    }
+
+    /// Until when nothing is read, because more has come than the traffic class allows.
+    pub fn paused_until(&self) -> Option<Instant> {
+        self.paused_until
+    }
+
+    /// Counts one element, and the bytes that were read since the last.
+    ///
+    /// # Errors
+    /// The traffic class ends the stream.
+    pub fn charge(&mut self, bytes: u64, now: Instant, metrics: &Metrics) -> Result<(), End> {
+        let Some(meter) = &mut self.meter else {
+            return Ok(());
+        };
+        match meter.take(bytes, 1, now.into_std()) {
+            Verdict::Go => {}
+            Verdict::Wait(time) => {
+                metrics.refused("traffic");
+                self.paused_until = Some(now + time);
+            }
+            Verdict::Disconnect => {
+                let over = StreamError::new(StreamCondition::PolicyViolation);
+                return Err(over.limit("traffic").into());
+            }
+        }
+        Ok(())
+    }
+
+    /// What is under way when the stream ends is not left half done.
+    pub async fn handle_all(&mut self) {
+        let all = async {
+            while self.lanes.busy() > 0 {
+                self.lanes.next().await;
+            }
+        };
+        let _ = timeout(LAST_STANZAS, all).await;
+    }
+}

@@ -1,0 +1,111 @@
+//! XEP-0185: what keys of dialback are made from. It lies in the database, for the question about a key may reach another
+//! member than the one that made it, and is another one each day.
+
+use std::time::Duration;
+
+use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
+use eider_storage::{Error, Storage, Timestamp};
+use parking_lot::Mutex;
+
+use crate::clock;
+
+/// Where they are kept.
+const NAME: &str = "dialback_secrets";
+const SECRET_BYTES: usize = 32;
+/// How long one is used.
+const LIFE_SECONDS: u64 = 86_400;
+/// Between two looks at its age.
+const LOOK: Duration = Duration::from_secs(600);
+
+type Secret = [u8; SECRET_BYTES];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Kept {
+    since: Timestamp,
+    /// That of today, and the one before: a key made just before the change is asked about after it.
+    secrets: [Secret; 2],
+}
+
+impl Kept {
+    fn fresh(since: Timestamp) -> Kept {
+        let mut secrets = [[0; SECRET_BYTES]; 2];
+        let filled = SystemRandom::new().fill(secrets.as_flattened_mut());
+        filled.expect("the system has randomness");
+        Kept { since, secrets }
+    }
+
+    /// What follows it, where its time is over.
+    fn next(&self, now: Timestamp) -> Option<Kept> {
+        (self.since <= now.minus_seconds(LIFE_SECONDS)).then(|| {
+            let mut next = Kept::fresh(now);
+            next.secrets[1] = self.secrets[0];
+            next
+        })
+    }
+
+    fn to_bytes(self) -> Vec<u8> {
+        [&self.since.0.to_be_bytes(), self.secrets.as_flattened()].concat()
+    }
+
+    fn parse(bytes: &[u8]) -> Option<Kept> {
+        let (since, secrets) = bytes.split_first_chunk()?;
+        let (now, before) = secrets.split_first_chunk()?;
+        Some(Kept {
+            since: Timestamp(i64::from_be_bytes(*since)),
+            secrets: [*now, before.try_into().ok()?],
+        })
+    }
+}
+
+/// See the module's documentation.
+pub struct Secrets(Mutex<Kept>);
+
+impl Secrets {
+    /// Those of the database; the first start makes them.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn open(storage: &dyn Storage) -> Result<Secrets, Error> {
+        let fresh = Kept::fresh(clock::timestamp()).to_bytes();
+        let kept = Kept::parse(&storage.meta_init(NAME, &fresh).await?);
+        let kept = kept.ok_or_else(|| Error::Corrupt(format!("{NAME} has a wrong length")))?;
+        Ok(Secrets(Mutex::new(kept)))
+    }
+
+    /// What keys are made from now, and what they were made from before.
+    pub fn both(&self) -> [Secret; 2] {
+        self.0.lock().secrets
+    }
+
+    /// Changes them whenever that is due. A new one is used once it is stored.
+    pub async fn rotate(&self, storage: &dyn Storage) {
+        loop {
+            let next = self.0.lock().next(clock::timestamp());
+            if let Some(next) = next {
+                match storage.meta_set(NAME, &next.to_bytes()).await {
+                    Ok(()) => *self.0.lock() = next,
+                    Err(error) => tracing::warn!(%error, "the secret of dialback changes later"),
+                }
+            }
+            tokio::time::sleep(LOOK).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_is_used_for_a_day_and_known_for_another() {
+        let days = |days: i64| Timestamp(days * 86_400_000_000);
+        let first = Kept::fresh(days(10));
+        assert_eq!(Kept::parse(&first.to_bytes()), Some(first));
+        assert_eq!(first.next(Timestamp(days(11).0 - 1)), None);
+        let second = first.next(days(11)).expect("due");
+        assert_ne!(second.secrets[0], first.secrets[0]);
+        assert_eq!(second.secrets[1], first.secrets[0]);
+        let third = second.next(days(12)).expect("due");
+        assert!(!third.secrets.contains(&first.secrets[0]));
+    }
+}

@@ -1,0 +1,511 @@
+//! RFC 6120 §4: a stream with another server behind TLS, whichever side has opened it, from its first stanza to its end
+//!
+//! Stanzas go from who has opened it to the other, and back only where both want that (XEP-0288). It reads while it writes: two
+//! servers that both have much to say would else wait for each other.
+
+use std::future::pending;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Received, Stanza, error_reply};
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::channel::{Channel, End, WRITE_HIGH_BYTES};
+use super::dialback::Checked;
+use super::failure::Failure;
+use super::handle::StreamHandle;
+use super::incoming::Login;
+use super::intake::Intake;
+use super::outgoing::Secure;
+use super::proofs::{How, Peer, Proof};
+use super::sending::Sending;
+use super::{Shared, rules};
+use crate::config::{Config, Direction};
+use crate::fault::{self, Point};
+use crate::metrics::Counted;
+use crate::sessions::elsewhere::StreamNews;
+use crate::stream::limits_after_login;
+
+/// Keys that are looked at at once on one stream; a further one waits.
+const CHECKS_MAX: usize = 16;
+/// Before a stream ends, the other server may say for so long what it has; and as long take to end its own.
+const LAST_WORDS: Duration = Duration::from_secs(2);
+/// Who has opened a stream has so long to switch acknowledgements on before anything goes back by it.
+const HEAD_START: Duration = Duration::from_millis(500);
+
+/// Why it ends.
+enum Over {
+    /// The other server, or the connection.
+    Ended(End),
+    /// We leave it, and say why where it is not just unused.
+    Left(Option<StreamCondition>),
+}
+
+/// See the module's documentation.
+pub struct Stream {
+    pub(super) shared: Arc<Shared>,
+    pub(super) channel: Channel<Secure>,
+    pub(super) peer: Peer,
+    /// The id of the current stream, by which keys are made.
+    pub(super) id: String,
+    /// Only where they have opened it.
+    pub(super) login: Option<Login>,
+    pub(super) is_both_ways: bool,
+    pub(super) checks: FuturesUnordered<BoxFuture<'static, Checked>>,
+    pub(super) sending: Sending,
+    pub(super) handle: Arc<StreamHandle>,
+    /// How they have shown who they are, for what we send.
+    pub(super) sends_by: Vec<Proof>,
+    config: Arc<Config>,
+    intake: Intake,
+    /// How many stanzas had come when acknowledgements were switched on (XEP-0198).
+    counted_from: Option<u64>,
+    /// `h` at which they are owed an answer, because they have asked before all was handled.
+    acknowledge_at: Option<u64>,
+    /// Nothing is sent before.
+    sends_from: Option<Instant>,
+    last_used: Instant,
+    /// When all was written for the last time, or there began to be something.
+    last_written: Instant,
+    /// Until when it waits for what they have, once it is to end, and why it is.
+    leaving: Option<(Instant, Option<StreamCondition>)>,
+    counted: Option<Counted>,
+}
+
+fn seconds(seconds: u32) -> Duration {
+    Duration::from_secs(seconds.into())
+}
+
+impl Stream {
+    /// Nobody is proven yet.
+    pub(super) fn new(shared: &Arc<Shared>, channel: Channel<Secure>, peer: Peer) -> Stream {
+        let handle = Arc::<StreamHandle>::default();
+        let now = Instant::now();
+        Stream {
+            shared: shared.clone(),
+            channel,
+            peer,
+            id: String::new(),
+            login: None,
+            is_both_ways: false,
+            checks: FuturesUnordered::new(),
+            sending: Sending::new(shared.clone(), handle.clone()),
+            handle,
+            sends_by: Vec::new(),
+            config: shared.config.borrow().clone(),
+            intake: Intake::new(shared.arrivals.clone()),
+            counted_from: None,
+            acknowledge_at: None,
+            sends_from: None,
+            last_used: now,
+            last_written: now,
+            leaving: None,
+            counted: None,
+        }
+    }
+
+    /// Whether anybody may send to us by it.
+    pub(super) fn is_proven(&self) -> bool {
+        !self.handle.proven.lock().is_empty()
+    }
+
+    /// A domain of theirs speaks to one of ours from now on, if the rules let it; and is answered here where it wants that.
+    pub(super) fn believe(&mut self, proof: Proof) {
+        let Some(terms) = self.peer.allowed(&self.shared, &proof, Direction::Incoming) else {
+            return;
+        };
+        let (theirs, ours) = (proof.theirs.as_str(), proof.ours.as_str());
+        let is_it = |one: &Proof| one.theirs == theirs && one.ours == ours;
+        if self.handle.proven.lock().iter().any(is_it) {
+            return;
+        }
+        if !self.is_proven() {
+            self.intake
+                .set_class(self.shared.policy.named_class(&terms.class));
+            self.channel
+                .reader
+                .set_limits(limits_after_login(&self.config));
+            self.shared.enter(&self.handle);
+        }
+        self.handle.proven.lock().push(proof.clone());
+        self.shared.arrivals.stream(theirs, ours, StreamNews::Began);
+        if self.login.is_none() {
+            return;
+        }
+        tracing::info!(
+            domain = theirs,
+            host = ours,
+            how = proof.how.as_str(),
+            "another server"
+        );
+        self.count("incoming", proof.how);
+        self.shared.retry(theirs, ours);
+        let may = self.peer.allowed(&self.shared, &proof, Direction::Outgoing);
+        if self.is_both_ways && may.is_some() {
+            if self.counted_from.is_none() && self.sends_by.is_empty() {
+                self.sends_from = Some(Instant::now() + HEAD_START);
+            }
+            self.sending.carry((ours, theirs), "their stream");
+            self.sends_by.push(proof);
+        }
+    }
+
+    /// Has the metrics show it, by its first proof.
+    pub(super) fn count(&mut self, direction: &'static str, how: How) {
+        let metrics = &self.shared.metrics;
+        let counted = || Counted::new(&metrics.server_streams(direction, how.as_str()));
+        self.counted.get_or_insert_with(counted);
+    }
+
+    /// Uses it to its end.
+    pub async fn serve(mut self: Box<Self>) {
+        let over = self.run().await.unwrap_or_else(Over::Ended);
+        Box::pin(self.end(over)).await;
+    }
+
+    async fn run(&mut self) -> Result<Over, End> {
+        let (shared, handle) = (self.shared.clone(), self.handle.clone());
+        let mut stopped = pin!(shared.stop.cancelled());
+        let mut timer = pin!(sleep_until(Instant::now()));
+        let mut changes = shared.config.clone();
+        loop {
+            let now = Instant::now();
+            if let Some(over) = self.turn(now)? {
+                return Ok(over);
+            }
+            let wake_at = self.wake_at();
+            // One that rings too early costs less than to set it for each stanza.
+            if timer.is_elapsed() || wake_at < timer.deadline() {
+                timer.as_mut().reset(wake_at);
+            }
+            let reads = self.reads(now);
+            let Channel { reader, writer } = &mut self.channel;
+            let writes = writer.waiting() > 0;
+            tokio::select! {
+                biased;
+                written = writer.flush(), if writes => {
+                    written?;
+                    self.last_written = now;
+                    if !self.sending.is_settled() {
+                        fault::reached(Point::OutboxWritten);
+                    }
+                }
+                () = self.intake.lanes.next() => self.on_handled(),
+                received = reader.received(), if reads => self.on_read(received?).await?,
+                () = handle.news.notified() => {}
+                () = self.sending.answered() => {}
+                checked = next_checked(&mut self.checks) => self.on_checked(checked)?,
+                () = &mut timer => {}
+                _ = changes.changed() => {}
+                () = &mut stopped, if self.leaving.is_none() => {}
+            }
+        }
+    }
+
+    fn reads(&mut self, now: Instant) -> bool {
+        // Who takes no answers asks nothing more.
+        let unwritten_max = self.config.limits.stanza_bytes as usize + 4 * WRITE_HIGH_BYTES;
+        self.intake.has_room(now)
+            && self.checks.len() < CHECKS_MAX
+            && self.channel.writer.waiting() < unwritten_max
+    }
+
+    /// Does what is due; why the stream is over, if it is.
+    fn turn(&mut self, now: Instant) -> Result<Option<Over>, End> {
+        if !Arc::ptr_eq(&self.config, &self.shared.config.borrow()) && !self.reconfigure() {
+            return Ok(Some(Over::Left(Some(StreamCondition::PolicyViolation))));
+        }
+        let settings = &self.config.federation;
+        let patience = seconds(settings.answer_seconds);
+        let writer = &mut self.channel.writer;
+        let was_written = writer.waiting() == 0;
+        let is_late = self.login.as_ref().is_some_and(|login| login.until <= now);
+        if (!was_written && self.last_written + patience <= now)
+            || (is_late && self.handle.proven.lock().is_empty())
+        {
+            return Err(StreamCondition::ConnectionTimeout.into());
+        }
+        self.sending.look_at_patience(patience, now)?;
+        self.sends_from.take_if(|from| *from <= now);
+        if self.sends_from.is_none() && self.sending.fill(writer, now) {
+            self.last_used = now;
+        }
+        let is_silent = self.last_written + seconds(settings.ping_seconds) <= now;
+        if (self.handle.take_doubt() || is_silent) && writer.waiting() == 0 {
+            self.sending.show_life(writer, now);
+            self.sending.shrink();
+        }
+        if was_written && writer.waiting() > 0 {
+            self.last_written = now;
+        }
+        if self.leaving.is_none() {
+            let is_unused = self.last_used + seconds(settings.idle_seconds) <= now;
+            if self.shared.stop.is_cancelled() {
+                self.leaving = Some((now + LAST_WORDS, Some(StreamCondition::SystemShutdown)));
+            } else if is_unused || self.handle.is_to_end() {
+                self.leaving = Some((now + LAST_WORDS, None));
+            }
+        }
+        let is_over = |(until, _): &(Instant, _)| self.sending.is_settled() || *until <= now;
+        Ok(self.leaving.filter(is_over).map(|(_, why)| Over::Left(why)))
+    }
+
+    /// When there is something to do though nothing happens.
+    fn wake_at(&self) -> Instant {
+        let settings = &self.config.federation;
+        let patience = seconds(settings.answer_seconds);
+        let writes_at = match self.channel.writer.waiting() {
+            0 => self.last_written + seconds(settings.ping_seconds),
+            _ => self.last_written + patience,
+        };
+        let unused_at = self.last_used + seconds(settings.idle_seconds);
+        let login = self.login.as_ref().filter(|_| !self.is_proven());
+        let others = [
+            Some(self.leaving.map_or(unused_at, |(until, _)| until)),
+            login.map(|login| login.until),
+            self.sends_from,
+            self.sending.wake_at(patience),
+            self.intake.paused_until(),
+        ];
+        others.into_iter().flatten().fold(writes_at, Instant::min)
+    }
+
+    /// A reload holds for open streams too. False where this one may not be any more.
+    fn reconfigure(&mut self) -> bool {
+        self.config = self.shared.config.borrow().clone();
+        let allowed = |proof, way| self.peer.allowed(&self.shared, proof, way);
+        let proven = self.handle.proven.lock().clone();
+        let theirs = proven.iter().map(|one| allowed(one, Direction::Incoming));
+        let Some(terms) = theirs.collect::<Option<Vec<_>>>() else {
+            return false;
+        };
+        if let Some(terms) = terms.first() {
+            self.intake
+                .set_class(self.shared.policy.named_class(&terms.class));
+        }
+        let mut ours = self.sends_by.iter();
+        ours.all(|one| allowed(one, Direction::Outgoing).is_some())
+    }
+
+    /// Takes what has come, and all that was read with it.
+    async fn on_read(&mut self, first: Received) -> Result<(), End> {
+        let now = Instant::now();
+        let mut next = Some(first);
+        while let Some(received) = next.take() {
+            match received {
+                Received::Stanza(stanza) => self.on_stanza(stanza, now)?,
+                Received::Other(element) if element.is("auth", ns::SASL) => {
+                    Box::pin(self.on_auth(&element)).await?;
+                }
+                Received::Other(element) => self.on_element(&element, now)?,
+            }
+            let bytes = std::mem::take(&mut self.channel.reader.bytes);
+            self.intake.charge(bytes, now, &self.shared.metrics)?;
+            if self.reads(now) {
+                next = self.channel.reader.buffered()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// RFC 6120 §8.1: both addresses are there, the sender's domain is proven, and the other is ours.
+    fn on_stanza(&mut self, stanza: Stanza, now: Instant) -> Result<(), End> {
+        if self.login.is_none() && !self.is_both_ways {
+            // Some write errors back here all the same: nobody has proven who says so.
+            self.intake.lanes.skip();
+            return Ok(());
+        }
+        let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
+            return Err(StreamCondition::ImproperAddressing.into());
+        };
+        {
+            let proven = self.handle.proven.lock();
+            let mut its = proven.iter().filter(|one| one.theirs == from.domain());
+            if its.clone().next().is_none() {
+                return Err(StreamCondition::InvalidFrom.into());
+            }
+            // They have not asked to speak to this domain of ours.
+            if !its.any(|one| one.ours == to.domain()) {
+                return Err(StreamCondition::HostUnknown.into());
+            }
+        }
+        (self.last_used, self.sends_from) = (now, None);
+        let lists = &self.shared.ban_lists;
+        if self.shared.answers.take(&stanza) {
+            self.intake.lanes.skip();
+        } else if rules::lets(
+            &self.config,
+            lists,
+            to.bare_str(),
+            from,
+            Direction::Incoming,
+        ) {
+            self.intake.lanes.push(stanza);
+        } else {
+            tracing::debug!(%from, %to, "a rule keeps this out");
+            let error = StanzaError::new(StanzaCondition::NotAllowed);
+            if let Some(reply) = error_reply(&stanza, &error) {
+                self.shared.tell(reply);
+            }
+            self.intake.lanes.skip();
+        }
+        Ok(())
+    }
+
+    fn on_element(&mut self, element: &Element, now: Instant) -> Result<(), End> {
+        let is_theirs = self.login.is_some();
+        match (element.ns(), element.name()) {
+            (ns::DIALBACK, _) if is_theirs || self.is_both_ways => self.on_dialback(element)?,
+            (ns::BIDI, "bidi") if is_theirs => self.is_both_ways = true,
+            (ns::SM, "enable") if is_theirs && self.is_proven() && self.counted_from.is_none() => {
+                self.send(&Element::new("enabled", ns::SM));
+                self.begin_to_count();
+            }
+            (ns::SM, "enable" | "resume") => {
+                let why = Element::new("unexpected-request", ns::STANZA_ERRORS);
+                self.send(&Element::new("failed", ns::SM).with_child(why));
+            }
+            (ns::SM, "enabled") if self.sending.is_enabling() => self.begin_to_count(),
+            (ns::SM, "failed") if self.sending.is_enabling() => {
+                self.sending.set_acknowledges(false)
+            }
+            (ns::SM, "r") if self.counted_from.is_some() => {
+                let lanes = &self.intake.lanes;
+                self.acknowledge_at = Some(lanes.last()).filter(|last| *last > lanes.handled());
+                self.acknowledge();
+            }
+            (ns::SM, "a") => self.sending.on_acknowledged(element, now)?,
+            _ if is_theirs => return Err(StreamCondition::UnsupportedStanzaType.into()),
+            // Some say their features again.
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// XEP-0198 §4: in both directions.
+    fn begin_to_count(&mut self) {
+        self.counted_from = Some(self.intake.lanes.last());
+        self.sending.set_acknowledges(true);
+        self.sends_from = None;
+    }
+
+    fn on_handled(&mut self) {
+        let lanes = &mut self.intake.lanes;
+        while lanes.next().now_or_never().is_some() {}
+        let handled = lanes.handled();
+        if self.acknowledge_at.take_if(|at| *at <= handled).is_some() {
+            self.acknowledge();
+        }
+    }
+
+    fn acknowledge(&mut self) {
+        if let Some(from) = self.counted_from {
+            // The counter has 32 bits and goes round.
+            let handled = self.intake.lanes.handled().saturating_sub(from) as u32;
+            self.send(&Element::new("a", ns::SM).with_attr("h", handled.to_string()));
+        }
+    }
+
+    pub(super) fn send(&mut self, element: &Element) {
+        self.channel.writer.send(element.to_xml().as_bytes());
+    }
+
+    /// Ends it, and says who may have missed something, or send something again.
+    async fn end(&mut self, over: Over) {
+        let was_settled = self.sending.is_settled();
+        let mut domains: Vec<String> = self.sending.pairs().iter().map(|p| p.to.clone()).collect();
+        let failure = match &over {
+            Over::Ended(end) => {
+                tracing::debug!("a stream with another server ended: {end}");
+                Some(Failure::from(end)).filter(|_| self.login.is_none())
+            }
+            Over::Left(_) => None,
+        };
+        self.sending.leave(failure);
+        self.intake.handle_all().await;
+        self.acknowledge();
+        let acknowledged = self.intake.lanes.handled();
+        // So ejabberd ends a stream that nobody uses.
+        let is_idle = matches!(&over, Over::Ended(end) if end.is_told(StreamCondition::ConnectionTimeout))
+            && was_settled;
+        let is_clean = match over {
+            // A clean end says that nothing is sent again.
+            Over::Left(None) if !was_settled => {
+                self.leave(Some(StreamCondition::ConnectionTimeout)).await
+            }
+            Over::Left(why) => self.leave(why).await && why.is_none(),
+            Over::Ended(end) => {
+                self.channel
+                    .writer
+                    .close_after(&end, &self.shared.metrics)
+                    .await;
+                matches!(end, End::Closed)
+            }
+        };
+        let news = match is_clean && was_settled && acknowledged == self.intake.lanes.last() {
+            true => StreamNews::Closed,
+            false => StreamNews::Broke,
+        };
+        for proof in std::mem::take(&mut *self.handle.proven.lock()) {
+            self.shared
+                .arrivals
+                .stream(&proof.theirs, &proof.ours, news);
+            domains.push(proof.theirs);
+        }
+        if !is_clean && !is_idle {
+            domains
+                .iter()
+                .for_each(|domain| self.shared.arrivals.gap(domain));
+        }
+    }
+
+    /// RFC 6120 §4.4: what they send until they have read our end is still taken. Whether they ended theirs.
+    async fn leave(&mut self, why: Option<StreamCondition>) -> bool {
+        self.channel.writer.end(why.map(StreamError::new).as_ref());
+        let rest = async {
+            self.channel.writer.flush().await?;
+            loop {
+                while !self.intake.has_room(Instant::now()) {
+                    self.intake.lanes.next().await;
+                }
+                if let Received::Stanza(stanza) = self.channel.reader.received().await? {
+                    self.on_stanza(stanza, Instant::now())?;
+                }
+            }
+        };
+        let end: Result<Result<(), End>, _> = timeout(LAST_WORDS, rest).await;
+        self.intake.handle_all().await;
+        self.channel.writer.shut_down().await;
+        matches!(end, Ok(Err(End::Closed)))
+    }
+}
+
+impl Drop for Stream {
+    /// However its task ends.
+    fn drop(&mut self) {
+        self.shared
+            .streams
+            .lock()
+            .remove(&Arc::as_ptr(&self.handle).addr());
+        for proof in std::mem::take(&mut *self.handle.proven.lock()) {
+            self.shared
+                .arrivals
+                .stream(&proof.theirs, &proof.ours, StreamNews::Broke);
+        }
+    }
+}
+
+/// Never done where no key is being looked at.
+async fn next_checked(checks: &mut FuturesUnordered<BoxFuture<'static, Checked>>) -> Checked {
+    match checks.next().await {
+        Some(checked) => checked,
+        None => pending().await,
+    }
+}

@@ -1,0 +1,284 @@
+//! What another server sends again after a stream has broken is not delivered twice.
+//!
+//! For some minutes after a stream has begun that may follow a broken one, its messages are compared with those that their
+//! addressees have from the same sender: by sender, addressee, id and payload. Storage says what these are, so that it holds
+//! after a crash too; memory only saves asking again.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use eider_storage::{AccountId, ArchiveFilter, Direction, PageRequest, Storage, Timestamp};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::Stanza;
+use foldhash::fast::RandomState;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::likeness::{Key, arrived, stored_arrival};
+use super::{PAGE_BYTES, REMEMBERED, WATCHED};
+use crate::sessions::elsewhere::StreamNews;
+use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
+
+/// Messages between two people that are remembered: no more are unconfirmed on a stream of ours.
+const WINDOW_MESSAGES: usize = 10_000;
+const PAGE_MESSAGES: u32 = 500;
+/// Windows that are held of one pair of domains; beyond them all are read anew.
+const WINDOWS_MAX: usize = 10_000;
+/// Domains that are remembered; beyond them all are in doubt.
+const DOMAINS_MAX: usize = 100_000;
+
+/// What one account has from one sender, lately.
+type Window = HashSet<Key, RandomState>;
+
+/// While messages are compared.
+struct Doubt {
+    until: Instant,
+    /// Older ones are not looked at.
+    since: Timestamp,
+    /// Whether there are several streams: then what one brings may come by another too. What one stream alone brings twice, its
+    /// sender has said twice.
+    is_shared: bool,
+    windows: HashMap<(BareJid, AccountId), Window, RandomState>,
+}
+
+/// From a domain of theirs to one of ours.
+struct Pair {
+    ours: String,
+    streams: u32,
+    /// Until then the next stream may bring something again.
+    broken_until: Instant,
+    doubt: Option<Doubt>,
+}
+
+struct State {
+    /// Until then every stream is in doubt of whose forerunner nothing is known: an earlier run may have had it.
+    unknown_until: Instant,
+    domains: HashMap<String, Vec<Pair>, RandomState>,
+}
+
+impl State {
+    fn doubt(&mut self, from: &Jid, to: &Jid, now: Instant) -> Option<&mut Doubt> {
+        let mut pairs = self.domains.get_mut(from.domain())?.iter_mut();
+        let pair = pairs.find(|pair| pair.ours == to.domain())?;
+        pair.doubt.take_if(|doubt| doubt.until < now);
+        pair.doubt.as_mut()
+    }
+
+    fn note(
+        &mut self,
+        theirs: &str,
+        ours: &str,
+        news: StreamNews,
+        (now, time): (Instant, Timestamp),
+    ) {
+        if self.domains.len() >= DOMAINS_MAX && !self.domains.contains_key(theirs) {
+            self.domains
+                .retain(|_, pairs| pairs.iter().any(|pair| pair.streams > 0));
+            self.unknown_until = now + REMEMBERED;
+        }
+        let pairs = self.domains.entry(theirs.to_owned()).or_default();
+        let at = pairs.iter().position(|pair| pair.ours == ours);
+        let at = at.unwrap_or_else(|| {
+            pairs.push(Pair {
+                ours: ours.to_owned(),
+                streams: 0,
+                broken_until: self.unknown_until,
+                doubt: None,
+            });
+            pairs.len() - 1
+        });
+        let pair = &mut pairs[at];
+        let is_in_doubt = match news {
+            // The one before it is often dead, and does not know.
+            StreamNews::Began => {
+                pair.streams += 1;
+                now < std::mem::replace(&mut pair.broken_until, now) || pair.streams > 1
+            }
+            StreamNews::Closed | StreamNews::Broke => {
+                pair.streams = pair.streams.saturating_sub(1);
+                if news == StreamNews::Broke {
+                    pair.broken_until = now + REMEMBERED;
+                }
+                news == StreamNews::Broke
+            }
+        };
+        if pair.streams == 0 {
+            pair.doubt = None;
+        } else if is_in_doubt {
+            pair.doubt = Some(Doubt {
+                until: now + WATCHED,
+                since: time.minus_seconds(REMEMBERED.as_secs()),
+                is_shared: pair.streams > 1,
+                windows: HashMap::default(),
+            });
+        }
+    }
+}
+
+/// What a message is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Seen {
+    /// It has not come before.
+    New,
+    /// It has.
+    Again,
+    /// [`Doubts::load`] has to find out.
+    Unknown,
+}
+
+/// See the module's documentation.
+pub struct Doubts {
+    storage: Arc<dyn Storage>,
+    state: Mutex<State>,
+}
+
+impl Doubts {
+    /// Every server may send something again after a start, which is now.
+    pub fn new(storage: Arc<dyn Storage>) -> Doubts {
+        let state = State {
+            unknown_until: Instant::now() + REMEMBERED,
+            domains: HashMap::default(),
+        };
+        Doubts {
+            storage,
+            state: Mutex::new(state),
+        }
+    }
+
+    /// Of a stream from a domain of theirs to one of ours.
+    pub fn stream(&self, theirs: &str, ours: &str, news: StreamNews) {
+        let now = (Instant::now(), crate::clock::timestamp());
+        self.state.lock().note(theirs, ours, news, now);
+    }
+
+    /// Has `then` act on what a message for this account is, before another stream can bring the same. `keeps`: whether a new one
+    /// is stored.
+    pub fn look<R>(
+        &self,
+        stanza: &Stanza,
+        (account, keeps): (AccountId, bool),
+        then: impl FnOnce(Seen) -> R,
+    ) -> R {
+        let mut state = self.state.lock();
+        let ends = stanza.from().zip(stanza.to());
+        let doubt =
+            ends.and_then(|(from, to)| Some((from, state.doubt(from, to, Instant::now())?)));
+        let Some((from, doubt)) = doubt.filter(|_| stanza.id().is_some()) else {
+            drop(state);
+            return then(Seen::New);
+        };
+        let Some(window) = doubt.windows.get_mut(&(from.bare(), account)) else {
+            return then(Seen::Unknown);
+        };
+        let key = (doubt.is_shared || !window.is_empty()).then(|| arrived(stanza));
+        let is_again = key.flatten().is_some_and(|key| match doubt.is_shared {
+            false => window.remove(&key),
+            true if keeps && window.len() < 2 * WINDOW_MESSAGES => !window.insert(key),
+            true => window.contains(&key),
+        });
+        then(if is_again { Seen::Again } else { Seen::New })
+    }
+
+    /// For a message to a room, which compares by itself: as if its sender had failed to resume a session.
+    pub fn suspects(&self, from: &Jid, to: &Jid) -> Option<Lineage> {
+        let since = self.state.lock().doubt(from, to, Instant::now())?.since;
+        let jid = jid_digest(from.as_str());
+        Some(Lineage::from([Resumable { jid, since }]))
+    }
+
+    /// A message was not stored after all.
+    pub fn forget(&self, from: &Jid, to: &Jid) {
+        if let Some(doubt) = self.state.lock().doubt(from, to, Instant::now()) {
+            doubt.windows.clear();
+        }
+    }
+
+    /// Reads what the account at `to` has of `from`, once all that was on its way there is stored.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn load(
+        &self,
+        from: &Jid,
+        to: &Jid,
+        account: AccountId,
+    ) -> Result<(), eider_storage::Error> {
+        let doubt = |state: &mut State| Some(state.doubt(from, to, Instant::now())?.since);
+        let Some(since) = doubt(&mut self.state.lock()) else {
+            return Ok(());
+        };
+        let mut had = self.archived(from, account, since).await?;
+        let keys = (self.storage).archive_resend_keys(account, WINDOW_MESSAGES as u32, since);
+        had.extend(keys.await?.iter().filter_map(stored_arrival));
+        let mut state = self.state.lock();
+        // What was read for an earlier doubt lacks what has come since.
+        let doubt = state.doubt(from, to, Instant::now());
+        if let Some(doubt) = doubt.filter(|doubt| doubt.since == since) {
+            if doubt.windows.len() >= WINDOWS_MAX {
+                doubt.windows.clear();
+            }
+            let window = doubt.windows.entry((from.bare(), account)).or_default();
+            window.extend(had);
+        }
+        Ok(())
+    }
+
+    async fn archived(
+        &self,
+        from: &Jid,
+        account: AccountId,
+        since: Timestamp,
+    ) -> Result<Window, eider_storage::Error> {
+        let theirs = ArchiveFilter {
+            with: Some((from.bare_str().to_owned(), None)),
+            start: Some(since),
+            ..ArchiveFilter::default()
+        };
+        let mut page = PageRequest {
+            direction: Direction::Backward,
+            anchor: None,
+            limit: PAGE_MESSAGES,
+            bytes_max: PAGE_BYTES,
+            count_max: 0,
+        };
+        let (mut keys, mut looked_at) = (HashSet::default(), 0);
+        loop {
+            let found = self.storage.archive_query(account, &theirs, &page).await?;
+            looked_at += found.rows.len();
+            page.anchor = found.rows.first().map(|oldest| oldest.pos);
+            let got = found.rows.into_iter().filter(|row| !row.flags.outgoing);
+            keys.extend(got.filter_map(|row| arrived(&Stanza::parse_stored(row.bytes).ok()?)));
+            if found.complete || page.anchor.is_none() || looked_at >= WINDOW_MESSAGES {
+                return Ok(keys);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_may_follow_a_broken_stream_is_in_doubt() {
+        let start = Instant::now();
+        let mut state = State {
+            unknown_until: start + REMEMBERED,
+            domains: HashMap::default(),
+        };
+        let jids = ["a@far", "b@here"].map(|jid| Jid::parse(jid).expect("a JID"));
+        let mut after = |news: &[StreamNews], now: Instant| {
+            for news in news {
+                state.note("far", "here", *news, (start, Timestamp(0)));
+            }
+            state.doubt(&jids[0], &jids[1], now).is_some()
+        };
+        let (began, closed, broke) = (StreamNews::Began, StreamNews::Closed, StreamNews::Broke);
+        assert!(after(&[began], start), "an earlier run may have had one");
+        assert!(!after(&[closed, began], start));
+        assert!(after(&[broke, began], start));
+        assert!(after(&[], start + WATCHED) && !after(&[], start + 2 * WATCHED));
+        assert!(after(&[began], start), "the other one may be dead");
+        assert!(!after(&[closed, closed, began], start));
+    }
+}
