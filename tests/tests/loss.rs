@@ -73,6 +73,17 @@ fn nothing_is_lost_on_postgres() {
     ]));
 }
 
+#[test]
+fn nothing_is_lost_on_the_way_to_another_server() {
+    block_on(lossless(&[
+        "--remote",
+        "--hits=1",
+        "--blind=2",
+        "--power-cuts=0",
+        "--drains=1",
+    ]));
+}
+
 /// The member that serves the accounts reaches its clients alone, and another goes on.
 #[test]
 fn nothing_is_lost_when_the_home_is_cut_off() {

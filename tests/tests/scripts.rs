@@ -70,9 +70,12 @@ fn scripts() -> Result<Vec<Script>> {
 fn is_for_one(script: &Script) -> bool {
     let begins = |words: &[String], with: &str| words.join(" ").starts_with(with);
     let mut steps = script.steps.iter().map(|step| step.words.as_slice());
-    steps.any(|words| {
-        begins(words, "the server restarts") || begins(words, "the configuration becomes")
-    })
+    let own = [
+        "the server restarts",
+        "the server crashes",
+        "the configuration becomes",
+    ];
+    steps.any(|words| own.iter().any(|step| begins(words, step)))
 }
 
 fn servers(kind: Kind, scripts: &[Script]) -> Result<Services> {

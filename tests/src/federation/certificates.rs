@@ -23,12 +23,14 @@ pub enum Certificate {
     CommonName,
     /// Valid for all names one level above.
     Wildcard,
+    /// Valid for a name that people take for it.
+    LookAlike,
     /// Nobody vouches for it.
     SelfSigned,
 }
 
 impl Certificate {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Both,
         Self::Server,
         Self::Client,
@@ -36,6 +38,7 @@ impl Certificate {
         Self::OtherName,
         Self::CommonName,
         Self::Wildcard,
+        Self::LookAlike,
         Self::SelfSigned,
     ];
 
@@ -49,6 +52,7 @@ impl Certificate {
             Self::OtherName => "other-name",
             Self::CommonName => "common-name",
             Self::Wildcard => "wildcard",
+            Self::LookAlike => "look-alike",
             Self::SelfSigned => "self-signed",
         }
     }
@@ -69,6 +73,13 @@ impl Certificate {
                 let above = host.iter().filter_map(|name| name.split_once('.'));
                 let above = above.filter_map(|(_, rest)| rest.split_once('.'));
                 above.map(|(_, rest)| format!("*.{rest}")).collect()
+            }
+            // With a Cyrillic a, as certificates write that.
+            Self::LookAlike => {
+                let alike = host.iter().map(|name| name.replacen('a', "\u{430}", 1));
+                alike
+                    .filter_map(|name| idna::domain_to_ascii(&name).ok())
+                    .collect()
             }
             _ => host.to_vec(),
         }

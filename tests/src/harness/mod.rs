@@ -10,6 +10,7 @@ mod peer;
 mod places;
 pub mod postgres;
 mod prosody;
+mod relay;
 
 pub use authority::{Authority, Looks, trusting};
 pub use bucket::Bucket;
@@ -19,6 +20,7 @@ pub use front::Front;
 pub use peer::Peer;
 pub use places::{NAMED, eider, repository, temporary_directory};
 pub use postgres::free_port;
+pub use relay::Relay;
 
 use anyhow::{Context, Result, bail, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, future::ready};
@@ -29,7 +31,7 @@ use serde_json::Value;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::Write;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -203,6 +205,11 @@ impl Server {
     /// Where clients connect: with STARTTLS, with direct TLS, and browsers.
     pub fn ports(&self) -> [u16; 3] {
         [self.port, self.direct_port, self.web_port]
+    }
+
+    /// Where other servers connect, if they may.
+    pub fn server_address(&self) -> Option<SocketAddr> {
+        Some((self.address, self.server_port?).into())
     }
 
     /// Lays more over the configuration file, which the server reads when told to.

@@ -7,6 +7,7 @@
 mod bench;
 mod crowd;
 mod logins;
+mod names;
 mod never_reads;
 mod report;
 mod scripted;
@@ -57,6 +58,7 @@ pub async fn run(options: &Options) -> Result<()> {
 async fn cases(bench: &mut Bench<'_>, options: &Options) -> Result<()> {
     scripted::cases(bench).await?;
     logins::cases(bench).await?;
+    names::cases(bench).await?;
     slow::cases(bench).await?;
     never_reads::cases(bench).await?;
     storms::cases(bench, options.all).await?;

@@ -8,7 +8,8 @@ use super::report::{Report, Row};
 use super::scenario::hop::AT_HOME;
 use super::scenario::idle::BY_WEBSOCKET;
 use super::scenario::ready::{READY, RESIDENT, with_rooms};
-use super::scenario::{pubsub, room};
+use super::scenario::{federation, pubsub, room};
+use super::server::Engine;
 
 /// One goal and what the run says about it.
 #[derive(Debug, Serialize)]
@@ -136,6 +137,7 @@ pub fn goals(report: &Report) -> Vec<Goal> {
     members(&mut found, cpu, value);
     rooms(&mut found, cpu, value);
     subscribers(&mut found, cpu, value);
+    servers(&mut found, cpu, value);
     found.goals
 }
 
@@ -286,6 +288,26 @@ fn subscribers(found: &mut Found<'_>, cpu: Figure, value: Figure) {
         value,
         1.1,
     );
+}
+
+fn servers(found: &mut Found<'_>, cpu: Figure, value: Figure) {
+    for engine in [None, Some(Engine::Sqlite), Some(Engine::Postgres)] {
+        let row = federation::between(engine);
+        for rival in ["prosody", "ejabberd"] {
+            found.times("CPU against", &row, rival, cpu, 8.0);
+        }
+        let local = (row.as_str(), federation::LOCAL);
+        found.within("CPU against that at one server", &row, local, cpu, 2.5);
+    }
+    let idle = federation::IDLE_STREAM;
+    found.within(
+        "against that of a client",
+        idle,
+        (idle, federation::CLIENT),
+        value,
+        1.5,
+    );
+    found.at_most("times the p99 before", federation::RETURN, value, 2.0);
 }
 
 /// The goals as a table.

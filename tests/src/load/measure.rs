@@ -82,6 +82,8 @@ impl Recorder {
 pub enum Subject<'a> {
     /// A server.
     Server(&'a mut Server),
+    /// Two together, whose databases are one server.
+    Two([&'a mut Server; 2]),
     /// All members of a cluster together.
     Members(&'a Members),
     /// The bare echo server.
@@ -92,6 +94,10 @@ impl Subject<'_> {
     fn cpu(&self) -> (Duration, Duration) {
         match self {
             Self::Server(server) => server.cpu(),
+            Self::Two([one, other]) => {
+                let (server, database) = one.cpu();
+                (server + other.cpu().0, database)
+            }
             Self::Members(members) => members.cpu(),
             Self::Echo(echo) => (echo.cpu(), Duration::ZERO),
         }
@@ -100,6 +106,7 @@ impl Subject<'_> {
     fn check(&mut self) -> Result<()> {
         match self {
             Self::Server(server) => server.check(),
+            Self::Two(both) => both.iter_mut().try_for_each(|server| server.check()),
             Self::Members(_) | Self::Echo(_) => Ok(()),
         }
     }
@@ -107,6 +114,7 @@ impl Subject<'_> {
     async fn histogram(&self, name: &str) -> Option<(f64, f64)> {
         match self {
             Self::Server(server) => server.histogram(name).await,
+            Self::Two([one, _]) => one.histogram(name).await,
             Self::Members(members) => members.histogram(name).await,
             Self::Echo(_) => None,
         }

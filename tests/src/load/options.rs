@@ -69,6 +69,8 @@ pub enum Scenario {
     Room,
     /// Notices of a publish-subscribe service, and its memory with many subscribers.
     Pubsub,
+    /// Chat between two servers; many other servers that come back at once, and the memory of their streams.
+    Federation,
     /// All clients return at once.
     Storm,
     /// All clients return at once, after a restart.
@@ -156,6 +158,9 @@ pub struct RunOptions {
     /// Subscribers of a pubsub node.
     #[arg(long, default_value_t = 10_000)]
     pub subscribers: u32,
+    /// Other servers that come back at once.
+    #[arg(long, default_value_t = 1_000)]
+    pub domains: u32,
     /// Print rows as JSON instead of a table.
     #[arg(long)]
     pub json: bool,

@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use tokio::time::Instant;
 
+use super::crowd;
 use crate::load::client::Clients;
 use crate::load::connection::{Connection, Management};
 use crate::load::wire::attribute;
@@ -26,6 +27,8 @@ pub struct Doors {
     taken: Arc<AtomicUsize>,
     /// The number that the first account has in its name.
     first: u32,
+    /// Those of the other server, where there is one.
+    far: Option<Clients>,
 }
 
 impl Doors {
@@ -36,6 +39,7 @@ impl Doors {
             addresses: addresses.into(),
             taken: Arc::default(),
             first: 0,
+            far: None,
         }
     }
 
@@ -44,12 +48,28 @@ impl Doors {
         Doors { first, ..self }
     }
 
-    /// The bare JID of an account.
-    pub fn jid(&self, account: u32) -> String {
-        self.clients.jid(self.first + account)
+    /// The same with some accounts at another server.
+    pub fn with_far(self, host: &str, address: SocketAddr) -> Doors {
+        let mut far = self.clients.clone();
+        (far.endpoint.host, far.endpoint.address) = (host.to_owned(), address);
+        let far = Some(far);
+        Doors { far, ..self }
     }
 
-    fn next(&self) -> Clients {
+    fn far(&self, account: u32) -> Option<&Clients> {
+        self.far.as_ref().filter(|_| crowd::is_far(account))
+    }
+
+    /// The bare JID of an account.
+    pub fn jid(&self, account: u32) -> String {
+        let clients = self.far(account).unwrap_or(&self.clients);
+        clients.jid(self.first + account)
+    }
+
+    fn next(&self, account: u32) -> Clients {
+        if let Some(far) = self.far(account) {
+            return far.clone();
+        }
         let mut clients = self.clients.clone();
         let turn = self.taken.fetch_add(1, Ordering::Relaxed);
         clients.endpoint.address = self.addresses[turn % self.addresses.len()];
@@ -93,7 +113,7 @@ pub async fn open(
 ) -> Result<Channel> {
     tokio::time::timeout(
         STEP,
-        open_now(&doors.next(), doors.first + account, manner, old),
+        open_now(&doors.next(account), doors.first + account, manner, old),
     )
     .await?
 }

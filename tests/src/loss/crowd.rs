@@ -36,6 +36,11 @@ pub fn accounts(options: &Options) -> u32 {
     chatting(options) + rooms::accounts(options)
 }
 
+/// Whether an account is at the other server, where there is one: one sender, and all but the first of those who receive.
+pub fn is_far(account: u32) -> bool {
+    account == WITH_ORIGIN_IDS || account > SENDERS
+}
+
 /// Those that write to accounts or get what is written.
 fn chatting(options: &Options) -> u32 {
     SPECIAL + options.waiting

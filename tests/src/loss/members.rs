@@ -13,14 +13,16 @@ use tokio::time::Instant;
 use super::channel::Doors;
 use super::crowd::{self, Crowd};
 use super::receiver::random;
+use super::remote::{self, Remote};
 use super::run::Options;
-use super::verdict::{Verdict, verdict};
+use super::verdict::Verdict;
 use super::{Moment, cuts, points, scale};
 use crate::harness::{Cluster, network};
 use crate::load::certs;
 use crate::load::client::{Clients, localpart};
 use crate::load::connection::Endpoint;
 use crate::load::scram::{KeyCache, PASSWORD};
+use crate::load::server::HOST;
 use crate::load::transport::Way;
 
 /// What happens to members.
@@ -53,15 +55,21 @@ pub async fn one(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, V
     block_in_place(outcome).unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verdict)> {
+/// What a server with this host is told.
+pub fn config(options: &Options, host: &str) -> String {
     let archive = match options.no_archive {
         true => "archive = 'never', archive_force = 'off'",
         false => "archive = 'always'",
     };
-    let extra = format!(
-        "hosts = [{{ name = 'localhost', {archive} }}]\n[login]\nlogins_per_account_per_minute = 0\n\
+    format!(
+        "hosts = [{{ name = '{host}', {archive} }}]\n[login]\nlogins_per_account_per_minute = 0\n\
          [limits]\nsessions_per_address = 0\noffline_archived_messages = {OFFLINE_MAX}\n"
-    );
+    )
+}
+
+async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verdict)> {
+    let mut remote = Remote::start(options).await?;
+    let extra = config(options, HOST) + &remote.as_ref().map(Remote::config).unwrap_or_default();
     let cluster = block_in_place(|| {
         let cluster = match options.scale {
             Some(_) => scale::begin(options.members, &extra),
@@ -73,13 +81,28 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
     })?;
     let accounts: Vec<String> = (0..crowd::accounts(options)).map(localpart).collect();
     cluster.members[0].add_accounts(&accounts, PASSWORD).await?;
-    let crowd = Crowd::begin(options, &doors(&cluster)?).await?;
+    let mut doors = doors(&cluster)?;
+    if let Some(remote) = &mut remote {
+        let here = cluster
+            .members
+            .iter()
+            .filter_map(|member| member.server_address());
+        doors = remote.connect(here.collect(), doors).await?;
+    }
+    let crowd = Crowd::begin(options, &doors).await?;
     let mut met = 0;
     for (moment, times) in moments.iter().copied() {
         met += match moment {
             Moment::Mixed => mixed(&cluster, &crowd, Duration::from_secs(60) * times)?,
             Moment::Point(point) => points::hit_members(&cluster, &crowd, point, times)?,
             Moment::Scaled => scale::many(&cluster, times).await?,
+            Moment::OtherServer | Moment::NoWay => {
+                remote
+                    .as_ref()
+                    .context("no other server")?
+                    .meet(moment, times)
+                    .await?
+            }
             _ => many(&cluster, &crowd, moment, times)?,
         };
         crowd.talks().await?;
@@ -87,9 +110,7 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
     let seen = crowd.end().await?;
     cluster.members.iter().for_each(|member| member.kill());
     let storage = eider_storage::open(&Config::Postgres(PostgresConfig::new(&cluster.dsn))).await?;
-    let verdict = verdict(&seen, storage.as_ref()).await;
-    storage.close().await;
-    Ok((met, verdict?))
+    Ok((met, remote::judge(&seen, storage, remote).await?))
 }
 
 fn doors(cluster: &Cluster) -> Result<Doors> {

@@ -20,6 +20,7 @@ mod points;
 mod powercut;
 mod receiver;
 mod record;
+mod remote;
 mod rooms;
 mod run;
 mod scale;
@@ -66,6 +67,10 @@ pub enum Moment {
     FullHome,
     /// The disk of a member that only holds sockets is.
     FullOther,
+    /// The other server is killed.
+    OtherServer,
+    /// Nothing gets there or back for a moment.
+    NoWay,
     /// At random one of those that members meet, for so many minutes.
     Mixed,
 }
@@ -96,6 +101,8 @@ impl Moment {
             Moment::Cut(cut) => cut.name(),
             Moment::FullHome => "home's disk full",
             Moment::FullOther => "other's disk full",
+            Moment::OtherServer => "other server killed",
+            Moment::NoWay => "network cut",
             Moment::Mixed => "members, minutes",
         }
     }

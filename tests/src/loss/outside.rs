@@ -117,7 +117,7 @@ impl Service {
         config.deadline = PAGE;
         let storage = eider_storage::open(&Config::Postgres(config)).await;
         let storage = storage.context("reading the service's database")?;
-        let verdict = verdict(seen, storage.as_ref()).await;
+        let verdict = verdict(seen, storage.as_ref(), None).await;
         storage.close().await;
         verdict
     }

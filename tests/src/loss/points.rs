@@ -25,6 +25,14 @@ pub const ALL: [&str; 7] = [
 ];
 /// Those of rooms.
 pub const OF_ROOMS: [&str; 3] = ["room-half-told", "room-changed", LOADED];
+/// Those of a message for another server.
+pub const OF_OUTBOX: [&str; 5] = [
+    "committed",
+    "outbox-handed-over",
+    "outbox-written",
+    "outbox-confirmed",
+    "outbox-cleared",
+];
 /// Whoever has just started, or taken the accounts over, loads a room.
 const LOADED: &str = "room-loaded";
 
@@ -40,6 +48,7 @@ fn times_max(point: &str) -> u64 {
     match point {
         "acknowledgement-read" | "debt-cleared" => 40,
         "room-changed" => 20,
+        "outbox-cleared" => 3,
         "written" | "room-half-told" => 500,
         LOADED => ROOMS.into(),
         _ => 150,

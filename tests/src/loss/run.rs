@@ -12,12 +12,13 @@ use super::channel::Doors;
 use super::crowd::{self, Crowd};
 use super::powercut::PowerCut;
 use super::receiver::random;
-use super::verdict::{Verdict, verdict};
+use super::remote::{self, Remote};
+use super::verdict::Verdict;
 use super::{Moment, cuts, founders, members, outside, points, table};
 use crate::load::certs;
 use crate::load::postgres::Postgres;
 use crate::load::scram::KeyCache;
-use crate::load::server::{Archive, Engine, Kind, Plan, Rosters, Server, Site, eider_binary};
+use crate::load::server::{Archive, Engine, HOST, Kind, Plan, Rosters, Server, Site, eider_binary};
 
 /// A kill that does not come is given up after this.
 const KILL_MAX: Duration = Duration::from_secs(60);
@@ -93,6 +94,10 @@ pub struct Options {
     /// Some are also in rooms, and talk there.
     #[arg(long, conflicts_with_all = ["no_archive", "address"])]
     pub rooms: bool,
+    /// Most who receive, and one who sends, are at another server. The kill points are those of the outbox; `--blind` also kills
+    /// that server so often, and cuts the network.
+    #[arg(long, conflicts_with_all = ["rooms", "cuts", "address"])]
+    pub remote: bool,
     /// Accounts do not archive: only debts are kept.
     #[arg(long)]
     pub no_archive: bool,
@@ -130,10 +135,18 @@ impl Options {
             .collect()
     }
 
+    /// Those that are the same for one server and for members.
     fn points(&self) -> impl Iterator<Item = (Moment, u32)> {
         let of_rooms = points::OF_ROOMS.into_iter().filter(|_| self.rooms);
-        let all = points::ALL.into_iter().chain(of_rooms);
-        all.map(|point| (Moment::Point(point), self.hits))
+        let points: &[&str] = if self.remote {
+            &points::OF_OUTBOX
+        } else {
+            &points::ALL
+        };
+        let all = points.iter().copied().chain(of_rooms);
+        let blows = remote::BLOWS.into_iter().filter(|_| self.remote);
+        let all = all.map(|point| (Moment::Point(point), self.hits));
+        all.chain(blows.map(|moment| (moment, self.blind)))
     }
 
     fn moments_of_members(&self) -> Vec<(Moment, u32)> {
@@ -266,11 +279,20 @@ async fn one(
             Archive::On
         },
         engine: options.engine,
+        host: HOST,
     };
     let mut server = start(options, site, &plan).await?;
     let clients = server.clients();
     let address = clients.endpoint.address;
-    let crowd = Crowd::begin(options, &Doors::new(clients, vec![address])).await?;
+    let mut doors = Doors::new(clients, vec![address]);
+    let mut remote = Remote::start(options).await?;
+    if let Some(remote) = &mut remote {
+        let port = server.federate(&remote.config()).await?;
+        doors = remote
+            .connect(vec![(address.ip(), port).into()], doors)
+            .await?;
+    }
+    let crowd = Crowd::begin(options, &doors).await?;
     let mut killed = 0;
     for (moment, times) in moments.iter().copied() {
         killed += match moment {
@@ -280,15 +302,20 @@ async fn one(
             Moment::Promotion => promote(site, times).await?,
             Moment::EachSecond => kill_each_second(&mut server, times).await?,
             Moment::Point(point) => points::hit(&mut server, point, times).await?,
+            Moment::OtherServer | Moment::NoWay => {
+                remote
+                    .as_ref()
+                    .context("no other server")?
+                    .meet(moment, times)
+                    .await?
+            }
             _ => kill_blindly(&mut server, times).await?,
         };
     }
     let seen = crowd.end().await?;
     server.kill();
     let storage = server.storage(site, &plan).await?;
-    let verdict = verdict(&seen, storage.as_ref()).await;
-    storage.close().await;
-    Ok((killed, verdict?))
+    Ok((killed, remote::judge(&seen, storage, remote).await?))
 }
 
 /// Kills at random times, and starts again each time.

@@ -7,6 +7,7 @@ use anyhow::{Context, Result};
 use eider_storage::{AccountId, ArchiveFilter, Direction, PageRequest, Storage};
 
 use super::record::{Client, Fate, Message, Record, Way};
+use super::remote::FAR;
 use super::rooms::Heard;
 
 /// Counts of the closing table; from [`Verdict::missing`] on they have to be zero.
@@ -147,8 +148,33 @@ pub struct Seen {
     pub rooms: Option<Heard>,
 }
 
-/// Compares.
-pub async fn verdict(seen: &Seen, storage: &dyn Storage) -> Result<Verdict> {
+/// What the archives have. `far`: the storage of the other server, where there is one.
+async fn archives(
+    seen: &Seen,
+    storage: &dyn Storage,
+    far: Option<&dyn Storage>,
+) -> Result<HashMap<u32, Vec<Message>>> {
+    let mut archives = HashMap::new();
+    for (account, jid) in &seen.accounts.archiving {
+        let (localpart, host) = jid.split_once('@').context("no account")?;
+        let storage = far.filter(|_| host == FAR).unwrap_or(storage);
+        let id = storage.account_id(host, localpart).await?;
+        let id = id.with_context(|| format!("{jid} is gone"))?;
+        let mut messages = archived(storage, id).await?;
+        // What another server has returned, its sender has sent all the same.
+        let is_returned = |one: &Message| one.sender == *account && seen.record.is_refused(*one);
+        messages.retain(|one| far.is_none() || !is_returned(one));
+        archives.insert(*account, messages);
+    }
+    Ok(archives)
+}
+
+/// Compares. `far`: the storage of the other server, where there is one.
+pub async fn verdict(
+    seen: &Seen,
+    storage: &dyn Storage,
+    far: Option<&dyn Storage>,
+) -> Result<Verdict> {
     let Seen {
         record,
         accounts,
@@ -168,13 +194,7 @@ pub async fn verdict(seen: &Seen, storage: &dyn Storage) -> Result<Verdict> {
             "again at account {account}, resource {resource}: {message:?}"
         ));
     }
-    let mut archive: HashMap<u32, Vec<Message>> = HashMap::new();
-    for (account, jid) in &accounts.archiving {
-        let (localpart, host) = jid.split_once('@').context("no account")?;
-        let id = storage.account_id(host, localpart).await?;
-        let id = id.with_context(|| format!("{jid} is gone"))?;
-        archive.insert(*account, archived(storage, id).await?);
-    }
+    let archive = archives(seen, storage, far).await?;
     judge_archives(&mut verdict, &sent, &archive);
     let mut got = by_account(&received);
     // Whoever acknowledges a copy has the message: nobody is owed it any more.

@@ -1,12 +1,16 @@
 //! Steps of protocol scripts that look at a whole: rosters, pending requests, what never came.
 
-use super::client::Client;
+use std::time::{Duration, Instant};
+
+use super::client::{Client, PATIENCE, Received};
 use super::parse::Step;
 use super::pattern;
 use super::run::Run;
 use super::steps;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 
+/// Nothing more is on its way where nothing has come for so long.
+const QUIET: Duration = Duration::from_millis(200);
 const ROSTER: &str = "jabber:iq:roster";
 
 /// Nothing that came and was not asked for fits the block.
@@ -70,5 +74,24 @@ pub async fn asked(run: &mut Run<'_>, who: &str, other: &str, expected: bool) ->
     client.close().await?;
     run.settle().await?;
     ensure!(request == expected, "request of {from} shown: {request}");
+    Ok(())
+}
+
+/// So many messages, each to another address, come to these together, and no more.
+pub async fn share(run: &mut Run<'_>, names: [&str; 2], count: usize) -> Result<()> {
+    let (mut got, began) = (Vec::new(), Instant::now());
+    let mut is_quiet = false;
+    while !is_quiet || (got.len() < count && began.elapsed() < PATIENCE) {
+        is_quiet = true;
+        for name in names {
+            if let Received::Node(node) = run.client(name)?.receive(QUIET).await? {
+                let to = node.attr("to").unwrap_or_default().to_owned();
+                ensure!(!got.contains(&to), "twice: {node}");
+                got.push(to);
+                is_quiet = false;
+            }
+        }
+    }
+    ensure!(got.len() == count, "they got {got:?}");
     Ok(())
 }

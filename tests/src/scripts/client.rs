@@ -75,8 +75,8 @@ pub struct Client {
     pub own_domain: Option<String>,
     /// What the header of the stream names it.
     pub stream_id: String,
-    /// Whether it is an external component, which answers pings by itself.
-    pub is_component: bool,
+    /// Whether it answers pings of the server by itself, as external components do.
+    pub answers_pings: bool,
 }
 
 /// How a client reaches the server.
@@ -169,7 +169,7 @@ impl Client {
             bound: false,
             own_domain: None,
             stream_id: String::new(),
-            is_component: false,
+            answers_pings: false,
         }
     }
 
@@ -264,7 +264,7 @@ impl Client {
         loop {
             if let Some(item) = xml::take(&mut self.buffer)? {
                 if let Item::Node(node) = &item
-                    && self.is_component
+                    && self.answers_pings
                     && let Some(pong) = component::pong(node)
                 {
                     self.write(pong.as_bytes()).await?;

@@ -31,7 +31,7 @@ pub async fn connects(run: &mut Run<'_>, who: &str, options: &[&str]) -> Result<
     let tcp = TcpStream::connect((server.address, port)).await?;
     tcp.set_nodelay(true)?;
     let mut client = Client::new(tcp, server.tls_config()?, &domain);
-    client.is_component = true;
+    client.answers_pings = true;
     let outcome = enter(&mut client, &domain, &secret, &until).await;
     run.clients.insert(who.to_owned(), client);
     outcome
@@ -46,7 +46,7 @@ pub async fn takes(run: &mut Run<'_>, who: &str) -> Result<()> {
     ensure!(ns == Some(CONNECT), "another namespace: {}", arrival.header);
     let mut client = Client::new(arrival.tcp, run.server().tls_config()?, &domain);
     client.buffer = arrival.buffer;
-    client.is_component = true;
+    client.answers_pings = true;
     let header = format!(
         "<stream:stream xmlns='{CONNECT}' xmlns:stream='{}' from='{domain}' id='{ID}'>",
         xml::STREAMS

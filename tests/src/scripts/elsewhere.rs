@@ -8,7 +8,7 @@ use super::run::Run;
 use super::xml::{self, Item, Node};
 use crate::federation::certificates::{Authority, Certificate};
 use crate::harness::free_port;
-use crate::load::certs::server_config;
+use crate::load::certs::{client_config, server_config};
 use anyhow::{Context, Result, bail, ensure};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -17,7 +17,7 @@ use std::collections::hash_map::RandomState;
 use std::fs::File;
 use std::hash::BuildHasher as _;
 use std::io::Write as _;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::AsRawFd as _;
 use std::sync::{Arc, Mutex, OnceLock};
 use tokio::io::AsyncReadExt as _;
@@ -143,16 +143,17 @@ impl Elsewhere {
             more.await;
         }
     }
-
-    /// What a domain shows, and its key.
-    fn shown(&self, domain: &str, kind: Certificate) -> Result<Shown> {
-        let (certificate, key) = self.authority.certify(&[domain.to_owned()], kind)?;
-        let key = PrivateKeyDer::from_pem_slice(key.serialize_pem().as_bytes())?;
-        Ok((certificate.der().clone(), key))
-    }
 }
 
-type Shown = (
+/// What a domain shows, and its key.
+pub fn shown(authority: &Authority, domain: &str, kind: Certificate) -> Result<Shown> {
+    let (certificate, key) = authority.certify(&[domain.to_owned()], kind)?;
+    let key = PrivateKeyDer::from_pem_slice(key.serialize_pem().as_bytes())?;
+    Ok((certificate.der().clone(), key))
+}
+
+/// A certificate and its key.
+pub type Shown = (
     rustls::pki_types::CertificateDer<'static>,
     PrivateKeyDer<'static>,
 );
@@ -202,25 +203,51 @@ pub async fn connects(run: &mut Run<'_>, who: &str, words: &[&str]) -> Result<()
     let options = Options::parse(run, words)?;
     let own = domain_of(run, who)?;
     let server = run.server();
-    let (certificate, key) = elsewhere()?.shown(&own, options.certificate)?;
-    let mut tls = server.tls_config()?;
-    let shown = CertifiedKey::from_der(vec![certificate], key, tls.crypto_provider())?;
-    tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(shown));
-    tls.alpn_protocols = vec!["xmpp-server".into()];
-    let port = server.server_port.context("it takes no servers")?;
-    let tcp = TcpStream::connect((server.address, port)).await?;
-    tcp.set_nodelay(true)?;
-    let mut client = Client::new(
-        tcp,
-        tls,
-        &options.to.unwrap_or_else(|| server.domain.clone()),
-    );
-    client.own_domain = Some(options.from.unwrap_or(own));
+    let shown = shown(&elsewhere()?.authority, &own, options.certificate)?;
+    let door = server.server_address().context("it takes no servers")?;
+    let to = options.to.unwrap_or_else(|| server.domain.clone());
+    let from = options.from.unwrap_or(own);
+    let mut client = connect(door, server.tls_config()?, shown, (&from, &to)).await?;
     let outcome = open(&mut client, &options.until).await;
     run.values
         .insert(format!("{who}.id"), client.stream_id.clone());
     run.clients.insert(who.to_owned(), client);
     outcome
+}
+
+async fn connect(
+    door: SocketAddr,
+    mut tls: rustls::ClientConfig,
+    (certificate, key): Shown,
+    (from, to): (&str, &str),
+) -> Result<Client> {
+    let shown = CertifiedKey::from_der(vec![certificate], key, tls.crypto_provider())?;
+    tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(shown));
+    tls.alpn_protocols = vec!["xmpp-server".into()];
+    let tcp = TcpStream::connect(door).await?;
+    tcp.set_nodelay(true)?;
+    let mut client = Client::new(tcp, tls, to);
+    client.own_domain = Some(from.to_owned());
+    Ok(client)
+}
+
+/// A proven stream from one domain to another, which goes both ways and acknowledges by itself.
+pub async fn both_ways(door: SocketAddr, shown: Shown, pair: (&str, &str)) -> Result<Client> {
+    let mut client = connect(door, (*client_config()?).clone(), shown, pair).await?;
+    open(&mut client, "secured").await?;
+    client.send(b"<bidi xmlns='urn:xmpp:bidi'/>").await?;
+    prove(&mut client).await?;
+    client.manage(false, true).await?;
+    Ok(client)
+}
+
+/// XEP-0178: the stream's `from` says who it is.
+async fn prove(client: &mut Client) -> Result<()> {
+    let auth = format!("<auth xmlns='{SASL}' mechanism='EXTERNAL'>=</auth>");
+    client.send(auth.as_bytes()).await?;
+    let answer = client.until(|node| node.ns == SASL).await?;
+    ensure!(answer.name == "success", "not believed: {answer}");
+    client.open().await
 }
 
 async fn open(client: &mut Client, until: &str) -> Result<()> {
@@ -234,13 +261,7 @@ async fn open(client: &mut Client, until: &str) -> Result<()> {
         _ => bail!("until when?"),
     }
     if until == "proven" {
-        // XEP-0178: the stream's `from` says who it is.
-        client
-            .send(format!("<auth xmlns='{SASL}' mechanism='EXTERNAL'>=</auth>").as_bytes())
-            .await?;
-        let answer = client.until(|node| node.ns == SASL).await?;
-        ensure!(answer.name == "success", "not believed: {answer}");
-        client.open().await?;
+        prove(client).await?;
     }
     Ok(())
 }
@@ -255,6 +276,10 @@ pub async fn takes(run: &mut Run<'_>, who: &str, words: &[&str], step: &Step) ->
     let mut client = Client::new(arrival.tcp, run.server().tls_config()?, from);
     client.buffer = arrival.buffer;
     client.own_domain = Some(own.clone());
+    if options.until == "connected" {
+        run.clients.insert(who.to_owned(), client);
+        return Ok(());
+    }
     answer(
         &mut client,
         &format!("<starttls xmlns='{TLS}'><required/></starttls>"),
@@ -264,7 +289,7 @@ pub async fn takes(run: &mut Run<'_>, who: &str, words: &[&str], step: &Step) ->
     client
         .send(format!("<proceed xmlns='{TLS}'/>").as_bytes())
         .await?;
-    let (certificate, key) = elsewhere()?.shown(&own, options.certificate)?;
+    let (certificate, key) = shown(&elsewhere()?.authority, &own, options.certificate)?;
     let acceptor = TlsAcceptor::from(server_config(certificate, key)?);
     client.accept_tls(&acceptor).await?;
     let features = String::from_utf8(run.fill(&step.body)?)?;

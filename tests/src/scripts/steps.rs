@@ -27,6 +27,10 @@ pub async fn step(run: &mut Run<'_>, step: &Step) -> Result<()> {
             server.terminate()?;
             server.run()
         }),
+        ["the", "server", "crashes"] => tokio::task::block_in_place(|| {
+            run.server().kill();
+            run.server().run()
+        }),
         ["the", "configuration", "becomes"] => {
             let mut changes = step.body.clone();
             for (name, value) in &run.values {
@@ -65,6 +69,10 @@ async fn acts(run: &mut Run<'_>, who: &str, action: &[&str], step: &Step) -> Res
             let features = String::from_utf8(run.fill(&step.body)?)?;
             elsewhere::takes_header(run.client(who)?, &features).await
         }
+        ["answers", "pings"] => {
+            run.client(who)?.answers_pings = true;
+            Ok(())
+        }
         ["opens"] => run.client(who)?.open().await,
         // Browsers have it from the beginning.
         ["starts", "tls"] if run.client(who)?.is_secure() => Ok(()),
@@ -92,6 +100,9 @@ async fn acts(run: &mut Run<'_>, who: &str, action: &[&str], step: &Step) -> Res
                 run.expect(who, &expected, true).await?;
             }
             Ok(())
+        }
+        ["and", other, "share", count, "messages"] => {
+            checks::share(run, [who, other], count.parse()?).await
         }
         ["has", "features"] => checks::has_features(run, who, step),
         ["has", "not", "got"] => checks::has_not_got(run, who, step).await,

@@ -76,7 +76,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
 }
 
 /// A server with so many clients, and its memory before they came.
-async fn fill(
+pub async fn fill(
     run: &Run<'_>,
     kind: Kind,
     way: Way,

@@ -6,6 +6,7 @@ pub mod cloud;
 pub mod death;
 pub mod disturbed;
 pub mod fanout;
+pub mod federation;
 pub mod files;
 pub mod hop;
 pub mod idle;
@@ -49,6 +50,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Idle => idle::measure(run).await,
         Scenario::Room => room::measure(run).await,
         Scenario::Pubsub => pubsub::measure(run).await,
+        Scenario::Federation => federation::measure(run).await,
         Scenario::Storm => storm::measure(run, false).await,
         Scenario::StormRestart => storm::measure(run, true).await,
         _ if !run.options.kinds().contains(&Kind::Eider) => Ok(()),

@@ -12,7 +12,7 @@ use eider_storage::{
 };
 use tokio::task::JoinSet;
 
-use super::{Archive, Engine, HOST, Plan, Ports, Prepared, Site};
+use super::{Archive, Engine, Kind, Plan, Ports, Prepared, Site};
 use crate::harness::{self, PROXY};
 use crate::load::client::localpart;
 use crate::load::scram::{Hash, ITERATIONS, Keys, SALT};
@@ -37,14 +37,15 @@ pub fn binary(named: Option<PathBuf>) -> Result<PathBuf> {
 }
 
 /// The host, with what happens to its messages.
-pub(super) fn host(archive: Archive) -> String {
-    let (archive, force, offline) = match archive {
+pub(super) fn host(plan: &Plan) -> String {
+    let host = plan.host;
+    let (archive, force, offline) = match plan.archive {
         Archive::Off => ("never", "off", false),
         Archive::Owed => ("never", "off", true),
         Archive::On => ("always", "none", true),
     };
     format!(
-        "[[hosts]]\nname = \"{HOST}\"\narchive = \"{archive}\"\narchive_force = \"{force}\"\n\
+        "[[hosts]]\nname = \"{host}\"\narchive = \"{archive}\"\narchive_force = \"{force}\"\n\
          offline_messages = {offline}\n"
     )
 }
@@ -55,7 +56,7 @@ fn configuration(site: &Site, plan: &Plan, directory: &Path, ports: Ports) -> Re
         Engine::Sqlite => "engine = \"sqlite\"".to_owned(),
         Engine::Postgres => format!(
             "engine = \"postgres\"\ndsn = \"{}\"",
-            site.postgres()?.addresses("eider")
+            site.postgres()?.addresses(&plan.database(Kind::Eider))
         ),
     };
     let listener = |kind: &str, port: u16, tls: &str| {
@@ -65,6 +66,16 @@ fn configuration(site: &Site, plan: &Plan, directory: &Path, ports: Ports) -> Re
              max_connections_per_address = 0\nproxy_networks = [\"{PROXY}\"]\n"
         )
     };
+    let federation = match plan.federates() {
+        true => format!(
+            "[[listeners.s2s]]\naddress = '{}'\n[federation]\nnetworks = ['127.0.0.0/8']\n\
+             strangers_per_domain = 100000000\nstrangers_per_account = 100000000\n\
+             rules = [{{ proof = 'unproven-dialback', class = 'all' }}]\n\
+             [[traffic.classes]]\nname = 'all'\nbytes_per_window = 0\nstanzas_per_window = 0\n",
+            plan.host
+        ),
+        false => String::new(),
+    };
     Ok(format!(
         "data_directory = \"{}\"\n{}\
          [listeners.http]\nport = {}\n{}{}{}\
@@ -72,9 +83,9 @@ fn configuration(site: &Site, plan: &Plan, directory: &Path, ports: Ports) -> Re
          [limits]\nsessions_per_address = 0\n\
          [uploads]\nquota_bytes = 1000000000000\nfiles_per_day = 1000000\n\
          [logging]\nlevel = \"warn\"\n\
-         [storage]\n{storage}\n",
+         [storage]\n{storage}\n{federation}",
         directory.display(),
-        host(plan.archive),
+        host(plan),
         ports.http,
         listener("c2s", ports.starttls, "starttls"),
         listener("c2s", ports.direct, "direct"),
@@ -86,7 +97,9 @@ fn configuration(site: &Site, plan: &Plan, directory: &Path, ports: Ports) -> Re
 /// server opens it again with its own settings.
 async fn create(site: &Site, plan: &Plan, directory: &Path) -> Result<Arc<dyn Storage>> {
     if plan.engine == Engine::Postgres {
-        site.postgres()?.database("eider").await?;
+        site.postgres()?
+            .database(&plan.database(Kind::Eider))
+            .await?;
     }
     open(site, plan, directory).await
 }
@@ -100,7 +113,8 @@ pub(super) async fn open(site: &Site, plan: &Plan, directory: &Path) -> Result<A
             Config::Sqlite(config)
         }
         Engine::Postgres => {
-            let mut config = PostgresConfig::new(site.postgres()?.addresses("eider"));
+            let mut config =
+                PostgresConfig::new(site.postgres()?.addresses(&plan.database(Kind::Eider)));
             config.synchronous_commit = Some("off".to_owned());
             Config::Postgres(config)
         }
@@ -134,10 +148,10 @@ async fn account(
 ) -> Result<()> {
     let now = Timestamp::from_system(SystemTime::now());
     let id = storage
-        .account_create(HOST, &localpart(index), &credentials, now)
+        .account_create(plan.host, &localpart(index), &credentials, now)
         .await?;
     for contact in plan.rosters.contacts(index, plan.accounts) {
-        let jid = format!("{}@{HOST}", localpart(contact));
+        let jid = format!("{}@{}", localpart(contact), plan.host);
         let item = RosterItem {
             jid,
             subscription: Subscription::Both,

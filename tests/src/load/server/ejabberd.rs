@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
-use super::{Archive, HOST, Plan, Ports, Prepared, ROOMS, Site};
+use super::{Archive, HOST, Kind, Plan, Ports, Prepared, ROOMS, Site};
 use crate::load::client::localpart;
 use crate::load::scram::{Hash, ITERATIONS, Keys, SALT};
 use crate::load::transport::{BOSH_PATH, WEBSOCKET_PATH};
@@ -35,8 +35,9 @@ const MODULES: [&str; 17] = [
 ];
 
 fn configuration(site: &Site, plan: &Plan, ports: Ports) -> Result<String> {
+    let (host, database) = (plan.host, plan.database(Kind::Ejabberd));
     let mut text = format!(
-        "loglevel: error\nhosts: [\"{HOST}\"]\ncertfiles: [\"{}\"]\n\
+        "loglevel: error\ns2s_use_starttls: required\nhosts: [\"{host}\"]\ncertfiles: [\"{}\"]\n\
          disable_sasl_mechanisms: [\"digest-md5\", \"X-OAUTH2\"]\n\
          auth_method: internal\nauth_password_format: scram\nauth_scram_hash: sha256\n\
          access_rules: {{c2s: {{allow: all}}}}\nlisten:\n",
@@ -55,10 +56,16 @@ fn configuration(site: &Site, plan: &Plan, ports: Ports) -> Result<String> {
          {{{WEBSOCKET_PATH}: ejabberd_http_ws, {BOSH_PATH}: mod_bosh}}}}",
         ports.web
     )?;
+    if plan.federates() {
+        writeln!(
+            text,
+            "  - {{port: 5269, ip: \"{host}\", module: ejabberd_s2s_in, shaper: none}}"
+        )?;
+    }
     if plan.archive == Archive::On {
         writeln!(
             text,
-            "sql_type: pgsql\nsql_server: \"127.0.0.1\"\nsql_port: {}\nsql_database: ejabberd\n\
+            "sql_type: pgsql\nsql_server: \"127.0.0.1\"\nsql_port: {}\nsql_database: {database}\n\
              sql_username: postgres\nsql_password: trusted\nsql_pool_size: 10",
             site.postgres()?.port()
         )?;
@@ -66,6 +73,9 @@ fn configuration(site: &Site, plan: &Plan, ports: Ports) -> Result<String> {
     text.push_str("modules:\n");
     for module in MODULES {
         writeln!(text, "  {module}: {{}}")?;
+    }
+    if plan.federates() {
+        text.push_str("  mod_s2s_dialback: {}\n");
     }
     text.push_str("  mod_pubsub: {plugins: [flat, pep]}\n");
     let archived = plan.archive == Archive::On;
@@ -88,7 +98,7 @@ fn records(plan: &Plan) -> Result<String> {
         format!("{{scram,<<\"{stored}\">>,<<\"{server}\">>,<<\"{salt}\">>,sha256,{ITERATIONS}}}");
     let mut text = String::new();
     for index in 0..plan.accounts {
-        let us = format!("<<\"{}\">>,<<\"{HOST}\">>", localpart(index));
+        let us = format!("<<\"{}\">>,<<\"{}\">>", localpart(index), plan.host);
         writeln!(text, "{{passwd,{{{us}}},{scram}}}.")?;
         for contact in plan.rosters.contacts(index, plan.accounts) {
             let jid = format!("{{<<\"{}\">>,<<\"{HOST}\">>,<<>>}}", localpart(contact));
@@ -114,9 +124,10 @@ pub(super) async fn prepare(
     let mut database = None;
     if plan.archive == Archive::On {
         let postgres = site.postgres()?;
-        postgres.database("ejabberd").await?;
+        let name = plan.database(Kind::Ejabberd);
+        postgres.database(&name).await?;
         postgres
-            .run_file("ejabberd", Path::new("/usr/share/ejabberd/sql/pg.sql"))
+            .run_file(&name, Path::new("/usr/share/ejabberd/sql/pg.sql"))
             .await?;
         database = Some(postgres.pid());
     }

@@ -33,7 +33,7 @@ impl Members {
     pub async fn start(site: &Site, plan: &Plan, later: u8) -> Result<Self> {
         let extra = format!(
             "{}[login]\nlogins_per_account_per_minute = 0\n",
-            eider::host(plan.archive)
+            eider::host(plan)
         );
         let cluster = block_in_place(|| {
             let database = Arc::new(Postgres::start(&["max_connections=300"])?);

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use super::{Archive, HOST, PUBSUB, Plan, Ports, Prepared, ROOMS, Site};
+use super::{Archive, HOST, Kind, PUBSUB, Plan, Ports, Prepared, ROOMS, Site};
 use crate::load::client::localpart;
 use crate::load::scram::{Hash, ITERATIONS, Keys, SALT};
 use crate::load::transport::{BOSH_PATH, WEBSOCKET_PATH};
@@ -19,9 +19,17 @@ fn configuration(site: &Site, plan: &Plan, directory: &Path, ports: Ports) -> Re
     let at = directory.display();
     let archived = plan.archive == Archive::On;
     let mam = if archived { ";'mam'" } else { "" };
+    let (host, database) = (plan.host, plan.database(Kind::Prosody));
+    let (dialback, s2s) = match plan.federates() {
+        true => (
+            ";'dialback';'s2s_bidi'",
+            format!("s2s_interfaces = {{ '{host}' }}; s2s_secure_auth = false"),
+        ),
+        false => ("", "modules_disabled = { 's2s' }".to_owned()),
+    };
     let mut text = format!(
         "run_as_root = true; pidfile = '{at}/prosody.pid'; data_path = '{at}/data'\n\
-         modules_enabled = {{ {MODULES}{mam} }}; modules_disabled = {{ 's2s' }}\n\
+         modules_enabled = {{ {MODULES}{mam}{dialback} }}; {s2s}\n\
          c2s_ports = {{ {} }}; c2s_direct_tls_ports = {{ {} }}; interfaces = {{ '127.0.0.1' }}\n\
          authentication = 'internal_hashed'; password_hash = 'SHA-256'; default_iteration_count = {ITERATIONS}\n\
          c2s_require_encryption = true; log = {{ warn = '{at}/prosody.log' }}; plugin_paths = {{}}\n\
@@ -39,12 +47,12 @@ fn configuration(site: &Site, plan: &Plan, directory: &Path, ports: Ports) -> Re
         writeln!(
             text,
             "default_archive_policy = true; archive_expires_after = 'never'; storage = {{ archive = 'sql'; muc_log = 'sql' }}\n\
-             sql = {{ driver = 'PostgreSQL'; database = 'prosody'; username = 'postgres'; password = 'trusted'; \
+             sql = {{ driver = 'PostgreSQL'; database = '{database}'; username = 'postgres'; password = 'trusted'; \
              host = '127.0.0.1'; port = {} }}",
             site.postgres()?.port()
         )?;
     }
-    writeln!(text, "VirtualHost '{HOST}'")?;
+    writeln!(text, "VirtualHost '{host}'")?;
     // Its administrators alone make nodes.
     let owner = localpart(0);
     writeln!(
@@ -72,7 +80,7 @@ fn accounts(plan: &Plan, directory: &Path) -> Result<()> {
         hex(&keys.stored_key),
         hex(&keys.server_key)
     );
-    let data = directory.join("data").join(HOST);
+    let data = directory.join("data").join(plan.host.replace('.', "%2e"));
     for store in ["accounts", "roster"] {
         std::fs::create_dir_all(data.join(store))?;
     }
@@ -108,7 +116,9 @@ pub(super) async fn prepare(
     accounts(plan, directory)?;
     let mut database = None;
     if plan.archive == Archive::On {
-        site.postgres()?.database("prosody").await?;
+        site.postgres()?
+            .database(&plan.database(Kind::Prosody))
+            .await?;
         database = Some(site.postgres()?.pid());
     }
     let mut command = Command::new("prosody");

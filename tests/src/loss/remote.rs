@@ -1,0 +1,118 @@
+//! The same with most of those who receive, and one who sends, at another server.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use eider_storage::{Config, SqliteConfig, Storage};
+use tokio::task::block_in_place;
+use tokio::time::sleep;
+
+use super::Moment;
+use super::channel::Doors;
+use super::crowd;
+use super::receiver::random;
+use super::run::Options;
+use super::verdict::{Seen, Verdict, verdict};
+use crate::harness::{Kind, Relay, Server, free_port};
+use crate::load::client::localpart;
+use crate::load::scram::PASSWORD;
+use crate::load::server::HOST;
+
+/// The other server's host.
+pub const FAR: &str = "far.example";
+/// What happens to it, and on the way there.
+pub const BLOWS: [Moment; 2] = [Moment::OtherServer, Moment::NoWay];
+
+/// The other server, and the network between the two.
+pub struct Remote {
+    server: Server,
+    /// Where each of both connects to reach the other: this one, the other one.
+    ports: [u16; 2],
+    relays: Vec<Relay>,
+}
+
+/// What a server has to be told to reach a domain at that port. Neither has a certificate that the other knows.
+fn reaching(domain: &str, port: u16) -> String {
+    format!(
+        "[federation]\npause_seconds = 1\npause_max_seconds = 1\n\
+         strangers_per_domain = 100000000\nstrangers_per_account = 100000000\n\
+         domains = [{{ name = '{domain}', address = '127.0.0.1', port = {port} }}]\n\
+         rules = [{{ proof = 'unproven-dialback' }}]\n"
+    )
+}
+
+impl Remote {
+    /// Where the options want one. It runs, with its accounts; there is no way to it yet.
+    pub async fn start(options: &Options) -> Result<Option<Self>> {
+        if !options.remote {
+            return Ok(None);
+        }
+        let ports = [free_port()?, free_port()?];
+        let config = super::members::config(options, FAR) + &reaching(HOST, ports[1]);
+        let server = block_in_place(|| Server::start(Kind::Eider, &config))?;
+        let accounts = (0..crowd::accounts(options)).filter(|account| crowd::is_far(*account));
+        let accounts: Vec<String> = accounts.map(localpart).collect();
+        server.add_accounts(&accounts, PASSWORD).await?;
+        Ok(Some(Self {
+            server,
+            ports,
+            relays: Vec::new(),
+        }))
+    }
+
+    /// What the server under test has to be told.
+    pub fn config(&self) -> String {
+        reaching(FAR, self.ports[0])
+    }
+
+    /// Opens both ways; the same doors, with some accounts here. `here`: where the server under test takes other servers.
+    pub async fn connect(&mut self, here: Vec<SocketAddr>, doors: Doors) -> Result<Doors> {
+        let there = Vec::from_iter(self.server.server_address());
+        for (port, targets) in self.ports.into_iter().zip([there, here]) {
+            self.relays.push(Relay::start(port, targets).await?);
+        }
+        Ok(doors.with_far(FAR, (self.server.address, self.server.port).into()))
+    }
+
+    /// One of [`BLOWS`], so often.
+    pub async fn meet(&self, moment: Moment, times: u32) -> Result<u32> {
+        for time in 0..times {
+            // Every second comes while the last one is being made good.
+            let pause = match time % 2 {
+                0 => 1_200 + random(1_200),
+                _ => 100 + random(1_000),
+            };
+            sleep(Duration::from_millis(pause)).await;
+            if moment == Moment::OtherServer {
+                self.server.kill();
+                block_in_place(|| self.server.run())?;
+            } else {
+                self.relays.iter().for_each(|relay| relay.cut(true));
+                sleep(Duration::from_millis(100 + random(1_000))).await;
+                self.relays.iter().for_each(|relay| relay.cut(false));
+            }
+        }
+        Ok(times)
+    }
+}
+
+/// Compares what was seen with what is stored, also at the other server, which ends for that.
+pub async fn judge(
+    seen: &Seen,
+    storage: Arc<dyn Storage>,
+    remote: Option<Remote>,
+) -> Result<Verdict> {
+    let mut far = None;
+    if let Some(Remote { server, .. }) = &remote {
+        server.kill();
+        let file = server.directory.join("data/eider.sqlite");
+        far = Some(eider_storage::open(&Config::Sqlite(SqliteConfig::new(file))).await?);
+    }
+    let verdict = verdict(seen, storage.as_ref(), far.as_deref()).await;
+    for storage in far.into_iter().chain([storage]) {
+        storage.close().await;
+    }
+    verdict
+}
