@@ -124,26 +124,7 @@ fn hosts<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
             }
         }
         found.accounts(&format!("hosts.{i}.admins"), &host.admins);
-        let mut taken = BTreeSet::from(["upload"]);
-        for (service, label, switch) in [
-            ("rooms", &host.rooms.label, super::Feature::Rooms),
-            ("pubsub", &host.pubsub.label, super::Feature::Pubsub),
-        ] {
-            let key = format!("hosts.{i}.{service}.label");
-            let prepared = eider_xmpp::jid::prepare_domain(label);
-            if label.contains('.') || prepared.as_deref() != Ok(label) {
-                let what = "must be one label of a domain, in lower case, as conference";
-                found.add(&key, label, what);
-            }
-            if host.has(switch) && !taken.insert(label) {
-                found.add(&key, label, "is that of another service of the host");
-            }
-        }
-        for list in &host.rooms.ban_lists {
-            if ban_list(list).is_none() {
-                found.add(&format!("hosts.{i}.rooms.ban_lists"), list, BAN_LIST);
-            }
-        }
+        services(i, host, found);
         let address = host.upload_address.as_deref();
         if let Some(address) = address.filter(|address| !address.starts_with("https://")) {
             let what = "must begin with https:// (XEP-0363 §4)";
@@ -169,6 +150,29 @@ fn hosts<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     }
     if let Some(name) = &config.tls.default_host {
         found.known_hosts("tls.default_host", std::slice::from_ref(name), config);
+    }
+}
+
+fn services<P: Fn(&str) -> String>(i: usize, host: &super::Host, found: &mut Findings<P>) {
+    let mut taken = BTreeSet::from(["upload"]);
+    for (service, label, switch) in [
+        ("rooms", &host.rooms.label, super::Feature::Rooms),
+        ("pubsub", &host.pubsub.label, super::Feature::Pubsub),
+    ] {
+        let key = format!("hosts.{i}.{service}.label");
+        let prepared = eider_xmpp::jid::prepare_domain(label);
+        if label.contains('.') || prepared.as_deref() != Ok(label) {
+            let what = "must be one label of a domain, in lower case, as conference";
+            found.add(&key, label, what);
+        }
+        if host.has(switch) && !taken.insert(label) {
+            found.add(&key, label, "is that of another service of the host");
+        }
+    }
+    for list in &host.rooms.ban_lists {
+        if ban_list(list).is_none() {
+            found.add(&format!("hosts.{i}.rooms.ban_lists"), list, BAN_LIST);
+        }
     }
 }
 

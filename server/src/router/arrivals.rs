@@ -57,7 +57,7 @@ impl Arrivals for Router {
         })
     }
 
-    fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, ()> {
+    fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, bool> {
         Box::pin(async move {
             self.metrics.stanza_error(&error);
             let stanza = &outbound.stanza;
@@ -68,13 +68,17 @@ impl Arrivals for Router {
                 self.presence.not_told(from, to);
             }
             let Some(reply) = error_reply(stanza, &error) else {
-                return;
+                return true;
             };
-            let is_kept = outbound.kept.is_some();
-            if !(is_kept && self.keep_for_sender(&reply).await) {
+            let stored = match outbound.kept {
+                Some(_) => self.keep_for_sender(&reply).await,
+                None => Some(false),
+            };
+            if stored != Some(true) {
                 // As if the other server had said it: whoever sent it, a room too, has to know.
                 self.arrive(reply).await;
             }
+            stored.is_some()
         })
     }
 
@@ -179,13 +183,13 @@ impl Router {
     }
 
     /// The sender of a message that was acknowledged learns that nobody gets it, also where it is away by now. False where it
-    /// has no account, or that cannot be stored.
-    async fn keep_for_sender(&self, reply: &Stanza) -> bool {
+    /// has no account; `None` where the database fails.
+    async fn keep_for_sender(&self, reply: &Stanza) -> Option<bool> {
         let (Some(from), Some(to)) = (reply.from(), reply.to()) else {
-            return false;
+            return Some(false);
         };
-        let Ok(Some(facts)) = self.facts.load(&to.bare()).await else {
-            return false;
+        let Some(facts) = self.facts.load(&to.bare()).await.ok()? else {
+            return Some(false);
         };
         let row = Row {
             owner: facts.id,
@@ -201,6 +205,7 @@ impl Router {
             rows: smallvec![row],
             ..Message::new(reply.clone(), from.clone(), to.clone())
         };
-        matches!(self.writer.submit(message, SERVICE_WEIGHT).await, Ok(Ok(_)))
+        let stored = self.writer.submit(message, SERVICE_WEIGHT).await;
+        matches!(stored, Ok(Ok(_))).then_some(true)
     }
 }

@@ -40,7 +40,10 @@ impl Stream {
             return Err(too_many());
         }
         let certified = terms.is_some() && self.peer.is_certified(&self.shared, &asked.from)?;
-        let allowed = terms.filter(|terms| certified || terms.proof != ServerProof::Certificate);
+        // Where we have opened the stream they have chosen its id, and may show a key that was made for another stream.
+        let takes_key =
+            |terms: &Terms| self.login.is_some() && terms.proof != ServerProof::Certificate;
+        let allowed = terms.filter(|terms| certified || takes_key(terms));
         let (shared, id) = (self.shared.clone(), self.id.clone());
         self.checks.push(Box::pin(async move {
             shared.check(asked, &id, allowed, certified).await

@@ -75,9 +75,9 @@ pub async fn give_back(
 ) {
     let one = |waiting: Waiting| async move {
         let number = waiting.outbound.kept;
-        arrivals.returned(waiting.outbound, error.clone()).await;
-        // Only now: whoever dies before this tells it again.
-        if let Some(number) = number {
+        let is_told = arrivals.returned(waiting.outbound, error.clone()).await;
+        // Only now: the next start takes up what is left.
+        if let Some(number) = number.filter(|_| is_told) {
             cleared.add(number);
         }
     };

@@ -22,6 +22,8 @@ use crate::sessions::mailbox::Refused;
 const LINGER: Duration = Duration::from_secs(60);
 /// Streams that the other server has ended with an error at one and the same message before its sender gets it back: the others behind it wait no longer.
 const TRIES_OF_ONE: u32 = 3;
+/// Messages that go one at a time after such an end: it shows which of them the other server refuses.
+const SUSPECTS: usize = 200;
 
 /// What a stream was good for.
 pub enum Outcome {
@@ -189,6 +191,8 @@ impl Pair {
             let gives_up_first = breaks == TRIES_OF_ONE;
             breaks %= TRIES_OF_ONE;
             Box::pin(self.give_up(&shared, &failure, gives_up_first)).await;
+            self.queue
+                .send_singly(if breaks > 0 { SUSPECTS } else { 0 });
             Box::pin(self.pause(&shared, failures)).await;
         }
     }
@@ -216,18 +220,18 @@ impl Pair {
     /// Messages that did not fit into memory, or that an earlier run has left. False where they could not be read.
     async fn read_outbox(&self, shared: &Shared) -> bool {
         let bound = Bound::of(&shared.config.borrow().federation);
-        let Some(from) = self.queue.stored_from(bound) else {
-            return true;
-        };
         let pair = (self.from.as_str(), self.to.as_str());
-        let page = outbox::read(&*shared.storage, &shared.cleared, pair, from).await;
-        let has_read = page.is_some();
-        match page {
-            Some(page) => self.queue.refill(page.found, page.next, page.complete),
-            None => sleep(outbox::RETRY).await,
+        while let Some(from) = self.queue.stored_from(bound) {
+            let Some(page) = outbox::read(&*shared.storage, &shared.cleared, pair, from).await
+            else {
+                sleep(outbox::RETRY).await;
+                self.wake_stream();
+                return false;
+            };
+            self.queue.refill(page.found, page.next, page.complete);
+            self.wake_stream();
         }
-        self.wake_stream();
-        has_read
+        true
     }
 
     /// Who waits for one attempt has had it; messages are tried for their time. `gives_up_first`: the first is what streams

@@ -68,6 +68,8 @@ struct Inner {
     stored_last: i64,
     /// Up to this number the outbox was read: what comes later with a lower one was among that.
     read_up_to: i64,
+    /// So many go one at a time.
+    singly: usize,
     closed: bool,
 }
 
@@ -130,6 +132,7 @@ impl Queue {
 
     fn uncount(&self, inner: &mut Inner, stanzas: usize, bytes: usize) {
         inner.stanzas -= stanzas;
+        inner.singly = inner.singly.saturating_sub(stanzas);
         inner.bytes -= bytes;
         self.all_bytes.fetch_sub(bytes, Ordering::Relaxed);
         self.room.notify_waiters();
@@ -140,13 +143,11 @@ impl Queue {
         self.inner.lock().stored_from = Some(1);
     }
 
-    /// From which number on the outbox is to be read now, because there is room and nothing stands before it.
+    /// From which number on the outbox is to be read now, because there is room.
     pub fn stored_from(&self, bound: Bound) -> Option<i64> {
         let inner = self.inner.lock();
         let has_room = inner.stanzas <= bound.stanzas / 2 && inner.bytes <= bound.bytes / 2;
-        inner
-            .stored_from
-            .filter(|_| has_room && inner.waiting.is_empty())
+        inner.stored_from.filter(|_| has_room)
     }
 
     /// What was read from the outbox below the number `next`; `complete`: there was no more then.
@@ -163,11 +164,20 @@ impl Queue {
     /// The next one, which counts until [`Queue::done`].
     pub fn take(&self) -> Option<Waiting> {
         let mut inner = self.inner.lock();
+        if inner.singly > 0 && inner.stanzas > inner.waiting.len() {
+            return None;
+        }
         let taken = inner.waiting.pop_front();
         if taken.is_none() {
             inner.waiting.shrink_to(IDLE_ROOM);
         }
         taken
+    }
+
+    /// Of the next so many that wait, each is confirmed before another is taken.
+    pub fn send_singly(&self, stanzas: usize) {
+        let mut inner = self.inner.lock();
+        inner.singly = stanzas.min(inner.waiting.len());
     }
 
     /// A stanza is confirmed, or given up.
@@ -288,7 +298,6 @@ mod tests {
         queue.done(&first);
         assert_eq!(queue.push(outbound(5, false), BOUND), Err(Refused::Full));
         assert!(queue.push(outbound(6, true), BOUND).is_ok());
-        assert_eq!(queue.stored_from(BOUND), None, "the second waits before it");
         assert_eq!(ids(&queue), ["2"]);
         assert_eq!(queue.stored_from(BOUND), Some(3));
         queue.refill(Vec::new(), 4, true);
@@ -312,6 +321,19 @@ mod tests {
         assert!(!queue.close_if_idle(), "they are not confirmed");
         queue.put_back(sent.into_iter());
         assert_eq!(queue.give_up(|_, is_first| is_first).len(), 1);
+        assert_eq!(ids(&queue), ["2"]);
+    }
+
+    #[test]
+    fn suspects_go_one_at_a_time() {
+        let queue = queue();
+        for id in 1..=2 {
+            assert!(queue.push(outbound(id, true), BOUND).is_ok());
+        }
+        queue.send_singly(9);
+        let first = queue.take().expect("the first");
+        assert!(queue.take().is_none());
+        queue.done(&first);
         assert_eq!(ids(&queue), ["2"]);
     }
 

@@ -406,9 +406,11 @@ impl Stream {
     }
 
     fn acknowledge(&mut self) {
-        if let Some(from) = self.counted_from {
+        // Even a zero would confirm what stood before `<enable/>`.
+        let handled = self.intake.lanes.handled();
+        if let Some(handled) = self.counted_from.and_then(|from| handled.checked_sub(from)) {
             // The counter has 32 bits and goes round.
-            let handled = self.intake.lanes.handled().saturating_sub(from) as u32;
+            let handled = handled as u32;
             self.send(&Element::new("a", ns::SM).with_attr("h", handled.to_string()));
         }
     }
@@ -432,9 +434,15 @@ impl Stream {
         self.intake.handle_all().await;
         self.acknowledge();
         let acknowledged = self.intake.lanes.handled();
-        // So ejabberd ends a stream that nobody uses.
-        let is_idle = matches!(&over, Over::Ended(end) if end.is_told(StreamCondition::ConnectionTimeout))
-            && was_settled;
+        // Some end a stream as cleanly when they stop as when nobody uses it; ejabberd says the latter by an error.
+        let is_unused =
+            self.last_used.elapsed() >= seconds(self.config.federation.idle_seconds) / 10 * 9;
+        let is_gap = !was_settled
+            || match &over {
+                Over::Left(_) => false,
+                Over::Ended(End::Closed) => !is_unused,
+                Over::Ended(end) => !end.is_told(StreamCondition::ConnectionTimeout),
+            };
         let is_clean = match over {
             // A clean end says that nothing is sent again.
             Over::Left(None) if !was_settled => {
@@ -459,7 +467,7 @@ impl Stream {
                 .stream(&proof.theirs, &proof.ours, news);
             domains.push(proof.theirs);
         }
-        if !is_clean && !is_idle {
+        if is_gap {
             domains
                 .iter()
                 .for_each(|domain| self.shared.arrivals.gap(domain));

@@ -61,8 +61,9 @@ pub trait Arrivals: Send + Sync {
     /// sender sends is to be given one after the other.
     fn arrive(&self, stanza: Stanza) -> BoxFuture<'_, ()>;
 
-    /// A stanza of ours that cannot be delivered there, with the reason for its sender. With it goes what the outbox keeps of it.
-    fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, ()>;
+    /// A stanza of ours that cannot be delivered there, with the reason for its sender. False where the outbox has to
+    /// go on keeping it, because the reason could not be stored.
+    fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, bool>;
 
     /// Of a stream from a domain of theirs to one of ours.
     fn stream(&self, theirs: &str, ours: &str, news: StreamNews);

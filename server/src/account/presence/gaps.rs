@@ -32,6 +32,8 @@ const SESSIONS_AT_ONCE: usize = 256;
 const PACE: Duration = Duration::from_millis(2);
 /// Domains that are waited for.
 const DOMAINS_MAX: usize = 10_000;
+/// Pings to a room that does not answer. Where its server has gone again, that is a gap of its own.
+const ROOM_TRIES: usize = 3;
 
 /// A domain that is waited for.
 #[derive(Default)]
@@ -230,10 +232,17 @@ impl Presence {
     /// XEP-0410 §3.2, in the place of the client, which is told with status 333 where it is outside.
     async fn ask_room(self: Arc<Self>, session: Arc<SessionHandle>, occupant: Jid) {
         let (from, room) = (session.full.as_str(), occupant.bare_str());
-        let pinged = self
-            .outside
-            .ask_now(|id| ping::request(id, from, occupant.as_str()));
-        let is_outside = match pinged.await.map_err(|error| error.condition) {
+        let mut answer = Err(StanzaCondition::RemoteServerTimeout);
+        for _ in 0..ROOM_TRIES {
+            let pinged = self
+                .outside
+                .ask_now(|id| ping::request(id, from, occupant.as_str()));
+            answer = pinged.await.map_err(|error| error.condition);
+            if !matches!(answer, Err(StanzaCondition::RemoteServerTimeout)) {
+                break;
+            }
+        }
+        let is_outside = match answer {
             // The nick has just changed, or the room has gone with its server.
             Err(StanzaCondition::ItemNotFound) => {
                 let asked = self
@@ -241,14 +250,12 @@ impl Presence {
                     .ask_now(|id| disco::request(id, from, room, None));
                 asked.await.is_err_and(|error| is_gone(&error))
             }
-            Err(StanzaCondition::RemoteServerTimeout) => {
-                return self.gaps.add(occupant.domain(), &session);
-            }
             Ok(_)
             | Err(
                 StanzaCondition::ServiceUnavailable
                 | StanzaCondition::FeatureNotImplemented
                 | StanzaCondition::RemoteServerNotFound
+                | StanzaCondition::RemoteServerTimeout
                 | StanzaCondition::ResourceConstraint,
             ) => false,
             Err(_) => true,

@@ -83,3 +83,26 @@ pub async fn check_dns(dns: &Dns, config: &Config) -> Vec<Finding> {
     }
     findings
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::load::from_text;
+
+    #[test]
+    fn names_what_lacks_the_certificate_of_its_host() {
+        let text = "data_directory = '/nowhere'\nhosts = [{ name = 'eider.im' }]\n\
+                    components = [{ name = 'irc.eider.im', secret = 'x' }]";
+        let config = from_text("eider.toml".as_ref(), text).expect("valid");
+        let lacking = |ordered: &[&str]| {
+            let ordered: Vec<String> = ordered.iter().map(|name| (*name).to_owned()).collect();
+            let found = check_certificates(&config, SystemTime::UNIX_EPOCH, &ordered);
+            found.into_iter().map(|one| one.what).collect::<Vec<_>>()
+        };
+        assert!(lacking(&[]).is_empty(), "the host's own is missed first");
+        assert_eq!(
+            lacking(&["eider.im", "conference.eider.im", "pubsub.eider.im"]),
+            ["no certificate names irc.eider.im"]
+        );
+    }
+}

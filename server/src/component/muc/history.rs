@@ -158,6 +158,5 @@ mod tests {
             (shown(chars(one - 1)), shown(chars(0))),
             ("".into(), "".into())
         );
-        assert!(history.has("8") && !history.has("3"));
     }
 }

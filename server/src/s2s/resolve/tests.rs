@@ -226,9 +226,9 @@ fn weights_are_chances() {
     assert_eq!(order([0.5, 0.01, 0.9]), ["light", "heavy", "none"]);
     assert_eq!(order([0.0, 0.5, 0.5]), ["none", "heavy", "light"]);
     let many = (0..500).map(|at| record(1, &format!("m{at}.")));
-    assert_eq!(in_order(many.collect(), fraction).len(), MAX_TARGETS);
+    assert_eq!(in_order(many.collect(), chance).len(), MAX_TARGETS);
     let same = (0..500).map(|_| record(1, "same."));
-    assert_eq!(in_order(same.collect(), fraction).len(), 1);
+    assert_eq!(in_order(same.collect(), chance).len(), 1);
 }
 
 #[test]

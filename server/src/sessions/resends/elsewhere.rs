@@ -41,6 +41,17 @@ struct Doubt {
     windows: HashMap<(BareJid, AccountId), Window, RandomState>,
 }
 
+impl Doubt {
+    fn new(streams: u32, (now, time): (Instant, Timestamp)) -> Doubt {
+        Doubt {
+            until: now + WATCHED,
+            since: time.minus_seconds(REMEMBERED.as_secs()),
+            is_shared: streams > 1,
+            windows: HashMap::default(),
+        }
+    }
+}
+
 /// From a domain of theirs to one of ours.
 struct Pair {
     ours: String,
@@ -60,7 +71,10 @@ impl State {
     fn doubt(&mut self, from: &Jid, to: &Jid, now: Instant) -> Option<&mut Doubt> {
         let mut pairs = self.domains.get_mut(from.domain())?.iter_mut();
         let pair = pairs.find(|pair| pair.ours == to.domain())?;
-        pair.doubt.take_if(|doubt| doubt.until < now);
+        // One of several streams may be dead at any time, and what it has brought come again by another.
+        if pair.doubt.take_if(|doubt| doubt.until < now).is_some() && pair.streams > 1 {
+            pair.doubt = Some(Doubt::new(pair.streams, (now, crate::clock::timestamp())));
+        }
         pair.doubt.as_mut()
     }
 
@@ -105,12 +119,7 @@ impl State {
         if pair.streams == 0 {
             pair.doubt = None;
         } else if is_in_doubt {
-            pair.doubt = Some(Doubt {
-                until: now + WATCHED,
-                since: time.minus_seconds(REMEMBERED.as_secs()),
-                is_shared: pair.streams > 1,
-                windows: HashMap::default(),
-            });
+            pair.doubt = Some(Doubt::new(pair.streams, (now, time)));
         }
     }
 }
@@ -279,6 +288,7 @@ mod tests {
         assert!(after(&[broke, began], start));
         assert!(after(&[], start + WATCHED) && !after(&[], start + 2 * WATCHED));
         assert!(after(&[began], start), "the other one may be dead");
+        assert!(after(&[], start + 2 * WATCHED), "or die later");
         assert!(!after(&[closed, closed, began], start));
     }
 }
