@@ -4,9 +4,11 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
+use eider_tests::federation::certificates::{Authority, Certificate};
 use eider_tests::harness::postgres::Postgres;
-use eider_tests::harness::{Kind, Server};
+use eider_tests::harness::{Kind, Server, free_port};
 use eider_tests::scripts::client::{Client, Received};
+use eider_tests::scripts::elsewhere;
 
 /// Longer than anything here takes.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -215,5 +217,62 @@ fn a_server_ends_whose_database_another_has_taken() -> Result<()> {
     says(&first, " stopped")?;
     let code = first.terminate()?;
     ensure!(code == Some(7), "{code:?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_server_is_told_what_is_not_stored_and_keeps_its_stream() -> Result<()> {
+    let mut database = Postgres::start(&["fsync=off"])?;
+    let (url, authority) = (database.database("eider")?, Authority::new()?);
+    let server = Server::plan(
+        Kind::Eider,
+        &format!(
+            "[storage]\nengine = 'postgres'\ndsn = '{url}'\n[federation]\ndomains = [{{ name = 'example', address = '127.0.0.1', port = {} }}]",
+            free_port()?
+        ),
+    )?;
+    let file = server.directory.join("authority.pem");
+    std::fs::write(&file, &authority.pem)?;
+    server.change_config(&format!("federation.authorities = '{}'", file.display()))?;
+    server.run()?;
+    server.add_accounts(&["anna".to_owned()], "pencil").await?;
+    let mut anna = login(&server, "anna").await?;
+    let shown = elsewhere::shown(&authority, "far.example", Certificate::Server)?;
+    let door = server.server_address().context("it takes no servers")?;
+    let mut far = elsewhere::both_ways(door, shown, ("far.example", "localhost")).await?;
+    let message = |id: &str| {
+        format!(
+            "<message type='chat' from='a@far.example' to='anna@localhost/phone' id='{id}'><body>x</body></message>"
+        )
+    };
+    far.send(message("before").as_bytes()).await?;
+    anna.until(|node| node.attr("id") == Some("before")).await?;
+    let metrics = server.metrics().await?;
+    let counted = "eider_server_streams{direction=\"incoming\",proof=\"certificate\"} 1";
+    ensure!(metrics.contains(counted), "{metrics}");
+
+    database.kill();
+    // Of the first commit nobody may know the outcome: that one waits.
+    let own = "<message type='chat' to='anna@localhost/phone'><body>x</body></message>";
+    anna.send(own.as_bytes()).await?;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let request = "<presence type='subscribe' from='a@far.example' to='anna@localhost' id='away'/>";
+    for stanza in [&message("away"), request] {
+        far.send(stanza.as_bytes()).await?;
+        let answer = far.until(|node| node.attr("id") == Some("away")).await?;
+        ensure!(
+            answer.to_string().contains("<resource-constraint"),
+            "{answer}"
+        );
+    }
+    database.run()?;
+    let began = Instant::now();
+    while !matches!(
+        anna.read(Duration::from_millis(500)).await?,
+        Received::Node(node) if node.attr("id") == Some("after")
+    ) {
+        ensure!(began.elapsed() < PATIENCE, "nothing comes any more");
+        far.send(message("after").as_bytes()).await?;
+    }
     Ok(())
 }

@@ -15,7 +15,7 @@ from client import Client, waiter
 from shared import HOST, JULIET, PATIENCE, ROMEO, check, failure, finish
 
 # How long servers may take until they reach one that was away, and know how it stands with its rooms.
-LONG = 120
+LONG = 60
 
 
 def domain(client: Client) -> str:
@@ -105,6 +105,8 @@ async def knows(client: Client, room: str, told: asyncio.Future) -> str:
 async def absence(stays: Client, leaves: Client) -> None:
     """The server of one of them is away for a while."""
     room = room_of(leaves, stays)
+    # It may have a new session since it was there.
+    await enter(stays, room)
     told = asyncio.get_running_loop().create_future()
 
     def removed(presence: slixmpp.Presence) -> None:
@@ -125,8 +127,6 @@ async def absence(stays: Client, leaves: Client) -> None:
     if is_eider(stays):
         await leaves.body(text, LONG)
         check("what was sent meanwhile arrives", True)
-    elif not is_eider(leaves):
-        return
     state = await knows(stays, room, told)
     check("who was in its room is there or knows better", state in ("told", "inside"), state)
     if state != "inside":

@@ -202,7 +202,7 @@ pub async fn run(options: &Options) -> Result<bool> {
         services.iter_mut().for_each(Service::stop);
         services.iter_mut().for_each(Service::be_patient);
         services.iter_mut().try_for_each(Service::run)?;
-        for pair in pairs {
+        for pair in pairs.into_iter().filter(|pair| pair[0] == Place::Eider) {
             if !people::meet(&ground, &mut services, pair).await? {
                 let [one, other] = pair.map(Place::name);
                 wrong.push(format!("people of {one} and {other}: see above"));
