@@ -67,7 +67,7 @@ section! {
 section! {
     /// Requests that a component makes in the names of accounts.
     pub struct RequestPrivilege {
-        /// The namespace of their payload, as http://jabber.org/protocol/pubsub.
+        /// The namespace of their payload, as `http://jabber.org/protocol/pubsub`.
         pub namespace: String = String::new(),
         /// Which of them.
         pub allow: Permission = Permission::Both,
