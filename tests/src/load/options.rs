@@ -95,7 +95,8 @@ pub struct RunOptions {
     /// What is measured; all of it where nothing is named.
     #[arg(value_enum)]
     pub scenarios: Vec<Scenario>,
-    /// Rivals measured in the same run: `apt-get install prosody ejabberd`; files want `nginx-light`.
+    /// Rivals measured in the same run: `apt-get install prosody ejabberd`; their archives want `lua-dbi-postgresql` and
+    /// `erlang-p1-pgsql`, files `nginx-light`.
     #[arg(long, value_enum, value_delimiter = ',')]
     pub against: Vec<Kind>,
     /// Leave Eider out.

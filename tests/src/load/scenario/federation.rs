@@ -1,11 +1,12 @@
-//! Chat between two servers; and a thousand other servers that come back at once, and then stay idle.
+//! Chat between two servers; and a thousand other servers that come back at once, or stay idle.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use tokio::task::JoinSet;
+use tokio::sync::oneshot;
+use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::sleep;
 
 use super::chat::{self, Chat, Pace};
@@ -69,10 +70,13 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
             }
         }
     }
-    if run.options.kinds().contains(&Kind::Eider)
-        && let Err(error) = many(run).await
-    {
-        failed(RETURN, "eider", &error);
+    if run.options.kinds().contains(&Kind::Eider) {
+        if let Err(error) = returning(run).await {
+            failed(RETURN, "eider", &error);
+        }
+        if let Err(error) = idle_streams(run).await {
+            failed(IDLE_STREAM, "eider", &error);
+        }
     }
     Ok(())
 }
@@ -94,7 +98,7 @@ async fn two(run: &Run<'_>, kind: Kind, plan: &Plan, row: Row) -> Result<Row> {
 }
 
 /// A message waits for each domain; all of them come back at once, take it, and say no more.
-async fn many(run: &mut Run<'_>) -> Result<()> {
+async fn returning(run: &mut Run<'_>) -> Result<()> {
     let (count, pairs) = (run.options.domains, run.options.pairs);
     let authority = Arc::new(Authority::new()?);
     let (mut server, door) = with_authority(run, &authority).await?;
@@ -104,7 +108,6 @@ async fn many(run: &mut Run<'_>) -> Result<()> {
     let mut chat = Chat::begin(&clients, 0, connections.await?, pace)?;
     let mut writer = clients.login(2 * pairs, Wishes::ALL).await?;
     sleep(run.options.timing().0).await;
-    let before_kib = server.resident_kib();
     for number in 0..count {
         let to = format!("a@d{number}.{MANY}");
         writer.push_stanza(&format!(
@@ -119,16 +122,13 @@ async fn many(run: &mut Run<'_>) -> Result<()> {
     let quiet = chat
         .stretch(&mut subject, time, Row::new(RETURN, "the quiet before"))
         .await?;
-    let mut coming: JoinSet<_> = (0..count)
-        .map(|number| come_back(authority.clone(), door, number))
-        .collect();
+    let (measured, is_measured) = oneshot::channel();
+    let coming = spawn_blocking(move || come_back(&authority, door, count, is_measured));
     let disturbed = chat
         .stretch(&mut subject, time, Row::new(RETURN, "eider"))
         .await?;
-    let mut streams = Vec::new();
-    while let Some(stream) = coming.join_next().await {
-        streams.push(stream??);
-    }
+    let _ = measured.send(());
+    coming.await??;
     drop(chat);
     let (after, before) = disturbed
         .p99_ms
@@ -137,7 +137,22 @@ async fn many(run: &mut Run<'_>) -> Result<()> {
     run.report.add(quiet);
     let disturbed = disturbed.value(after / before, "times its p99");
     run.report.add(disturbed.note(format!("{count} domains")));
+    Ok(())
+}
 
+/// Streams that go both ways, and as many clients; each kind at a server that has nothing else.
+async fn idle_streams(run: &mut Run<'_>) -> Result<()> {
+    let (count, authority) = (run.options.domains, Arc::new(Authority::new()?));
+    let (server, door) = with_authority(run, &authority).await?;
+    // The first one brings what is made once.
+    drop(come(authority.clone(), door, 0).await?);
+    sleep(Duration::from_secs(1)).await;
+    let before_kib = server.resident_kib();
+    let coming: JoinSet<_> = (1..=count)
+        .map(|number| come(authority.clone(), door, number))
+        .collect();
+    let _streams: Vec<Client> = coming.join_all().await.into_iter().collect::<Result<_>>()?;
+    let mut idling = JoinSet::new();
     let filled = idle::fill(run, Kind::Eider, Way::StartTls, count, &mut idling);
     let (of_clients, clients_before_kib) = filled.await?;
     sleep(Duration::from_secs(run.options.idle_seconds.into())).await;
@@ -168,22 +183,52 @@ async fn with_authority(run: &Run<'_>, authority: &Authority) -> Result<(Server,
     Ok((server, door))
 }
 
-/// Tries until it is let in, takes what waits and acknowledges it.
-async fn come_back(authority: Arc<Authority>, door: SocketAddr, number: u32) -> Result<Client> {
+/// Each takes what waits, acknowledges it, and stays until the chat is measured. They have a thread that gives way to all others,
+/// as if on other machines: their handshakes would else hold up those who time the chat.
+fn come_back(
+    authority: &Arc<Authority>,
+    door: SocketAddr,
+    count: u32,
+    is_measured: oneshot::Receiver<()>,
+) -> Result<()> {
+    let one = |number| {
+        let coming = come(authority.clone(), door, number);
+        async move {
+            let mut stream = coming.await?;
+            stream.until(|node| node.name == "message").await?;
+            stream.until(|node| node.name == "r").await?;
+            anyhow::Ok(stream)
+        }
+    };
+    let all = async {
+        let coming: JoinSet<_> = (0..count).map(one).collect();
+        let _streams: Vec<Client> = coming.join_all().await.into_iter().collect::<Result<_>>()?;
+        let _ = is_measured.await;
+        Ok(())
+    };
+    let aside = || -> Result<()> {
+        rustix::process::setpriority_process(Some(rustix::thread::gettid()), 19)?;
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        runtime.enable_all().build()?.block_on(all)
+    };
+    // A thread of its own: its priority cannot be raised again.
+    let ended = std::thread::scope(|scope| scope.spawn(aside).join());
+    ended.ok().context("the other servers have panicked")?
+}
+
+/// Tries until it is let in.
+async fn come(authority: Arc<Authority>, door: SocketAddr, number: u32) -> Result<Client> {
     let domain = format!("d{number}.{MANY}");
     // The listener takes so many a second.
     sleep(Duration::from_millis(u64::from(number) * 10)).await;
     let mut tries = 0;
-    let mut stream = loop {
+    loop {
         let shown = elsewhere::shown(&authority, &domain, Certificate::Server)?;
         match elsewhere::both_ways(door, shown, (&domain, HOST)).await {
-            Ok(stream) => break stream,
+            Ok(stream) => return Ok(stream),
             Err(error) => ensure!(tries < 30, "{domain} is not let in: {error:#}"),
         }
         tries += 1;
         sleep(Duration::from_secs(1)).await;
-    };
-    stream.until(|node| node.name == "message").await?;
-    stream.until(|node| node.name == "r").await?;
-    Ok(stream)
+    }
 }
