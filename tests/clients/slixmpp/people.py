@@ -110,7 +110,9 @@ async def absence(stays: Client, leaves: Client) -> None:
     told = asyncio.get_running_loop().create_future()
 
     def removed(presence: slixmpp.Presence) -> None:
-        if presence["type"] == "unavailable" and 333 in presence["muc"]["status_codes"] and not told.done():
+        # 332: the room's server has said it while it stopped.
+        is_told = {332, 333} & set(presence["muc"]["status_codes"])
+        if presence["type"] == "unavailable" and is_told and not told.done():
             told.set_result(True)
     stays.add_event_handler(f"muc::{room}::self-presence", removed)
     lost = waiter(leaves, "disconnected")
