@@ -106,7 +106,10 @@ impl Inside {
         });
         Inside {
             room: room.id(),
-            occupants: stored.chain(room.gone_unheard()).collect(),
+            occupants: stored
+                .chain(room.gone_unheard())
+                .chain(room.granted())
+                .collect(),
         }
     }
 }

@@ -12,6 +12,7 @@ mod change;
 mod closing;
 mod config;
 mod deserted;
+mod granted;
 mod hats;
 mod hearing;
 mod here;

@@ -73,6 +73,8 @@ impl Task {
         }
         let inside = self.survivors();
         let news = self.readmit(&mut room, &inside, leaver);
+        room.await_granted(&inside, clock::timestamp());
+        self.noted_roles.clear();
         let clients = room.occupants().clients();
         let clients: Vec<_> = clients.map(|(_, client)| client.handle.clone()).collect();
         let facts = &self.shared.facts;

@@ -106,6 +106,7 @@ impl Room {
             self.check_room(affiliation)?;
         }
         let role = before.as_ref().map(|before| before.role);
+        let role = role.or_else(|| self.take_granted(&ask.from.bare));
         let before = before.filter(|_| is_elsewhere);
         let left = before.and_then(|before| self.rename(ask, &before, &nick, out));
         let was = self.occupants.get(&key).map(|there| there.shown(true));

@@ -22,6 +22,7 @@ use smallvec::SmallVec;
 use super::affiliation::Affiliations;
 use super::change::{Change, Lasting};
 use super::config::RoomConfig;
+use super::granted::Granted;
 use super::hearing::{Heard, Notes};
 use super::history::{History, delayed};
 use super::iq::Passed;
@@ -215,6 +216,7 @@ pub struct Room {
     pub(super) config: RoomConfig,
     pub(super) affiliations: Affiliations,
     pub(super) occupants: Occupants,
+    pub(super) granted: Granted,
     pub(super) history: History,
     pub(super) notes: Notes,
     /// The message that set the subject, with its delay.
@@ -255,6 +257,7 @@ impl Room {
             config,
             affiliations: Affiliations::new(affiliations),
             occupants: Occupants::default(),
+            granted: Granted::default(),
             history: History::default(),
             notes: Notes::from(last.0),
             subject,
@@ -321,6 +324,7 @@ impl Room {
         }
         if self.rested_at <= now.minus_seconds(REST_SECONDS) {
             self.rested_at = now;
+            self.granted.forget_if_over(now);
             self.occupants.rest();
         }
         out

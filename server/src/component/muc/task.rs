@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_storage::{Keep, RoomGone};
+use eider_storage::{Keep, RoomGone, RoomOccupant};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -126,6 +126,8 @@ pub struct Task {
     pub(super) earlier: HashMap<Sayer, Vec<Earlier>>,
     /// When to store who of other servers is inside.
     pub(super) note_visitors_at: Option<Instant>,
+    /// The granted roles that were stored with them last.
+    pub(super) noted_roles: Vec<RoomOccupant>,
 }
 
 impl Task {
@@ -147,6 +149,7 @@ impl Task {
             telling: None,
             earlier: HashMap::new(),
             note_visitors_at: None,
+            noted_roles: Vec::new(),
         }
     }
 
@@ -273,6 +276,7 @@ impl Task {
         let news = self.reconfigure();
         self.carry_all(news, &mut None).await;
         let Job { what, done } = job;
+        let is_talk = self.overlaps(&what) || matches!(what, What::Event(Event::Committed(..)));
         if let Some(refusal) = self.refuse_banned(&what) {
             return self.carry_out(refusal, done).await;
         }
@@ -308,6 +312,9 @@ impl Task {
             Known::Nothing(_) | Known::Unread(_) => self.without_room(event).await,
         };
         self.carry_out(out, done).await;
+        if !is_talk {
+            self.roles_changed(client.is_none());
+        }
         // An earlier farewell may have taken back what its session has noted since.
         if let (Some(client), Some(room)) = (client, self.room())
             && let Some(occupant) = room.occupants().of(client.key)

@@ -1,5 +1,5 @@
 //! Occupants of other servers. Their clients notice nothing of what happens here, so the room itself has to tell them where they
-//! are not inside any more.
+//! are not inside any more. Granted roles are stored with them: both have to outlive a crash.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,6 +29,17 @@ impl Task {
         self.note_visitors_at.get_or_insert(Instant::now() + GATHER);
     }
 
+    /// Roles may have changed. `at_once`: somebody has asked for that, and is not just coming or going.
+    pub(super) fn roles_changed(&mut self, at_once: bool) {
+        if !matches!(&self.known, Known::Room(room) if room.granted() != self.noted_roles) {
+            return;
+        }
+        self.visitors_changed();
+        if at_once {
+            self.note_visitors_at = Some(Instant::now());
+        }
+    }
+
     /// Stores who they are, without what would let them in again: after a crash nobody knows what they have heard, and they
     /// are put outside once the room is loaded.
     pub(super) async fn note_visitors(&mut self) {
@@ -44,6 +55,8 @@ impl Task {
             .zip(visitors);
         let mut noted: Vec<_> = all.filter_map(|(who, is)| is.then_some(who)).collect();
         noted.iter_mut().for_each(|who| who.presence = Bytes::new());
+        self.noted_roles = room.granted();
+        noted.extend_from_slice(&self.noted_roles);
         let storage = &self.shared.storage;
         if let Err(error) = storage.room_occupants_set(room.id(), &noted).await {
             tracing::warn!(room = %self.jid, %error, "visitors are noted later");

@@ -1,0 +1,73 @@
+//! Roles that people were given and that do not come with their affiliation. XEP-0045 §5.1 lets a role end with the visit; but a
+//! crash is no leaving, so whoever enters again soon after one has the role it had.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use eider_storage::{Position, RoomOccupant, Timestamp};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::muc::{Affiliation, Role};
+
+use super::role;
+use super::room::Room;
+
+/// For so long after a room is loaded its roles wait for who had them.
+const WAIT_SECONDS: u64 = 600;
+
+/// Roles of people who are not back yet.
+#[derive(Default)]
+pub struct Granted {
+    /// By account; each holds for the affiliation that it stands with.
+    absent: BTreeMap<String, (Role, Affiliation)>,
+    since: Timestamp,
+}
+
+impl Room {
+    /// As they are stored, among who is inside: with an account for an address, and without a nick.
+    pub(super) fn granted(&self) -> Vec<RoomOccupant> {
+        let inside = self.occupants.iter();
+        let inside = inside.map(|(_, one)| (one.account.as_str(), (one.role, one.affiliation)));
+        let absent = self.granted.absent.iter();
+        let all = inside.chain(absent.map(|(account, had)| (account.as_str(), *had)));
+        let granted = all.filter(|(_, (has, rank))| *has != role::initial(*rank, &self.config));
+        let granted: BTreeMap<_, _> = granted.collect();
+        let stored = |(account, (role, _)): (&str, (Role, Affiliation))| RoomOccupant {
+            jid: account.to_owned(),
+            nick: String::new(),
+            role: role.as_str().to_owned(),
+            presence: Bytes::new(),
+            heard: Position::default(),
+            live: false,
+        };
+        granted.into_iter().map(stored).collect()
+    }
+
+    /// Takes them from what was stored, but for those who are inside.
+    pub(super) fn await_granted(&mut self, stored: &[RoomOccupant], now: Timestamp) {
+        let read = |one: &RoomOccupant| {
+            let affiliation = self.affiliations.of(&BareJid::parse(&one.jid).ok()?);
+            Some((one.jid.clone(), (Role::from_name(&one.role)?, affiliation)))
+        };
+        let granted = stored.iter().filter(|one| one.nick.is_empty());
+        let mut absent: BTreeMap<_, _> = granted.filter_map(read).collect();
+        for (_, occupant) in self.occupants.iter() {
+            absent.remove(occupant.account.as_str());
+        }
+        self.granted = Granted { absent, since: now };
+    }
+
+    /// The role that waits for who enters.
+    pub(super) fn take_granted(&mut self, account: &BareJid) -> Option<Role> {
+        let (role, affiliation) = self.granted.absent.remove(account.as_str())?;
+        (affiliation == self.affiliations.of(account)).then_some(role)
+    }
+}
+
+impl Granted {
+    /// Who is not back by now has left.
+    pub(super) fn forget_if_over(&mut self, now: Timestamp) {
+        if self.since <= now.minus_seconds(WAIT_SECONDS) {
+            self.absent.clear();
+        }
+    }
+}
