@@ -304,7 +304,7 @@ async fn race(addresses: Vec<SocketAddr>) -> Result<TcpStream, String> {
     let mut trying = FuturesUnordered::new();
     let mut reason = "no address".to_owned();
     loop {
-        trying.extend(left.next().map(TcpStream::connect));
+        trying.extend(left.next().map(connect_at));
         let next = match left.len() {
             0 => trying.next().await,
             _ => match timeout(NEXT_ADDRESS, trying.next()).await {
@@ -318,6 +318,13 @@ async fn race(addresses: Vec<SocketAddr>) -> Result<TcpStream, String> {
             None => return Err(reason),
         }
     }
+}
+
+async fn connect_at(address: SocketAddr) -> std::io::Result<TcpStream> {
+    let socket = TcpStream::connect(address).await?;
+    // Else a stanza waits until the one before it is acknowledged, which the other side puts off for 40 ms.
+    socket.set_nodelay(true)?;
+    Ok(socket)
 }
 
 /// What is not for the internet, or stands for something else (the special-purpose registries of RFC 6890).
