@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use eider_storage::PubsubRelation;
-use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::fanout::{self, Talk};
@@ -144,7 +143,11 @@ async fn subscribe(connections: Vec<Connection>, clients: &Clients) -> Result<Ve
         }
         Ok(connection)
     });
-    try_join_all(subscribing).await
+    // Of thousands at once the service tells some to wait.
+    stream::iter(subscribing)
+        .buffered(AT_ONCE)
+        .try_collect()
+        .await
 }
 
 /// All subscribers but the one who is told last are away.
