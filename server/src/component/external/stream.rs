@@ -132,8 +132,8 @@ async fn begin(config: &Config, channel: &mut ComponentChannel) -> Result<Extern
         return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
     }
     let welcome = Element::new("handshake", ns::CLIENT).to_xml();
+    // It is written once the connection has its place: else one that has read it could be overtaken by the one before it.
     channel.writer.send(welcome.as_bytes());
-    channel.writer.flush().await?;
     Ok(component.clone())
 }
 
@@ -164,7 +164,12 @@ async fn run(
     let (reader, writer) = (&mut channel.reader, &mut channel.writer);
     let end = tokio::select! {
         end = reading.run(reader) => end,
-        end = writing.run(writer) => end,
+        end = async {
+            match writer.flush().await {
+                Ok(()) => writing.run(writer).await,
+                Err(end) => end,
+            }
+        } => end,
         why = place.ended() => why.into(),
         () = shared.stop.cancelled() => {
             // What is confirmed now is not sent again.
