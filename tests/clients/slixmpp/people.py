@@ -120,6 +120,8 @@ async def absence(stays: Client, leaves: Client) -> None:
     await lost
     text = f"while {leaves.boundjid.user} was away"
     message = stays.make_message(leaves.boundjid.bare, text, mtype="chat")
+    returned = asyncio.Event()
+    stays.add_event_handler("message_error", lambda error: error["id"] == message["id"] and returned.set())
     message.send()
     if not is_eider(stays):
         await waiter(stays, "message_error", lambda error: error["id"] == message["id"])
@@ -127,8 +129,13 @@ async def absence(stays: Client, leaves: Client) -> None:
     await server("start", leaves)
     await back(leaves)
     if is_eider(stays):
-        await leaves.body(text, LONG)
-        check("what was sent meanwhile arrives", True)
+        # A rival that has it before its client is back may refuse it: then its sender has to know.
+        ends = [leaves.body(text, 2 * LONG)] + ([] if is_eider(leaves) else [returned.wait()])
+        done, rest = await asyncio.wait([asyncio.create_task(end) for end in ends], timeout=LONG,
+                                        return_when=asyncio.FIRST_COMPLETED)
+        for end in rest:
+            end.cancel()
+        check(f"what was sent meanwhile {'is refused there' if returned.is_set() else 'arrives'}", bool(done))
     state = await knows(stays, room, told)
     check("who was in its room is there or knows better", state in ("told", "inside"), state)
     if state != "inside":
