@@ -16,8 +16,8 @@ use super::components::{ComponentRequest, Registry};
 use super::federation::FederationRequest;
 use super::log::LogControl;
 use super::protocol::{
-    ClusterStatus, Count, DatabaseInfo, Failure, FailureKind, Levels, NameHome, Reloaded, Reply,
-    Request, Status, Tables, WrongPasswords,
+    ClusterStatus, Count, DatabaseInfo, Failure, FailureKind, Levels, Reloaded, Reply, Request,
+    Status, Tables, WrongPasswords,
 };
 use super::pubsub::PubsubRequest;
 use super::reload::Reloader;
@@ -32,7 +32,6 @@ use crate::component::external::Components;
 use crate::config::{Config, ConfigWatch};
 use crate::lifecycle::Lifecycle;
 use crate::metrics::resident_bytes;
-use crate::peers::Parcel;
 use crate::s2s::Federation;
 use crate::stream::Kick;
 use crate::tls::TlsContext;
@@ -76,12 +75,6 @@ pub trait ClusterCommands: Send + Sync {
 
     /// Takes a member out for ever; `None`: this one.
     async fn remove(&self, member: Option<&str>) -> Result<(), Failure>;
-
-    /// Has this member be the home of a name; `None`: whichever should be.
-    async fn pin(&self, name: &str, member: Option<&str>) -> Result<(), Failure>;
-
-    /// The members that are the homes of these names now.
-    fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure>;
 
     /// Saves what the members agree on; the file.
     async fn save(&self) -> Result<PathBuf, Failure>;
@@ -161,8 +154,8 @@ pub struct Commands {
 /// The way to the member that serves the accounts.
 #[async_trait]
 pub trait HomeCommands: Send + Sync {
-    /// Asks it, and passes every reply on, the last included. False where it is this one.
-    async fn ask(&self, request: &Request, replies: &Replies) -> bool;
+    /// Asks it, and passes every reply on, the last included.
+    async fn ask(&self, request: &Request, replies: &Replies);
 }
 
 /// Where replies go. A send fails where the asker has gone away.
@@ -190,10 +183,8 @@ impl From<Stubborn> for WrongPasswords {
 impl Commands {
     /// Does what is asked and sends every reply, the last included.
     pub async fn run(&self, request: Request, replies: &Replies) {
-        if let Some(home) = self.home.as_ref().filter(|_| request.is_of_accounts())
-            && home.ask(&request, replies).await
-        {
-            return;
+        if let Some(home) = self.home.as_ref().filter(|_| request.is_of_accounts()) {
+            return home.ask(&request, replies).await;
         }
         let result = self.answer(request, replies).await;
         // The asker may be gone; then nobody waits for an end.
@@ -211,7 +202,7 @@ impl Commands {
             | Request::UserEnable { .. } => self.user(request).await,
             Request::SessionList { account } => {
                 let live = self.live()?;
-                json(sessions::list(&live.accounts.sessions, account.as_deref()).await)
+                json(sessions::list(&live.accounts.sessions, account.as_deref()))
             }
             Request::SessionKick { jid } => self.kick(&jid).await,
             Request::Room(wanted) => self.room(wanted).await,
@@ -250,27 +241,21 @@ impl Commands {
                 json(uploads::slot(&*self.storage, files, &self.config.get(), &host).await?)
             }
             Request::Trace { account } => self.trace(&account, replies).await,
-            of_cluster => self.of_cluster(of_cluster).await,
-        }
-    }
-
-    async fn of_cluster(&self, request: Request) -> Result<Value, Failure> {
-        let cluster = self.cluster()?;
-        match request {
-            Request::Cluster { seen_here } => json(cluster.status(seen_here).await?),
+            Request::Cluster { seen_here } => json(self.cluster()?.status(seen_here).await?),
             Request::ClusterRemove { member } => {
-                cluster.remove(member.as_deref()).await.and_then(json)
+                self.cluster()?.remove(member.as_deref()).await?;
+                json(Value::Null)
             }
-            Request::ClusterPin { name, member } => {
-                cluster.pin(&name, member.as_deref()).await.and_then(json)
+            Request::ClusterRecover { .. } => {
+                self.cluster()?;
+                Err(running("a new cluster"))
             }
-            Request::ClusterHomes { names } => json(cluster.homes(&names)?),
-            Request::ClusterSave => json(cluster.save().await?),
+            Request::ClusterSave => json(self.cluster()?.save().await?),
             Request::ClusterDrain => {
+                self.cluster()?;
                 self.live()?.lifecycle.stop();
                 json(Value::Null)
             }
-            _ => Err(running("a new cluster")),
         }
     }
 
@@ -336,8 +321,7 @@ impl Commands {
                 let account = accounts::named(&account, &config)?;
                 let mut info = accounts::show(storage, &account).await?;
                 if let Some(live) = &self.live {
-                    info.sessions =
-                        sessions::list(&live.accounts.sessions, Some(&account.jid())).await;
+                    info.sessions = sessions::list(&live.accounts.sessions, Some(&account.jid()));
                 }
                 json(info)
             }
@@ -438,13 +422,7 @@ impl Commands {
             reloader: &live.reloader,
             components: live.components.as_ref().ok_or_else(not_running)?,
         };
-        let changes = !matches!(wanted, ComponentRequest::List);
-        let done = registry.run(wanted).await;
-        if changes {
-            let peers = &live.accounts.sessions.peers;
-            peers.ask_all(&Parcel::ComponentsChanged).await;
-        }
-        json(done?)
+        json(registry.run(wanted).await?)
     }
 
     async fn federation(&self, wanted: FederationRequest) -> Result<Value, Failure> {

@@ -3,6 +3,6 @@
 mod ban_lists;
 pub mod external;
 pub mod muc;
-pub mod post;
+mod post;
 pub mod pubsub;
 mod requests;

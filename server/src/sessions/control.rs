@@ -1,7 +1,5 @@
 //! Orders to a session from outside its stream.
 
-use tokio::sync::oneshot;
-
 use crate::stream::Kick;
 use crate::stream::wire::Wire;
 
@@ -19,11 +17,7 @@ pub enum Control {
     Resume(Box<(Wire, Resume)>),
     /// The server stops: end resumable, or with `system-shutdown`.
     Drain,
-    /// Its slot is about to go: read no more, and say when all that was read is handled.
-    Hold(oneshot::Sender<()>),
-    /// Its slot stays after all.
-    GoOn,
-    /// The configuration was replaced, or its slot has another heir.
+    /// The configuration was replaced.
     Reconfigured,
     /// The session shall look at owed messages again.
     CatchUp,

@@ -113,8 +113,7 @@ impl Task {
         match first {
             Ok(first) => {
                 self.shared.metrics.resends_recognised.inc();
-                // Who has come back hears it in its place.
-                if let Some(told) = first.filter(|_| !self.is_back(&ask.from)) {
+                if let Some(told) = first {
                     here::answer(&ask.from, told);
                 }
             }

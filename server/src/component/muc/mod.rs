@@ -30,15 +30,12 @@ mod orders;
 mod owner;
 mod pace;
 mod presence;
-mod reach;
 mod requests;
-mod returning;
 mod role;
 mod room;
 mod search;
 mod service;
 mod slow_mode;
-mod storing;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -46,7 +43,6 @@ mod visitors;
 
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 
-pub use here::is_farewell;
 pub use orders::change_stored;
 pub use service::{Rooms, RoomsParts, name_of, settings_of_command};
 

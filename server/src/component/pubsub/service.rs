@@ -116,7 +116,6 @@ impl PubsubServices {
             rosters,
             delivery,
             writer,
-            peers: sessions.peers.clone(),
         };
         PubsubServices(Arc::new(Shared {
             outside,

@@ -271,10 +271,10 @@ impl AdminCommand {
 
     async fn look_for(&self, jid: &Jid, account: &Account) -> Result<(), Outcome> {
         if self.kind == Kind::EndSession {
-            let sessions = self.parts.sessions.everywhere(Some(jid.bare_str())).await;
+            let sessions = self.parts.sessions.of(jid.bare_str());
             let is_named = |full: &Jid| jid.resource().is_none_or(|r| full.resource() == Some(r));
             // Of anonymous users there are sessions alone.
-            if sessions.iter().any(is_named) {
+            if sessions.iter().any(|session| is_named(&session.full)) {
                 return Ok(());
             }
             if jid.resource().is_some() {
@@ -324,11 +324,11 @@ impl AdminCommand {
                 ("registeredusersnum", count.map_err(refuse)?)
             }
             _ => {
-                let all = self.parts.sessions.everywhere(None).await;
+                let all = self.parts.sessions.all();
                 let mut online: Vec<&str> = all
                     .iter()
-                    .filter(|session| session.domain() == host)
-                    .map(Jid::bare_str)
+                    .filter(|session| session.bare.domain() == host)
+                    .map(|session| session.bare.as_str())
                     .collect();
                 online.sort_unstable();
                 online.dedup();
