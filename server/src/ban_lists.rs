@@ -91,7 +91,7 @@ pub fn hashes_of(items: &Element, name: &str) -> Hashes {
 }
 
 /// Hashes as they are stored: the same for the same ones.
-fn stored(hashes: &Hashes) -> Vec<u8> {
+pub fn stored(hashes: &Hashes) -> Vec<u8> {
     let mut hashes: Vec<&Hash> = hashes.iter().collect();
     hashes.sort_unstable();
     hashes.into_iter().flatten().copied().collect()

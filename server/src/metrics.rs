@@ -162,6 +162,8 @@ metrics! {
     pub rooms: Level = level,
     /// Stanzas for everybody in a room, counted once for each client that got them.
     pub room_deliveries: Counter = counter,
+    /// Bytes that this member has sent to other homes: stanzas, answers and mirrors, but not what clients' sockets carry.
+    pub between_homes_bytes: Counter = counter,
     /// Entries of the ban lists that rooms go by.
     pub ban_list_entries: Level = level,
     /// Streams with other servers, by who has opened them and how the other is proven.
@@ -194,8 +196,12 @@ metrics! {
     pub cluster_members_up: MemberLevel = family,
     /// Members of the cluster that may end at once while the accounts are still served.
     pub cluster_deaths_borne: MemberLevel = family,
-    /// Whether this member serves the accounts. The sum over all members is 1.
+    /// Whether this member is the keeper, which serves other servers and the slots that are not spread. The sum over all is 1.
     pub cluster_serves: MemberLevel = family,
+    /// Slots whose home this member is. The sum over all members is 4,096.
+    pub cluster_slots: MemberLevel = family,
+    /// Sessions of other members that this one has mirrors of.
+    pub cluster_mirrors: MemberLevel = family,
     /// Whether this member leads the cluster.
     pub cluster_leads: MemberLevel = family,
     /// Members of the cluster that are up, and that this one has no way to.

@@ -25,6 +25,17 @@ use crate::sessions::resends::{arrival_key, resend_key};
 use crate::spec::Component;
 use eider_xmpp::payload::carbons::Copies;
 
+/// Whose stages a message passes here.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ends {
+    /// Both have their home here.
+    Both,
+    /// Those of its recipient follow at another home.
+    Sender,
+    /// It has passed those of its sender at another home.
+    Recipient,
+}
+
 /// What becomes of a message after its stages.
 pub enum Next {
     /// Facts of these accounts are not in memory: load them and ask again.
@@ -39,6 +50,8 @@ pub enum Next {
     Commit(Message),
     /// Goes to a room, with what the sender's account keeps of it once the room has taken it.
     Room(Message),
+    /// Goes to the home of its recipient; this is what the sender's account keeps of it once that has taken it.
+    Apart(Message),
     /// Ends here, with or without an answer for the sender.
     End(Option<Stanza>),
 }
@@ -71,12 +84,12 @@ impl Pipeline {
     pub fn message(
         &self,
         config: &Config,
-        from: &Jid,
-        to: &Jid,
+        (from, to): (&Jid, &Jid),
         destination: Destination<'_>,
         stanza: &Stanza,
+        ends: Ends,
     ) -> Next {
-        let (sender, recipient) = match self.facts_of(config, from, to, destination) {
+        let (sender, recipient) = match self.facts_of(config, from, to, destination, ends) {
             Ok(known) => known,
             Err(missing) => return Next::Load(missing),
         };
@@ -85,6 +98,7 @@ impl Pipeline {
             from,
             to,
             sender: sender.as_deref(),
+            ends,
             is_to_room: matches!(destination, Destination::Component(Component::Rooms, _)),
         };
         let stanza = match outgoing.stages(stanza) {
@@ -95,8 +109,44 @@ impl Pipeline {
             return self.to_room(host, &outgoing, stanza);
         }
         match destination.host() {
+            _ if ends == Ends::Sender => self.to_home(&outgoing, stanza),
             Some(host) => self.incoming(host, &outgoing, recipient, stanza),
             None => self.to_elsewhere(&outgoing, stanza),
+        }
+    }
+
+    /// The sender's side of a message whose recipient's side is at another home.
+    fn to_home(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
+        let Some(host) = out.config.host(out.from.domain()) else {
+            return Next::Apart(Message::new(stanza, out.from.clone(), out.to.clone()));
+        };
+        match self.rows(host, out, None, &stanza, false) {
+            Ok(rows) => Next::Apart(self.own_side(host, out, rows, stanza)),
+            Err(account) => Next::LoadContacts(account),
+        }
+    }
+
+    /// What the sender's account keeps and copies of a message whose recipient is not here.
+    fn own_side(
+        &self,
+        host: &Host,
+        out: &Outgoing<'_>,
+        rows: SmallVec<[Row; 2]>,
+        stanza: Stanza,
+    ) -> Message {
+        let is_kept = offline::storable(&stanza, stanza.message_type());
+        Message {
+            carbons: Copies {
+                received: false,
+                ..copies(host, out, &stanza)
+            },
+            text: self.text(out, &rows, &stanza),
+            resend_key: out
+                .sender
+                .filter(|_| is_kept && rows.is_empty())
+                .and_then(|facts| resend_key(facts.id, &stanza, crate::clock::timestamp())),
+            rows,
+            ..Message::new(stanza, out.from.clone(), out.to.clone())
         }
     }
 
@@ -120,17 +170,7 @@ impl Pipeline {
             } else {
                 Outward::Once
             }),
-            carbons: Copies {
-                received: false,
-                ..copies(host, out, &stanza)
-            },
-            text: self.text(out, &rows, &stanza),
-            resend_key: out
-                .sender
-                .filter(|_| is_kept && rows.is_empty())
-                .and_then(|facts| resend_key(facts.id, &stanza, crate::clock::timestamp())),
-            rows,
-            ..Message::new(stanza, out.from.clone(), out.to.clone())
+            ..self.own_side(host, out, rows, stanza)
         };
         if !message.is_stored() {
             Next::Deliver(message)
@@ -170,6 +210,7 @@ impl Pipeline {
         from: &Jid,
         to: &Jid,
         destination: Destination<'_>,
+        ends: Ends,
     ) -> Result<(Known, Known), SmallVec<[BareJid; 2]>> {
         let mut missing = SmallVec::new();
         let mut look = |bare: &str, load: &dyn Fn() -> BareJid| match self.facts.cached(bare) {
@@ -181,12 +222,12 @@ impl Pipeline {
         };
         // Of people elsewhere nothing is stored.
         let sender = match config.host(from.domain()) {
-            Some(_) => look(from.bare_str(), &|| from.bare()),
-            None => None,
+            Some(_) if ends != Ends::Recipient => look(from.bare_str(), &|| from.bare()),
+            _ => None,
         };
         let recipient = match destination {
-            Destination::Account(_) => look(to.bare_str(), &|| to.bare()),
-            Destination::Server(_) | Destination::Component(..) | Destination::Elsewhere => None,
+            Destination::Account(_) if ends != Ends::Sender => look(to.bare_str(), &|| to.bare()),
+            _ => None,
         };
         if missing.is_empty() {
             Ok((sender, recipient))
@@ -322,6 +363,7 @@ impl Pipeline {
 /// XEP-0280: copies on either side, where its host makes any.
 fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
     let sender_host = out.config.host(out.from.domain());
+    let sender_host = sender_host.filter(|_| out.ends != Ends::Recipient);
     let copies = Copies::of(stanza);
     Copies {
         sent: copies.sent && sender_host.is_some_and(|host| host.has(Feature::Carbons)),
@@ -361,6 +403,7 @@ struct Outgoing<'a> {
     from: &'a Jid,
     to: &'a Jid,
     sender: Option<&'a Facts>,
+    ends: Ends,
     is_to_room: bool,
 }
 
@@ -400,7 +443,9 @@ impl Outgoing<'_> {
         let (first, now) = (rows.first()?, crate::clock::timestamp);
         match self.sender {
             Some(facts) if !first.outgoing => resend_key(facts.id, stanza, now()),
-            None if !first.archived && self.is_from_elsewhere() => {
+            None if !first.archived
+                && (self.ends == Ends::Recipient || self.is_from_elsewhere()) =>
+            {
                 arrival_key(first.owner, stanza, now())
             }
             _ => None,

@@ -1,9 +1,11 @@
 //! Sends each stanza to its [`Destination`]. Nothing else decides where one goes.
 
+mod apart;
 mod arrivals;
 mod asks;
 mod blocked;
 mod delegated;
+mod iq;
 mod privileged;
 mod sent_again;
 
@@ -11,8 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_xmpp::error::{StanzaCondition, StanzaError};
-use eider_xmpp::jid::{BareJid, FullJid, Jid};
-use eider_xmpp::stanza::{IqType, Kind, MessageType, Stanza, error_reply, iq_result};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
@@ -27,20 +29,23 @@ use crate::account::presence::Presence;
 use crate::account::roster::Rosters;
 use crate::account::writer::{Stored, Writer};
 use crate::component::muc::Rooms;
+use crate::component::post::Post;
 use crate::component::pubsub::PubsubServices;
-use crate::config::{Action, Config, ConfigWatch, Feature, Host};
+use crate::config::{Action, Config, ConfigWatch};
 use crate::destination::Destination;
 use crate::errors::storage_error;
 use crate::metrics::Metrics;
-use crate::pipeline::{Next, Pipeline};
-use crate::sessions::elsewhere::Outbound;
+use crate::peers::Stay;
+use crate::pipeline::{Ends, Next, Pipeline};
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::resends::Resends;
 use crate::sessions::{SessionHandle, Sessions};
-use crate::spec::{Component, Target};
+use crate::slots::Slot;
+use crate::spec::Component;
 use crate::xep::pep::{Pep, decides_on_subscription};
-use crate::xep::{Afterwards, Request, Routes, request_kind};
+use crate::xep::{Routes, request_kind};
 
+pub use apart::doubt_of;
 use asks::Asks;
 
 /// Between two tries to read what a message needs that may be stored already.
@@ -65,6 +70,18 @@ pub enum Step {
     Run(BoxFuture<'static, After>),
 }
 
+impl Step {
+    /// Keeps the slot of its addressee here until a request that may write is done.
+    fn staying(self, request: &Stanza, stay: Stay) -> Step {
+        match self {
+            Step::Run(run) if stay.matters() && request_kind(request) == Some(true) => {
+                Step::Run(Box::pin(run.inspect(move |_| drop(stay))))
+            }
+            step => step,
+        }
+    }
+}
+
 /// What follows a [`Step::Run`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum After {
@@ -78,7 +95,8 @@ pub enum After {
 pub struct Router {
     config: ConfigWatch,
     facts: Arc<AccountFacts>,
-    pipeline: Pipeline,
+    sessions: Arc<Sessions>,
+    post: Post,
     delivery: Arc<LocalDelivery>,
     presence: Arc<Presence>,
     writer: Writer,
@@ -133,13 +151,23 @@ impl Router {
         let pipeline = Pipeline::new(
             parts.sessions.clone(),
             parts.facts.clone(),
-            parts.rosters,
+            parts.rosters.clone(),
             parts.outside.clone(),
         );
+        let post = Post {
+            config: parts.config.clone(),
+            pipeline,
+            facts: parts.facts.clone(),
+            rosters: parts.rosters,
+            delivery: parts.delivery.clone(),
+            writer: parts.writer.clone(),
+            peers: parts.sessions.peers.clone(),
+        };
         Router {
             config: parts.config,
             facts: parts.facts,
-            pipeline,
+            sessions: parts.sessions,
+            post,
             delivery: parts.delivery,
             presence: parts.presence,
             writer: parts.writer,
@@ -186,20 +214,32 @@ impl Router {
             refuse(from, stanza, &error);
             return Step::Done;
         }
-        if stanza.kind() == Kind::Iq {
-            return self.iq(&config, from, &to, destination, stanza);
+        let is_to_pubsub = matches!(destination, Destination::Component(Component::Pubsub, _));
+        if stanza.kind() == Kind::Iq || is_to_pubsub {
+            let stay = match to.bare_str() == from.bare.as_str() {
+                true => Ok(Stay::default()),
+                false => self.sessions.peers.enter(&to),
+            };
+            return match stay {
+                Err(slot) => self.ask_apart(from, stanza, slot),
+                Ok(_) if stanza.kind() != Kind::Iq => self.to_pubsub(from, stanza),
+                Ok(stay) => self
+                    .iq(&config, from, &to, destination, stanza)
+                    .staying(stanza, stay),
+            };
         }
         if self.rooms.ban_lists().takes(&to, stanza) {
             return Step::Done;
-        }
-        if matches!(destination, Destination::Component(Component::Pubsub, _)) {
-            let taken = self.pubsub.message(from, stanza);
-            return Step::Run(Box::pin(taken.map(|()| After::Done)));
         }
         if decides_on_subscription(from, stanza) {
             return self.decision(from, stanza);
         }
         self.message(&config, from, &to, destination, stanza, turn)
+    }
+
+    fn to_pubsub(&self, from: &Arc<SessionHandle>, message: &Stanza) -> Step {
+        let taken = self.pubsub.message(from, message);
+        Step::Run(Box::pin(taken.map(|()| After::Done)))
     }
 
     fn presence(&self, config: Arc<Config>, from: &Arc<SessionHandle>, stanza: &Stanza) -> Step {
@@ -238,11 +278,17 @@ impl Router {
         stanza: &Stanza,
         turn: Turn,
     ) -> Step {
-        let sender = from.full.clone();
-        match self
-            .pipeline
-            .message(config, &sender, to, destination, stanza)
-        {
+        // Until the writer or the room has it.
+        let stay = match to.bare_str() == from.bare.as_str() {
+            true => Ok(Stay::default()),
+            false if self.may_be_half_done(from, stanza, destination) => {
+                Err(self.post.slot(to, destination))
+            }
+            false => self.post.enter(to, destination),
+        };
+        let (apart, pipeline) = (stay.as_ref().err().copied(), &self.post.pipeline);
+        let ends = apart.map_or(Ends::Both, |_| Ends::Sender);
+        match pipeline.message(config, (&from.full, to), destination, stanza, ends) {
             Next::Load(accounts) => self.load(from, stanza, accounts.into_vec()),
             Next::LoadOwed(account) => self.load_owed(from, stanza, account),
             Next::LoadContacts(account) => self.load_contacts(from, stanza, account),
@@ -253,7 +299,10 @@ impl Router {
             // Nothing to write, but the writer delivers what stands before it.
             Next::Deliver(message) => Step::Committing(self.writer.submit(message, from.weight())),
             Next::Commit(message) => self.commit(from, stanza, message),
-            Next::Room(message) => self.to_room(from, stanza, message),
+            Next::Room(message) => self.to_room(from, stanza, message, apart),
+            Next::Apart(own) => {
+                self.send_apart(from, stanza, (apart.unwrap_or(Slot::KEEPER), own), turn)
+            }
             Next::End(reply) => {
                 answer(from, reply);
                 Step::Done
@@ -262,11 +311,20 @@ impl Router {
     }
 
     /// A message to a room is handled once the room has told it to all.
-    fn to_room(&self, from: &Arc<SessionHandle>, stanza: &Stanza, message: Message) -> Step {
+    fn to_room(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        message: Message,
+        apart: Option<Slot>,
+    ) -> Step {
         // What was said to all lies in the room's archive, what was said to one in the account's.
         let is_to_all = message.stanza.message_type() == MessageType::Groupchat;
         if !is_to_all && let Some(step) = self.sent_before(from, stanza, &message) {
             return step;
+        }
+        if let Some(slot) = apart {
+            return self.to_room_apart(from, slot, &message);
         }
         let failed = is_to_all
             .then(|| self.said_before(from, &message))
@@ -295,17 +353,23 @@ impl Router {
     }
 
     fn submit(&self, from: &SessionHandle, message: Message) -> Step {
-        if message.over_bound {
-            let error = StanzaError::new(StanzaCondition::ServiceUnavailable);
+        if let Some(error) = self.over_bound(&message) {
+            refuse(from, &message.stanza, &error);
+            return Step::Done;
+        }
+        Step::Committing(self.writer.submit(message, from.weight()))
+    }
+
+    /// What the sender is told of a message that is more than may wait for its recipient.
+    fn over_bound(&self, message: &Message) -> Option<StanzaError> {
+        message.over_bound.then(|| {
             let archived = message.rows.iter().any(|row| row.debt && row.archived);
             self.metrics.refused(match archived {
                 true => "offline_archived_messages",
                 false => "offline_messages",
             });
-            refuse(from, &message.stanza, &error);
-            return Step::Done;
-        }
-        Step::Committing(self.writer.submit(message, from.weight()))
+            StanzaError::new(StanzaCondition::ServiceUnavailable)
+        })
     }
 
     /// Reads facts into memory and has the stanza routed again.
@@ -340,150 +404,21 @@ impl Router {
         })
     }
 
-    fn iq(
-        &self,
-        config: &Arc<Config>,
-        from: &Arc<SessionHandle>,
-        to: &Jid,
-        destination: Destination<'_>,
-        stanza: &Stanza,
-    ) -> Step {
-        if let Err(error) = well_formed_iq(stanza) {
-            refuse(from, stanza, &error);
-            return Step::Done;
-        }
-        let host = match destination {
-            Destination::Elsewhere => {
-                if let Some(step) = self.blocked(config, from, to, stanza) {
-                    return step;
-                }
-                let stamped = stanza.addressed(&from.full, to);
-                if let Err(error) = self.outside.deliver(Outbound::fleeting(stamped)) {
-                    refuse(from, stanza, &error);
-                }
-                return Step::Done;
-            }
-            Destination::Server(host) => {
-                return self.request(Target::Server, config, host, from, to, stanza);
-            }
-            Destination::Component(component, host) if to.localpart().is_none() => {
-                let target = Target::Component(component);
-                return self.request(target, config, host, from, to, stanza);
-            }
-            Destination::Component(Component::Rooms, _) => {
-                let (rooms, from) = (self.rooms.clone(), from.clone());
-                let stanza = stanza.addressed(&from.full, to);
-                return Step::Run(Box::pin(async move {
-                    rooms.iq(&from, stanza).await;
-                    After::Done
-                }));
-            }
-            Destination::Component(..) => {
-                let error = StanzaError::new(StanzaCondition::ServiceUnavailable);
-                refuse(from, stanza, &error);
-                return Step::Done;
-            }
-            Destination::Account(host) => host,
-        };
-        if host.has(Feature::Blocking)
-            && let Some(step) = self.blocked(config, from, to, stanza)
-        {
-            return step;
-        }
-        match to.to_full() {
-            Some(full) => self.iq_to_resource(config, from, &full, stanza),
-            None => self.request(Target::Account, config, host, from, to, stanza),
-        }
-    }
-
-    /// RFC 6121 §8.5.3: delivered as it is, or `service-unavailable`.
-    fn iq_to_resource(
-        &self,
-        config: &Config,
-        from: &Arc<SessionHandle>,
-        to: &FullJid,
-        stanza: &Stanza,
-    ) -> Step {
-        let stamped = stanza.addressed(&from.full, &to.to_jid());
-        let strict = config.compatibility.strict_iq_privacy && request_kind(stanza).is_some();
-        let private = strict
-            && match self.presence.may_see(&to.bare(), &from.bare) {
-                Some(may_see) => !may_see,
-                None => return self.load_contacts(from, stanza, to.bare()),
-            };
-        if private || !self.delivery.iq(to, stamped) {
-            refuse(
-                from,
-                stanza,
-                &StanzaError::new(StanzaCondition::ServiceUnavailable),
-            );
-        }
-        Step::Done
-    }
-
-    /// A request to the server or an account; results and errors end here.
-    fn request(
-        &self,
-        target: Target,
-        config: &Arc<Config>,
-        host: &Host,
-        from: &Arc<SessionHandle>,
-        to: &Jid,
-        stanza: &Stanza,
-    ) -> Step {
-        let Some(set) = request_kind(stanza) else {
-            if !self.asks.is_answered(stanza) {
-                self.pep.answered(from, stanza);
-            }
-            return Step::Done;
-        };
-        let Some(payload) = stanza.children().next() else {
-            return Step::Done;
-        };
-        if !matches!(target, Target::Component(_))
-            && self.is_delegated(config, from, to, stanza, &payload)
-        {
-            return Step::Done;
-        }
-        let is_own = to.bare_str() == from.bare.as_str();
-        if self.routes.answers_empty(target, &payload, host, is_own) {
-            answer(from, Some(iq_result(stanza, None)));
-            return Step::Done;
-        }
-        let (payload, to) = (payload.element(), to.bare());
-        let stamped = stanza.addressed(&from.full, &to.to_jid());
-        let request = Request {
-            stanza: stamped,
-            payload,
-            set,
-            from: from.full.clone(),
-            to,
-            session: Some(from.clone()),
-            config: config.clone(),
-            afterwards: Afterwards::default(),
-        };
-        let afterwards = request.afterwards.clone();
-        let answered = self.routes.answer(target, request);
-        let (from, stanza, metrics) = (from.clone(), stanza.clone(), self.metrics.clone());
-        Step::Run(Box::pin(async move {
-            let reply = match answered.await {
-                Ok(payload) => Some(iq_result(&stanza, payload)),
-                Err(error) => {
-                    metrics.stanza_error(&error);
-                    error_reply(&stanza, &error)
-                }
-            };
-            answer(&from, reply);
-            afterwards.run().await;
-            After::Done
-        }))
-    }
-
     /// Answers a stanza that could not be stored: `resource-constraint`, try again.
     pub fn not_stored(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
         let error = StanzaError::new(StanzaCondition::ResourceConstraint)
             .kind(eider_xmpp::error::ErrorType::Wait);
         refuse(from, stanza, &error);
+    }
+
+    /// See [`LocalDelivery::bounce`].
+    pub fn bounce(&self, stanza: &Stanza, error: &StanzaError) {
+        self.delivery.bounce(stanza, error);
+    }
+
+    /// See [`LocalDelivery::bounce_here`].
+    pub fn bounce_here(&self, reply: &Stanza) {
+        self.delivery.bounce_here(reply);
     }
 
     /// What happens to a stanza that its session could not take any more (ARCHITECTURE.md, "When a session ends").
@@ -545,24 +480,6 @@ fn may_send(
     match is_outside {
         true => Err(StanzaError::new(StanzaCondition::NotAllowed)),
         false => Ok(()),
-    }
-}
-
-/// RFC 6120 §8.2.3: an id, a known type, one payload in a request, none or one in a result.
-fn well_formed_iq(stanza: &Stanza) -> Result<(), StanzaError> {
-    let bad = || StanzaError::new(StanzaCondition::BadRequest);
-    if stanza.bad_to() || stanza.bad_from() {
-        return Err(StanzaError::new(StanzaCondition::JidMalformed));
-    }
-    if stanza.id().is_none() {
-        return Err(bad());
-    }
-    let payloads = stanza.children().len();
-    match stanza.iq_type() {
-        Ok(IqType::Get | IqType::Set) if payloads == 1 => Ok(()),
-        Ok(IqType::Result) if payloads <= 1 => Ok(()),
-        Ok(IqType::Error) => Ok(()),
-        _ => Err(bad()),
     }
 }
 

@@ -3,7 +3,9 @@
 mod about;
 mod asked;
 mod authority;
+mod between;
 mod certificates;
+mod clients;
 pub mod core;
 mod database;
 mod entrance;
@@ -11,10 +13,12 @@ pub mod extensions;
 mod failed_logins;
 mod first_account;
 mod guests;
+mod housing;
 mod joining;
 mod lost_cluster;
 mod machine;
 mod member;
+mod moving;
 mod operating;
 mod probes;
 pub mod recovery;
@@ -31,7 +35,7 @@ use eider_storage::Storage;
 use eider_xmpp::sasl::DecoySecret;
 use tokio::sync::watch;
 
-use self::core::Core;
+use self::core::{Core, Ground};
 use self::guests::Hosts;
 use crate::access::{Admission, Attempts, Policy};
 use crate::account::changes::AccountChanges;
@@ -47,6 +51,7 @@ use crate::clock;
 use crate::config::{Config, ConfigWatch, Sources};
 use crate::lifecycle::{self, DataDirectory, Lifecycle, Readiness};
 use crate::metrics::Metrics;
+use crate::peers::Peers;
 use crate::stream::{self, BeforeLogin, PasswordWorkers, Revocations, StreamParts};
 use crate::tls::acme::{Rows, Vault, own_seal};
 use crate::tls::{self, TlsContext};
@@ -116,7 +121,7 @@ fn watch_signals(lifecycle: &Lifecycle, reloader: &Arc<Reloader>) -> Result<(), 
 
 async fn restore_sessions(core: &Core, lifecycle: &Lifecycle) -> Result<(), Error> {
     lifecycle.begin("takes up the sessions of the last run".to_owned());
-    let waiting = lifecycle::patiently(core.restore_sessions(clock::timestamp())).await?;
+    let waiting = lifecycle::patiently(core.restore_sessions()).await?;
     if waiting > 0 {
         tracing::info!(waiting, "sessions of the last run wait for their clients");
     }
@@ -206,7 +211,16 @@ async fn alone(begun: Begun) -> Result<(), Error> {
     let (bound, mut listeners) = entrance::bind(&config)?;
     let files = open_files(&config, &storage, lifecycle).await;
     let shown = (&tls, &policy);
-    let core = build(&begun, &storage, files.as_ref(), shown, Arc::default()).await?;
+    let core = build(
+        &begun,
+        &storage,
+        files.as_ref(),
+        shown,
+        Arc::default(),
+        Peers::default(),
+    )
+    .await?;
+    let hosts = core.open_ways().await?;
     restore_sessions(&core, lifecycle).await?;
     let random = SystemRandom::new();
     let decoys = stream::decoy_secret(&config.data_directory, &random)
@@ -224,21 +238,14 @@ async fn alone(begun: Begun) -> Result<(), Error> {
     let bosh = entrance::bosh(&streams, lifecycle, serve.clone(), None);
     let router = begun.pages(&storage, files.as_ref(), bosh);
     let open = always_open.subscribe();
-    let meet = core.hosts().meet();
+    let meet = hosts.clone().meet();
     entrance::accept(bound, &open, &streams, lifecycle, router, (serve, meet));
     listeners.extend(begun.probes.clone());
     let changes = core.extensions.changes.clone();
     let seen = (&streams.tls, &streams.attempts, files.as_ref());
-    let others = Some(core.hosts());
+    let others = Some(hosts);
     begun.answer(&storage, changes, None, seen, &listeners, (others, None));
-    look_after(
-        &storage,
-        reloader,
-        &core,
-        files.as_ref(),
-        &begun.metrics,
-        lifecycle,
-    );
+    keep_house(reloader, &core, files.as_ref(), lifecycle);
     certificates::order(vault, reloader, lifecycle, None);
 
     lifecycle.set_readiness(Readiness::Ready);
@@ -276,18 +283,29 @@ async fn build(
     files: Option<&Arc<Files>>,
     (tls, policy): (&Arc<TlsContext>, &Arc<Policy>),
     revocations: Arc<Revocations>,
+    peers: Peers,
 ) -> Result<Core, Error> {
     components::take_up(&**storage, &begun.reloader).await?;
-    let core = Core::build(
-        begun.reloader.watch(),
-        storage.clone(),
-        files.cloned(),
-        begun.metrics.clone(),
-        begun.tracer.clone(),
-        (tls.clone(), policy.clone()),
+    let ground = Ground {
+        config: begun.reloader.watch(),
+        reloader: Some(begun.reloader.clone()),
+        storage: storage.clone(),
+        files: files.cloned(),
+        metrics: begun.metrics.clone(),
+        tracer: begun.tracer.clone(),
+        tls: tls.clone(),
+        policy: policy.clone(),
         revocations,
+        peers,
+    };
+    let core = Core::build(ground).await?;
+    health::show_queues(
+        &begun.metrics,
+        &core.parts.sessions,
+        core.parts.writer.depth(),
     );
-    Ok(core.await?)
+    health::show_pools(&begun.metrics, storage.clone());
+    Ok(core)
 }
 
 impl Begun {
@@ -378,18 +396,14 @@ impl Begun {
     }
 }
 
-/// Watches the database, shows its pools, and does what has to be done now and then.
-fn look_after(
-    storage: &Arc<dyn Storage>,
+/// Watches the database, and does what has to be done now and then: a server of its own does, and in a cluster the keeper.
+fn keep_house(
     reloader: &Arc<Reloader>,
     core: &Core,
     files: Option<&Arc<Files>>,
-    metrics: &Metrics,
     lifecycle: &Lifecycle,
 ) {
-    core.parts.router.rooms().look_after();
-    health::show_queues(metrics, &core.parts.sessions, core.parts.writer.depth());
-    health::show_pools(metrics, storage.clone());
+    let storage = &core.parts.storage;
     tokio::spawn(health::watch(
         storage.clone(),
         core.parts.writer.pulse(),

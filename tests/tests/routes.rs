@@ -2,12 +2,9 @@
 //! resource for comparison. A route that is not in the table fails the test.
 
 use anyhow::{Context, Result, ensure};
-use eider::access::Policy;
 use eider::config::load::from_text;
-use eider::metrics::Metrics;
-use eider::server::core::{Core, TlsContext};
+use eider::server::core::{Core, Ground, TlsContext};
 use eider::spec::{Component, Target};
-use eider::trace::Tracer;
 use eider_tests::harness::{Kind, Server, temporary_directory};
 use eider_tests::scripts::client::{Client, PATIENCE, Received};
 use std::collections::BTreeSet;
@@ -328,20 +325,9 @@ async fn routes() -> Result<BTreeSet<String>> {
     let text = format!("data_directory = '{}'", directory.display());
     let config = from_text(Path::new("routes.toml"), &text)?;
     let storage = eider_storage::open(&config.storage_config()).await?;
-    let policy = Arc::new(Policy::new(&config));
     let (tls, _) = TlsContext::load(&config, UNIX_EPOCH + Duration::from_secs(1_800_000_000))?;
     let (_sender, watch) = tokio::sync::watch::channel(Arc::new(config));
-    let metrics = Arc::new(Metrics::new());
-    let core = Core::build(
-        watch,
-        storage.clone(),
-        None,
-        metrics,
-        Tracer::new(),
-        (Arc::new(tls), policy),
-        Arc::default(),
-    )
-    .await?;
+    let core = Core::build(Ground::alone(watch, storage.clone(), Arc::new(tls))).await?;
     let routes = core.parts.router.routes().all();
     let keys = routes
         .map(|route| key(route.target, route.ns, route.name))

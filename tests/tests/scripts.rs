@@ -1,5 +1,5 @@
 //! Runs the protocol scripts of `tests/scripts/`, all at once over a few servers; then those that need no configuration of
-//! their own against a cluster, each client at another member than the one before it.
+//! their own against a cluster, each client at another member than the one before it, each account at another home.
 //!
 //! `cargo test --test scripts -- NAME…` runs those whose name contains one of the words, `-- --members` all against
 //! clusters.
@@ -9,7 +9,7 @@ use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{Cluster, Kind, Server, repository};
 use eider_tests::scripts::client::Way;
 use eider_tests::scripts::{Script, parse, run};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +21,9 @@ const PARALLEL: usize = 8;
 const DOUBTFUL_MAX: usize = 3;
 /// Where the numbers of their accounts begin.
 const AGAIN: usize = 100_000;
+/// Numbers that are tried for accounts at different homes, and how far apart they are.
+const TRIES: usize = 90;
+const STEP: usize = 1_000;
 /// What no script takes.
 const LONGEST: Duration = Duration::from_secs(120);
 /// Members of a cluster.
@@ -160,9 +163,36 @@ async fn run_all(scripts: Vec<Script>, servers: Services) -> Result<usize> {
 }
 
 async fn once(script: &Script, service: &Service, number: usize) -> Result<()> {
+    let number = match service {
+        Service::One(_) => number,
+        Service::Members(cluster) => apart(script, cluster, number).await?,
+    };
     tokio::time::timeout(LONGEST, run::run_at(script, &service.servers(), number))
         .await
         .context("takes too long")?
+}
+
+/// A number by which the first accounts of a script have a home each; no other script has it.
+async fn apart(script: &Script, cluster: &Cluster, number: usize) -> Result<usize> {
+    let accounts: Vec<_> = script.accounts.iter().take(MEMBERS.into()).collect();
+    if accounts.len() < 2 {
+        return Ok(number);
+    }
+    let (numbers, host) = (
+        (0..TRIES).map(|try_| number + try_ * STEP),
+        &cluster.members[0].domain,
+    );
+    let names = |number| {
+        accounts
+            .iter()
+            .map(move |one| format!("{one}-{number}@{host}"))
+    };
+    let names: Vec<String> = numbers.clone().flat_map(names).collect();
+    let homes = cluster.homes_of(&names).await?;
+    let are_apart = |homes: &[String]| homes.iter().collect::<BTreeSet<_>>().len() == homes.len();
+    let mut tried = numbers.zip(homes.chunks(accounts.len()));
+    let found = tried.find(|(_, homes)| are_apart(homes));
+    Ok(found.context("all accounts have one home")?.0)
 }
 
 /// Runs once more, alone and with accounts of their own, what failed among all the others: where a script orders what two
@@ -225,7 +255,7 @@ async fn main() -> Result<ExitCode> {
     if kind == Kind::Eider && only != Some(Only::Browsers) && !all.is_empty() {
         let total = all.len();
         let failed_there = run_at_members(all).await?;
-        tell(", each client at another member", total, failed_there);
+        tell(", each account at another home", total, failed_there);
         failed += failed_there;
     }
     Ok(if failed == 0 {

@@ -20,13 +20,15 @@ const UNSAFE_FILES: [&str; 0] = [];
 
 /// Which folder or file of `server/src` may import which, beside [`ANYWHERE`]. Each imports only what stands above it, so
 /// that none needs itself on a detour. Tests may import what they like.
-const IMPORTS: [(&str, &str); 27] = [
+const IMPORTS: [(&str, &str); 29] = [
+    ("slots", ""),
     ("https", ""),
     ("dns", ""),
     ("aws", "https"),
     ("config", "aws"),
     ("spec", "config"),
     ("destination", "config spec"),
+    ("peers", "config destination slots spec"),
     ("ban_lists", "config"),
     ("blob", "aws config"),
     ("tls", "aws config https"),
@@ -35,12 +37,15 @@ const IMPORTS: [(&str, &str); 27] = [
     ("stream", "access config tls"),
     ("listener", "access config stream"),
     ("web", "access blob config listener stream tls"),
-    ("cluster", "config"),
-    ("sessions", "stream"),
-    ("account", "config destination sessions spec stream"),
+    ("cluster", "config slots"),
+    ("sessions", "peers slots stream"),
+    (
+        "account",
+        "config destination peers sessions slots spec stream",
+    ),
     (
         "xep",
-        "access account blob config pubsub sessions spec stream",
+        "access account blob config peers pubsub sessions spec stream",
     ),
     ("pipeline", "account config destination sessions spec"),
     (
@@ -49,20 +54,23 @@ const IMPORTS: [(&str, &str); 27] = [
     ),
     (
         "component",
-        "access account ban_lists config destination pipeline pubsub s2s sessions spec stream tls xep",
+        "access account ban_lists config destination peers pipeline pubsub s2s sessions slots spec stream tls xep",
     ),
     (
         "router",
-        "access account component config destination pipeline sessions spec xep",
+        "access account component config destination peers pipeline sessions slots spec xep",
     ),
-    ("c2s", "access account config router sessions stream xep"),
+    (
+        "c2s",
+        "access account config peers router sessions slots stream xep",
+    ),
     (
         "admin",
-        "access account blob component config dns s2s sessions stream tls web xep",
+        "access account blob component config dns peers s2s sessions stream tls web xep",
     ),
     (
         "server",
-        "access account admin aws blob c2s cluster component config listener pubsub router s2s sessions stream tls web xep",
+        "access account admin aws blob c2s cluster component config listener peers pubsub router s2s sessions slots stream tls web xep",
     ),
     ("cli", "admin config dns s2s server xep"),
     ("lib", ""),

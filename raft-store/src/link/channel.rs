@@ -381,6 +381,16 @@ impl ChannelSender {
         self.connection.peer
     }
 
+    /// Which run of the peer it is, once that has opened the channel too: it may be newer than the last one heard of.
+    pub async fn run(&self) -> Result<Incarnation, Gone> {
+        let channels = &self.connection.channels;
+        let known = || match channels.gone().incarnation {
+            _ if channels.has_ended() => Some(Err(channels.gone())),
+            run => run.map(Ok),
+        };
+        self.outgoing.more.wait(known).await
+    }
+
     /// Sends a frame of at most 1 MiB less six bytes; waits while the reader or the connection is behind.
     pub async fn send(&self, frame: &[u8]) -> Result<(), SendError> {
         loop {

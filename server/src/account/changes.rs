@@ -19,6 +19,7 @@ use crate::account::presence::{Presence, RoomChange, RoomOrder};
 use crate::account::roster::Rosters;
 use crate::config::Config;
 use crate::metrics::Metrics;
+use crate::peers::{Parcel, Peers, Reply};
 use crate::sessions::control::Control;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::stream::Kick;
@@ -44,6 +45,7 @@ impl Account {
 }
 
 /// What is done to an account.
+#[derive(serde::Serialize, serde::Deserialize)]
 pub enum Change {
     /// It is made, with this password.
     Add(String),
@@ -97,6 +99,43 @@ pub enum Error {
     Storage(#[from] eider_storage::Error),
 }
 
+/// An [`Error`] on its way from the home of the account.
+#[derive(serde::Serialize, serde::Deserialize)]
+enum Told {
+    Exists(String),
+    Missing(String),
+    Password(String),
+    Failed(String),
+    Unavailable(String),
+    Unknown(String),
+}
+
+impl From<Error> for Told {
+    fn from(error: Error) -> Told {
+        match error {
+            Error::Exists(account) => Told::Exists(account),
+            Error::Missing(account) => Told::Missing(account),
+            Error::Password(why) => Told::Password(why),
+            Error::Storage(eider_storage::Error::Unavailable(why)) => Told::Unavailable(why),
+            Error::Storage(eider_storage::Error::Unknown(why)) => Told::Unknown(why),
+            Error::Failed(_) | Error::Storage(_) => Told::Failed(error.to_string()),
+        }
+    }
+}
+
+impl From<Told> for Error {
+    fn from(told: Told) -> Error {
+        match told {
+            Told::Exists(account) => Error::Exists(account),
+            Told::Missing(account) => Error::Missing(account),
+            Told::Password(why) => Error::Password(why),
+            Told::Failed(why) => Error::Failed(why),
+            Told::Unavailable(why) => eider_storage::Error::Unavailable(why).into(),
+            Told::Unknown(why) => eider_storage::Error::Unknown(why).into(),
+        }
+    }
+}
+
 /// Changes accounts, and ends sessions. The one place that does.
 #[derive(Clone)]
 pub struct AccountChanges {
@@ -131,9 +170,13 @@ impl AccountChanges {
         let accounts_max = config.limits.facts_cache_entries as usize;
         let (_, config) = watch::channel(config);
         let sessions = Arc::new(Sessions::default());
-        let facts = Arc::new(AccountFacts::new(storage.clone(), config.clone()));
-        let rosters = Rosters::new(storage.clone(), accounts_max);
-        let outside = Arc::new(Outside::new(config.clone()));
+        let facts = Arc::new(AccountFacts::new(
+            storage.clone(),
+            config.clone(),
+            Peers::default(),
+        ));
+        let rosters = Rosters::new(storage.clone(), accounts_max, Peers::default());
+        let outside = Arc::new(Outside::new(config.clone(), Peers::default()));
         let presence = Presence::new(
             config,
             sessions.clone(),
@@ -150,6 +193,19 @@ impl AccountChanges {
     /// gets the stream error of the reason. Returns how many ended.
     pub async fn kick(&self, jid: &str, reason: Kick) -> usize {
         let Ok(jid) = Jid::parse(jid) else { return 0 };
+        let peers = &self.sessions.peers;
+        // For any other reason a session ends itself.
+        match peers.apart(&jid).filter(|_| reason == Kick::Administrator) {
+            Some(slot) => {
+                let reply = peers.ask(slot, &Parcel::Kick(jid)).get().await;
+                reply.said().unwrap_or_default()
+            }
+            None => self.kick_here(&jid, reason).await,
+        }
+    }
+
+    /// The same at the home of the account.
+    pub async fn kick_here(&self, jid: &Jid, reason: Kick) -> usize {
         let mut handles = self.sessions.of(jid.bare_str());
         handles.retain(|handle| {
             jid.resource()
@@ -234,6 +290,40 @@ impl AccountChanges {
         change: Change,
         asking: Option<Arc<SessionHandle>>,
     ) -> Result<usize, Error> {
+        let (peers, jid) = (&self.sessions.peers, account.jid());
+        let is_own = asking.as_ref().is_some_and(|one| one.bare.as_str() == jid);
+        let apart = BareJid::parse(&jid).ok().filter(|_| !is_own);
+        let Some((slot, jid)) = apart.and_then(|jid| Some((peers.apart(&jid.to_jid())?, jid)))
+        else {
+            return self.change_here(config, account, change, asking).await;
+        };
+        let change = serde_json::to_string(&change).unwrap_or_default();
+        let reply = peers.ask(slot, &Parcel::Change(jid, change)).get().await;
+        let unknown = || eider_storage::Error::Unknown("its home does not answer".into());
+        let told: Result<usize, Told> = reply.said().ok_or_else(unknown)?;
+        Ok(told?)
+    }
+
+    /// The same for another home.
+    pub async fn asked(&self, config: Arc<Config>, account: &BareJid, change: &str) -> Reply {
+        let Ok(change) = serde_json::from_str(change) else {
+            return Reply::Failed;
+        };
+        let account = Account {
+            localpart: account.localpart().unwrap_or_default().to_owned(),
+            host: account.domain().to_owned(),
+        };
+        let changed = self.change_here(config, account, change, None).await;
+        Reply::saying(&changed.map_err(Told::from))
+    }
+
+    async fn change_here(
+        &self,
+        config: Arc<Config>,
+        account: Account,
+        change: Change,
+        asking: Option<Arc<SessionHandle>>,
+    ) -> Result<usize, Error> {
         let this = self.clone();
         to_its_end(async move {
             let ended = this.changed(&config, &account, &change, asking.as_deref());
@@ -283,7 +373,7 @@ impl AccountChanges {
         }
         if let Err(error) = done {
             if !self.is_usable(account).await {
-                self.kick(&jid, Kick::AccountGone).await;
+                end(&self.sessions.of(&jid), Kick::AccountGone).await;
             }
             return Err(error);
         }

@@ -14,9 +14,10 @@ use crate::account::message::Message;
 use crate::account::outside::Outside;
 use crate::account::stanza_ids::StanzaIds;
 use crate::account::writer::Deliver;
+use crate::peers::{Parcel, Reply};
 use crate::sessions::elsewhere::Outbound;
 use crate::sessions::ledger::{Acknowledged, Holders};
-use crate::sessions::mailbox::{Delivery, Origin, Refused};
+use crate::sessions::mailbox::{Delivery, Refused};
 use crate::sessions::{Entry, SessionHandle, Sessions};
 
 /// Which of an account's resources get a message.
@@ -118,6 +119,10 @@ impl LocalDelivery {
     /// Delivers to the recipient's resources or server, then copies for the sender's others. `positions`: of its rows,
     /// where they are committed.
     pub fn deliver(&self, message: &Message, positions: &[i64]) {
+        // First: the sender's home stores its side before a reply can get there.
+        if let Some(receipt) = &message.receipt {
+            receipt.answer(&Reply::Done);
+        }
         let stored = |outgoing: bool| {
             let rows = message.rows.iter().zip(positions);
             rows.into_iter()
@@ -147,7 +152,7 @@ impl LocalDelivery {
                 stanza: message.stanza.clone(),
                 kept: outward.kept(),
             };
-            if let Err(error) = self.outside.deliver(outbound) {
+            if let Err(error) = self.outside.deliver_here(outbound) {
                 self.bounce(&message.stanza, &error);
             }
         }
@@ -227,6 +232,15 @@ impl LocalDelivery {
         if reply.to().is_some_and(|sender| self.outside.has(sender)) {
             return self.outside.tell(reply);
         }
+        let peers = &self.sessions.peers;
+        match reply.to().and_then(|sender| peers.apart(sender)) {
+            Some(slot) => peers.send(slot, &Parcel::Bounce(reply), drop),
+            None => self.bounce_here(&reply),
+        }
+    }
+
+    /// Gives the error to the session that it is for.
+    pub fn bounce_here(&self, reply: &Stanza) {
         let Some(sender) = reply.to().and_then(Jid::to_full) else {
             return;
         };
@@ -236,8 +250,8 @@ impl LocalDelivery {
                 return;
             };
             let _ = handle.mailbox.push(Delivery::answer(reply.clone()));
-            if entry.copied.is_answered_by(&reply) {
-                received_carbons(entry, &[handle], &reply, None);
+            if entry.copied.is_answered_by(reply) {
+                received_carbons(entry, &[handle], reply, None);
             }
         });
     }
@@ -319,9 +333,8 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
             continue;
         }
         let delivery = Delivery {
-            stanza: stanza.clone(),
             debt,
-            origin: Origin::Direct,
+            ..Delivery::direct(stanza.clone())
         };
         match handle.mailbox.push(delivery) {
             Ok(()) => {
@@ -454,7 +467,7 @@ mod tests {
         let sessions = Arc::new(Sessions::default());
         let ids = Arc::new(StanzaIds::new(SealedIds::new(&[1; KEY_LEN_BYTES])));
         let (_, config) = tokio::sync::watch::channel(Arc::default());
-        let outside = Arc::new(Outside::new(config));
+        let outside = Arc::new(Outside::new(config, sessions.peers.clone()));
         (sessions.clone(), LocalDelivery::new(sessions, ids, outside))
     }
 

@@ -18,6 +18,7 @@ use quick_cache::sync::Cache;
 use tokio::time::Instant;
 
 use crate::config::ConfigWatch;
+use crate::peers::{Parcel, Peers};
 
 /// A total that leaves no room is believed for so long: what was paid since may not have been in storage yet.
 const FULL_BELIEVED: Duration = Duration::from_secs(5);
@@ -218,16 +219,18 @@ pub struct AccountFacts {
     storage: Arc<dyn Storage>,
     config: ConfigWatch,
     cache: Cache<BareJid, Known>,
+    peers: Peers,
 }
 
 impl AccountFacts {
     /// An empty cache of at most `limits.facts_cache_entries`.
-    pub fn new(storage: Arc<dyn Storage>, config: ConfigWatch) -> AccountFacts {
+    pub fn new(storage: Arc<dyn Storage>, config: ConfigWatch, peers: Peers) -> AccountFacts {
         let entries = config.borrow().limits.facts_cache_entries as usize;
         AccountFacts {
             storage,
             config,
             cache: Cache::new(entries),
+            peers,
         }
     }
 
@@ -282,9 +285,21 @@ impl AccountFacts {
         Ok(())
     }
 
-    /// Drops what is known of an account, because it has changed.
+    /// Drops what is known of an account, because it has changed: also at other homes, whose rooms and services read it.
     pub fn forget(&self, account: &str) {
+        self.forget_here(account);
+        let changed = || BareJid::parse(account).ok().map(Parcel::FactsChanged);
+        self.peers.tell_all(changed);
+    }
+
+    /// The same where another home says so.
+    pub fn forget_here(&self, account: &str) {
         self.cache.remove(account);
+    }
+
+    /// The same of many.
+    pub fn forget_where(&self, is_stale: impl Fn(&str) -> bool) {
+        self.cache.retain(|account, _| !is_stale(account.as_str()));
     }
 }
 

@@ -9,6 +9,7 @@ use smallvec::SmallVec;
 
 use crate::account::delivery::Takers;
 use crate::account::facts::Counted;
+use crate::peers::Receipt;
 use eider_xmpp::payload::carbons::Copies;
 
 /// A message that passed every stage, with what is to be written before it goes on.
@@ -38,6 +39,8 @@ pub struct Message {
     pub resend_key: Option<ResendKey>,
     /// What it takes back of an archive, in the same commit.
     pub tombstones: Vec<Tombstone>,
+    /// Its sender's home waits for it.
+    pub receipt: Option<Receipt>,
 }
 
 /// How long a message for another server is tried.
@@ -83,6 +86,7 @@ impl Message {
             over_bound: false,
             resend_key: None,
             tombstones: Vec::new(),
+            receipt: None,
         }
     }
 

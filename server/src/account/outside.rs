@@ -12,18 +12,20 @@ use eider_xmpp::stanza::Stanza;
 use foldhash::fast::RandomState;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 use tokio::time::timeout;
 
 use crate::account::message::{Message, Outward};
 use crate::account::strangers::Strangers;
-use crate::account::writer::{SERVICE_WEIGHT, WeakWriter, Writer};
+use crate::account::writer::{SERVICE_WEIGHT, Stored, WeakWriter, Writer};
 use crate::config::ConfigWatch;
 use crate::destination::Destination;
+use crate::peers::{Parcel, Peers, Receipt, Reply};
 use crate::sessions::SessionHandle;
 use crate::sessions::answers::Answers;
 use crate::sessions::elsewhere::{Elsewhere, Outbound};
 use crate::sessions::mailbox::Refused;
+use crate::slots::Slot;
 
 /// Contacts elsewhere of whom it is remembered that they are available.
 const PRESENT_MAX: usize = 100_000;
@@ -56,11 +58,13 @@ pub struct Outside {
     answers: Arc<Answers>,
     asking: Semaphore,
     strangers: Strangers,
+    /// The keeper alone has streams with other servers.
+    peers: Peers,
 }
 
 impl Outside {
     /// Nobody can be reached before [`Outside::open`].
-    pub fn new(config: ConfigWatch) -> Outside {
+    pub fn new(config: ConfigWatch, peers: Peers) -> Outside {
         Outside {
             config,
             way: OnceLock::new(),
@@ -69,6 +73,7 @@ impl Outside {
             answers: Arc::default(),
             asking: Semaphore::new(ASKED_MAX),
             strangers: Strangers::default(),
+            peers,
         }
     }
 
@@ -155,6 +160,31 @@ impl Outside {
     /// # Errors
     /// What its sender is told.
     pub fn deliver(&self, outbound: Outbound) -> Result<(), StanzaError> {
+        self.deliver_by(outbound, |way, outbound| self.send_by(way, outbound))
+    }
+
+    /// The same at the keeper, for what has waited for its turn already.
+    ///
+    /// # Errors
+    /// See [`Outside::deliver`].
+    pub fn deliver_here(&self, outbound: Outbound) -> Result<(), StanzaError> {
+        self.deliver_by(outbound, |way, outbound| way.send(outbound))
+    }
+
+    fn send_by(&self, way: &dyn Elsewhere, outbound: Outbound) -> Result<(), Refused> {
+        let Err(keeper) = self.peers.enter_slot(Slot::KEEPER) else {
+            return way.send(outbound);
+        };
+        let parcel = Parcel::Outward(outbound.stanza, false);
+        self.peers.send(keeper, &parcel, drop);
+        Ok(())
+    }
+
+    fn deliver_by(
+        &self,
+        outbound: Outbound,
+        send: impl FnOnce(&dyn Elsewhere, Outbound) -> Result<(), Refused>,
+    ) -> Result<(), StanzaError> {
         let to = outbound.stanza.to().map(Jid::domain);
         let Some(way) = to.and_then(|to| self.way(to)) else {
             // What is kept goes, or comes back, once there is a way again.
@@ -168,7 +198,7 @@ impl Outside {
         {
             return Err(StanzaError::new(StanzaCondition::NotAllowed));
         }
-        way.send(outbound).map_err(|refused| match refused {
+        send(&*way, outbound).map_err(|refused| match refused {
             Refused::Full | Refused::Owed => StanzaError::over("federation.queue_bytes")
                 .kind(ErrorType::Wait)
                 .text("too much waits for that server already"),
@@ -188,28 +218,46 @@ impl Outside {
     /// # Errors
     /// It may not go there, or could not be stored.
     pub async fn keep(&self, stanza: Stanza) -> Result<(), StanzaError> {
-        let Some((from, to)) = stanza.from().cloned().zip(stanza.to().cloned()) else {
+        let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return Ok(());
         };
-        if let Some(condition) = self.forbids(&from, &to) {
+        if let Some(condition) = self.forbids(from, to) {
             return Err(StanzaError::new(condition));
         }
+        let is_stored = match self.peers.enter_slot(Slot::KEEPER) {
+            Ok(_) => match self.submit(stanza, None) {
+                Some(stored) => matches!(stored.await, Ok(Ok(_))),
+                None => false,
+            },
+            Err(keeper) => {
+                let answer = self.peers.ask(keeper, &Parcel::Outward(stanza, true));
+                matches!(answer.get().await, Reply::Done)
+            }
+        };
+        let not_stored = StanzaError::new(StanzaCondition::ResourceConstraint);
+        is_stored
+            .then_some(())
+            .ok_or(not_stored.kind(ErrorType::Wait))
+    }
+
+    /// The same at the keeper, for another home.
+    pub fn keep_here(&self, stanza: Stanza, receipt: Receipt) {
+        drop(self.submit(stanza, Some(receipt)));
+    }
+
+    fn submit(
+        &self,
+        stanza: Stanza,
+        receipt: Option<Receipt>,
+    ) -> Option<oneshot::Receiver<Stored>> {
+        let (from, to) = (stanza.from()?.clone(), stanza.to()?.clone());
         let message = Message {
             outward: Some(Outward::Kept(0)),
+            receipt,
             ..Message::new(stanza, from, to)
         };
-        let not_stored =
-            StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait);
-        let writer = self.writer.get().and_then(WeakWriter::upgrade);
-        match writer.map(|writer| writer.submit(message, SERVICE_WEIGHT)) {
-            Some(stored) => stored
-                .await
-                .ok()
-                .and_then(Result::ok)
-                .map(drop)
-                .ok_or(not_stored),
-            None => Err(not_stored),
-        }
+        let writer = self.writer.get().and_then(WeakWriter::upgrade)?;
+        Some(writer.submit(message, SERVICE_WEIGHT))
     }
 
     /// Somebody there who speaks to us: the same for as long as anybody here holds it.
@@ -270,7 +318,7 @@ impl Elsewhere for Outside {
         let ends = outbound.stanza.from().zip(outbound.stanza.to());
         let way =
             ends.and_then(|(from, to)| self.way(to.domain()).filter(|way| way.allows(from, to)));
-        way.ok_or(Refused::Closed)?.send(outbound)
+        self.send_by(&*way.ok_or(Refused::Closed)?, outbound)
     }
 
     fn allows(&self, from: &Jid, to: &Jid) -> bool {

@@ -3,6 +3,7 @@
 //! A resource's presence changes, and is read to be shown to others, under the lock of its
 //! account's entry in `sessions/`: whoever is shown a presence gets the later ones after it.
 
+mod apart;
 mod arrived;
 mod blocked;
 mod broadcast;
@@ -15,7 +16,7 @@ mod subscriptions;
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
-use eider_storage::{AccountId, LastActivity, RoomGone, SessionRecord, Storage};
+use eider_storage::{AccountId, LastActivity, RoomGone, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -33,6 +34,7 @@ use crate::config::{Config, ConfigWatch, Feature};
 use crate::destination::Destination;
 use crate::errors::storage_error;
 use crate::metrics::Metrics;
+use crate::peers::Parcel;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::Component;
@@ -168,13 +170,9 @@ impl Presence {
         assert!(set && self.rooms.set(rooms).is_ok(), "set once");
     }
 
-    /// Keeps what people elsewhere see true, for as long as this is polled. `left`: see [`Presence::left_records`].
-    pub async fn look_after(self: Arc<Self>, left: Vec<SessionRecord>) {
-        tokio::join!(
-            self.write_records(),
-            self.tell_of_left(left),
-            self.close_gaps()
-        );
+    /// Keeps what people elsewhere see true, for as long as this is polled.
+    pub async fn look_after(self: Arc<Self>) {
+        tokio::join!(self.write_records(), self.close_gaps());
     }
 
     /// Ends or changes a room where rooms are served here.
@@ -186,10 +184,14 @@ impl Presence {
 
     /// Who takes presence for this address, where it belongs to a room.
     fn room_of(&self, to: &Jid) -> Option<&Arc<dyn RoomPresence>> {
+        self.rooms.get().filter(|_| self.is_room(to))
+    }
+
+    /// Whether an address belongs to a room of ours.
+    pub fn is_room(&self, jid: &Jid) -> bool {
         let config = self.config.borrow();
-        let destination = Destination::of(&config, to);
-        let is_room = matches!(destination, Destination::Component(Component::Rooms, _));
-        self.rooms.get().filter(|_| is_room)
+        let destination = Destination::of(&config, jid);
+        matches!(destination, Destination::Component(Component::Rooms, _))
     }
 
     fn watchers(&self) -> &[Arc<dyn PresenceWatcher>] {
@@ -219,14 +221,7 @@ impl Presence {
         }
         let forged = |child: &Child<'_>| forged_delay(config, child);
         let stanza = &stanza.rewrite().strip(&forged).build();
-        let request = match kind {
-            PresenceType::Subscribe => Some(Request::Subscribe),
-            PresenceType::Subscribed => Some(Request::Subscribed),
-            PresenceType::Unsubscribe => Some(Request::Unsubscribe),
-            PresenceType::Unsubscribed => Some(Request::Unsubscribed),
-            _ => None,
-        };
-        match (stanza.to().zip(destination), request) {
+        match (stanza.to().zip(destination), request_of(kind)) {
             (Some((to, destination)), Some(request)) => {
                 let to = to.bare();
                 self.request(config, from, stanza, request, to, destination)
@@ -272,7 +267,10 @@ impl Presence {
         self.broadcast(&own, &stamped, None).await;
         if initial {
             let mut seers = own.contacts.iter().filter(|contact| contact.state.from());
-            if seers.any(|contact| config.host(contact.jid.domain()).is_none()) {
+            // In a cluster every contact may outlive this home.
+            if self.sessions.peers.is_member()
+                || seers.any(|contact| config.host(contact.jid.domain()).is_none())
+            {
                 self.records.note(from);
             }
             self.introduce(from, &own).await;
@@ -377,6 +375,14 @@ impl Presence {
             for watcher in self.watchers() {
                 watcher.available(handle, &presence, false);
             }
+        }
+    }
+
+    /// A client has fallen asleep (XEP-0352), or is away: rooms of other homes cannot see that.
+    pub fn asleep(&self, client: &Arc<SessionHandle>) {
+        for seat in client.with_seats(|seats| seats.0.clone()) {
+            let asleep = || Parcel::Awake(self.sessions.who(client), seat.address.bare());
+            self.ask_apart(&seat.address, asleep);
         }
     }
 
@@ -488,6 +494,17 @@ impl Presence {
         };
         let contacts = self.rosters.cached_contacts(facts.id)?;
         Some(contacts.state(viewer.as_str()).from())
+    }
+}
+
+/// What a presence of this type does to a subscription.
+fn request_of(kind: PresenceType) -> Option<Request> {
+    match kind {
+        PresenceType::Subscribe => Some(Request::Subscribe),
+        PresenceType::Subscribed => Some(Request::Subscribed),
+        PresenceType::Unsubscribe => Some(Request::Unsubscribe),
+        PresenceType::Unsubscribed => Some(Request::Unsubscribed),
+        _ => None,
     }
 }
 

@@ -23,6 +23,7 @@ use super::contacts::{Contacts, state_of};
 use super::subscription::{self, Entry, Inbound, Kept, Outbound, Presence, Request, State};
 
 use crate::errors::storage_error;
+use crate::peers::{Parcel, Peers};
 
 const LOCKS: usize = 256;
 /// Contacts that an account has in the mean, for the bound of the cache.
@@ -98,6 +99,7 @@ pub struct Rosters {
     hasher: RandomState,
     locks: Box<[Arc<Mutex<()>>]>,
     contacts: Cache<AccountId, Contacts, ByContacts>,
+    peers: Peers,
 }
 
 /// An account in the cache weighs as much as its contacts, but never so much that the cache would
@@ -155,7 +157,7 @@ fn stored_state(state: State) -> Subscription {
 
 impl Rosters {
     /// Rosters in this database; those of about `accounts_max` accounts are held in memory.
-    pub fn new(storage: Arc<dyn Storage>, accounts_max: usize) -> Rosters {
+    pub fn new(storage: Arc<dyn Storage>, accounts_max: usize, peers: Peers) -> Rosters {
         let locks = (0..LOCKS).map(|_| Arc::default()).collect();
         let weight_max = accounts_max as u64 * CONTACTS_PER_ACCOUNT;
         let heaviest = (weight_max / HEAVIEST_PART).max(1);
@@ -165,6 +167,7 @@ impl Rosters {
             hasher: RandomState::new(),
             locks,
             contacts: Cache::with_weighter(accounts_max, weight_max, by_contacts),
+            peers,
         }
     }
 
@@ -458,11 +461,29 @@ impl Rosters {
         if let Some((_, contacts)) = self.contacts.remove(&account) {
             self.contacts.insert(account, change(&contacts));
         }
+        self.changed(account);
+    }
+
+    /// Other homes read it for last items and for who may read a node.
+    fn changed(&self, account: AccountId) {
+        self.peers
+            .tell_all(|| Some(Parcel::RosterChanged(account.0)));
     }
 
     /// Drops what is in memory of an account that is gone, or may have changed.
     pub fn forget(&self, account: AccountId) {
+        self.forget_here(account);
+        self.changed(account);
+    }
+
+    /// The same where another home says so.
+    pub fn forget_here(&self, account: AccountId) {
         self.contacts.remove(&account);
+    }
+
+    /// The same of all.
+    pub fn forget_all(&self) {
+        self.contacts.clear();
     }
 
     /// RFC 6121 §3.1.3: the requests that wait for the user's answer, oldest first.

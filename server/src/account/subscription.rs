@@ -4,7 +4,7 @@
 //! The state is the account's own; each side of a subscription keeps its own.
 
 /// The four presence types that manage subscriptions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub enum Request {
     /// Asks to see the other's presence.
     Subscribe,
@@ -158,7 +158,7 @@ pub enum Deliver {
 }
 
 /// What the contact gets to see of the account's presence because of the change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Presence {
     /// Nothing.
     Nothing,

@@ -324,6 +324,7 @@ impl WriterTask {
         let stored = batch.messages.iter().map(|submission| &submission.message);
         for message in stored.clone() {
             commit.tombstones.extend(message.tombstones.iter().cloned());
+            commit.resend_keys.extend(message.resend_key.clone());
         }
         for stored in stored.filter(|message| message.is_stored()) {
             let message = commit.messages.len();
@@ -336,7 +337,6 @@ impl WriterTask {
             commit
                 .rows
                 .extend(rows.map(|row| row.owner_row(stored, message, now, acknowledged)));
-            commit.resend_keys.extend(stored.resend_key.clone());
             let kept = stored.outward.and_then(Outward::kept);
             commit.outbox.extend(kept.map(|seq| OutboxRow {
                 seq,

@@ -26,6 +26,21 @@ pub struct About {
     /// Members that are up, and that it has no way to.
     #[serde(default)]
     pub unheard: BTreeSet<String>,
+    /// Its part in the work; `None`: it is of a version that knows no slots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part: Option<Part>,
+}
+
+/// What a member wants of slots.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Part {
+    /// Whether they are to be spread.
+    pub spreads: bool,
+    /// Whether it has been ready for long enough to take its share.
+    pub takes: bool,
+    /// Where clients reach it.
+    #[serde(default)]
+    pub client_address: Option<String>,
 }
 
 /// A certificate, as far as others can tell it from theirs.

@@ -16,8 +16,8 @@ use super::components::{ComponentRequest, Registry};
 use super::federation::FederationRequest;
 use super::log::LogControl;
 use super::protocol::{
-    ClusterStatus, Count, DatabaseInfo, Failure, FailureKind, Levels, Reloaded, Reply, Request,
-    Status, Tables, WrongPasswords,
+    ClusterStatus, Count, DatabaseInfo, Failure, FailureKind, Levels, NameHome, Reloaded, Reply,
+    Request, Status, Tables, WrongPasswords,
 };
 use super::pubsub::PubsubRequest;
 use super::reload::Reloader;
@@ -32,6 +32,7 @@ use crate::component::external::Components;
 use crate::config::{Config, ConfigWatch};
 use crate::lifecycle::Lifecycle;
 use crate::metrics::resident_bytes;
+use crate::peers::Parcel;
 use crate::s2s::Federation;
 use crate::stream::Kick;
 use crate::tls::TlsContext;
@@ -75,6 +76,12 @@ pub trait ClusterCommands: Send + Sync {
 
     /// Takes a member out for ever; `None`: this one.
     async fn remove(&self, member: Option<&str>) -> Result<(), Failure>;
+
+    /// Has this member be the home of a name; `None`: whichever should be.
+    async fn pin(&self, name: &str, member: Option<&str>) -> Result<(), Failure>;
+
+    /// The members that are the homes of these names now.
+    fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure>;
 
     /// Saves what the members agree on; the file.
     async fn save(&self) -> Result<PathBuf, Failure>;
@@ -154,8 +161,8 @@ pub struct Commands {
 /// The way to the member that serves the accounts.
 #[async_trait]
 pub trait HomeCommands: Send + Sync {
-    /// Asks it, and passes every reply on, the last included.
-    async fn ask(&self, request: &Request, replies: &Replies);
+    /// Asks it, and passes every reply on, the last included. False where it is this one.
+    async fn ask(&self, request: &Request, replies: &Replies) -> bool;
 }
 
 /// Where replies go. A send fails where the asker has gone away.
@@ -183,8 +190,10 @@ impl From<Stubborn> for WrongPasswords {
 impl Commands {
     /// Does what is asked and sends every reply, the last included.
     pub async fn run(&self, request: Request, replies: &Replies) {
-        if let Some(home) = self.home.as_ref().filter(|_| request.is_of_accounts()) {
-            return home.ask(&request, replies).await;
+        if let Some(home) = self.home.as_ref().filter(|_| request.is_of_accounts())
+            && home.ask(&request, replies).await
+        {
+            return;
         }
         let result = self.answer(request, replies).await;
         // The asker may be gone; then nobody waits for an end.
@@ -202,7 +211,7 @@ impl Commands {
             | Request::UserEnable { .. } => self.user(request).await,
             Request::SessionList { account } => {
                 let live = self.live()?;
-                json(sessions::list(&live.accounts.sessions, account.as_deref()))
+                json(sessions::list(&live.accounts.sessions, account.as_deref()).await)
             }
             Request::SessionKick { jid } => self.kick(&jid).await,
             Request::Room(wanted) => self.room(wanted).await,
@@ -241,21 +250,27 @@ impl Commands {
                 json(uploads::slot(&*self.storage, files, &self.config.get(), &host).await?)
             }
             Request::Trace { account } => self.trace(&account, replies).await,
-            Request::Cluster { seen_here } => json(self.cluster()?.status(seen_here).await?),
+            of_cluster => self.of_cluster(of_cluster).await,
+        }
+    }
+
+    async fn of_cluster(&self, request: Request) -> Result<Value, Failure> {
+        let cluster = self.cluster()?;
+        match request {
+            Request::Cluster { seen_here } => json(cluster.status(seen_here).await?),
             Request::ClusterRemove { member } => {
-                self.cluster()?.remove(member.as_deref()).await?;
-                json(Value::Null)
+                cluster.remove(member.as_deref()).await.and_then(json)
             }
-            Request::ClusterRecover { .. } => {
-                self.cluster()?;
-                Err(running("a new cluster"))
+            Request::ClusterPin { name, member } => {
+                cluster.pin(&name, member.as_deref()).await.and_then(json)
             }
-            Request::ClusterSave => json(self.cluster()?.save().await?),
+            Request::ClusterHomes { names } => json(cluster.homes(&names)?),
+            Request::ClusterSave => json(cluster.save().await?),
             Request::ClusterDrain => {
-                self.cluster()?;
                 self.live()?.lifecycle.stop();
                 json(Value::Null)
             }
+            _ => Err(running("a new cluster")),
         }
     }
 
@@ -321,7 +336,8 @@ impl Commands {
                 let account = accounts::named(&account, &config)?;
                 let mut info = accounts::show(storage, &account).await?;
                 if let Some(live) = &self.live {
-                    info.sessions = sessions::list(&live.accounts.sessions, Some(&account.jid()));
+                    info.sessions =
+                        sessions::list(&live.accounts.sessions, Some(&account.jid())).await;
                 }
                 json(info)
             }
@@ -422,7 +438,13 @@ impl Commands {
             reloader: &live.reloader,
             components: live.components.as_ref().ok_or_else(not_running)?,
         };
-        json(registry.run(wanted).await?)
+        let changes = !matches!(wanted, ComponentRequest::List);
+        let done = registry.run(wanted).await;
+        if changes {
+            let peers = &live.accounts.sessions.peers;
+            peers.ask_all(&Parcel::ComponentsChanged).await;
+        }
+        json(done?)
     }
 
     async fn federation(&self, wanted: FederationRequest) -> Result<Value, Failure> {

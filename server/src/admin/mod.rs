@@ -4,6 +4,7 @@ pub mod about;
 pub mod accounts;
 pub mod certificates;
 pub mod check;
+mod cluster;
 pub mod commands;
 pub mod components;
 pub mod federation;

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::about::About;
+pub use super::cluster::{ClusterMember, ClusterStatus, NameHome};
 use super::components::ComponentRequest;
 use super::federation::FederationRequest;
 use super::pubsub::PubsubRequest;
@@ -130,6 +130,18 @@ pub enum Request {
         /// Its id, as the status shows it.
         member: Option<String>,
     },
+    /// Has a member be the home of a name.
+    ClusterPin {
+        /// The bare JID of an account or a room.
+        name: String,
+        /// Its id; `None`: whichever should be.
+        member: Option<String>,
+    },
+    /// The homes of some names.
+    ClusterHomes {
+        /// Bare JIDs.
+        names: Vec<String>,
+    },
     /// Begins a cluster in the place of one of which nobody is left, where this member waits for it; answered with its UUID.
     ClusterRecover {
         /// Only where the lost one is this.
@@ -174,6 +186,8 @@ impl Request {
             | Self::UploadSlot { .. }
             | Self::Cluster { .. }
             | Self::ClusterRemove { .. }
+            | Self::ClusterPin { .. }
+            | Self::ClusterHomes { .. }
             | Self::ClusterRecover { .. }
             | Self::ClusterSave
             | Self::ClusterDrain => false,
@@ -412,45 +426,6 @@ pub struct Reloaded {
     pub findings: Vec<String>,
 }
 
-/// A cluster, as one of its members sees it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterStatus {
-    /// Its UUID.
-    pub cluster: String,
-    /// The member that is asked.
-    pub member: String,
-    /// Who serves the accounts; `None`: nobody now.
-    pub home: Option<String>,
-    /// Who leads; `None`: nobody that is known.
-    pub leader: Option<String>,
-    /// So many more members that decide may end at once, and the cluster goes on.
-    pub deaths_borne: u32,
-    /// What the leader does next with the membership, and why; `None` where it cannot be asked.
-    pub next: Option<String>,
-    /// All members.
-    pub members: Vec<ClusterMember>,
-}
-
-/// One member.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterMember {
-    /// Its id.
-    pub member: String,
-    /// Where others reach it.
-    pub address: String,
-    /// Where its machine stands.
-    pub zone: String,
-    /// `leader`, `voter`, `learner`, `joining`, `dead` or `removed`.
-    pub role: String,
-    /// Whether its run is up.
-    pub up: bool,
-    /// Entries that it has not written yet; `None` where the leader does not know, or cannot be asked.
-    pub behind: Option<u64>,
-    /// What it says of itself, its version first; `None` where it is down, or too old to say anything.
-    #[serde(flatten)]
-    pub about: Option<About>,
-}
-
 /// One table of the database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Table {
@@ -560,6 +535,7 @@ impl From<eider_storage::Description> for DatabaseInfo {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::admin::about::About;
 
     #[test]
     fn passwords_travel_but_are_not_shown() {

@@ -6,6 +6,7 @@ use std::time::UNIX_EPOCH;
 use serde::{Deserialize, Serialize};
 
 use crate::clock;
+use crate::peers::Parcel;
 use crate::sessions::{SessionHandle, Sessions};
 
 /// One session, as shown to administrators.
@@ -43,15 +44,24 @@ pub struct SessionInfo {
     pub stanzas_out: u64,
 }
 
-/// All sessions, or those of one account (bare JID), ordered by JID.
-pub fn list(sessions: &Sessions, account: Option<&str>) -> Vec<SessionInfo> {
+/// All sessions, or those of one account (bare JID), ordered by JID: of all homes that answer.
+pub async fn list(sessions: &Sessions, account: Option<&str>) -> Vec<SessionInfo> {
+    let mut infos = here(sessions, account);
+    let asked = Parcel::Sessions(account.map(str::to_owned));
+    for reply in sessions.peers.ask_all(&asked).await {
+        infos.extend(reply.said::<Vec<SessionInfo>>().unwrap_or_default());
+    }
+    infos.sort_by(|a, b| a.jid.cmp(&b.jid));
+    infos
+}
+
+/// Those of this home.
+pub fn here(sessions: &Sessions, account: Option<&str>) -> Vec<SessionInfo> {
     let handles = match account {
         Some(account) => sessions.of(account),
         None => sessions.all(),
     };
-    let mut infos: Vec<SessionInfo> = handles.iter().map(|handle| info(handle)).collect();
-    infos.sort_by(|a, b| a.jid.cmp(&b.jid));
-    infos
+    handles.iter().map(|handle| info(handle)).collect()
 }
 
 fn info(handle: &SessionHandle) -> SessionInfo {

@@ -65,7 +65,7 @@ async fn bound(
     };
     match negotiated {
         Ok(Outcome::Bound(handle)) => {
-            if parts.draining.is_cancelled() {
+            if binding.is_late() {
                 let _ = handle.mailbox.control(Control::Drain);
             }
             // Whoever ended the account's sessions while it was on its way here did not find it.
@@ -172,6 +172,13 @@ fn wire(authenticated: Authenticated) -> Wire {
     Wire::new(transport, framer, buffered, context, peer, meter)
 }
 
+/// RFC 6120 §4.9.3.19: the client is to connect to this address instead.
+pub async fn send_on(authenticated: Authenticated, address: String) {
+    let mut wire = wire(authenticated);
+    wire.end(Some(&StreamError::see_other_host(address)));
+    close_and_drain(wire).await;
+}
+
 /// The session went to a newer stream (XEP-0198 §5).
 pub async fn superseded(mut wire: Wire) {
     wire.end(Some(&StreamError::new(StreamCondition::Conflict)));
@@ -232,6 +239,13 @@ impl Binding {
             account,
             wire,
         }
+    }
+
+    /// Whether its account's sessions are being ended here, or have been.
+    fn is_late(&self) -> bool {
+        let peers = &self.parts.sessions.peers;
+        self.parts.draining.is_cancelled()
+            || !peers.admits(peers.slot(self.identity.account.as_str()))
     }
 
     /// See [`Grounds::revoked`].
@@ -437,7 +451,7 @@ impl Binding {
                 Err(_) => return Some(Outcome::Ended(None)),
             }
         }
-        if self.parts.draining.is_cancelled() {
+        if self.is_late() {
             // Saved already: the next run has it.
             return Some(Outcome::Unfinished);
         }

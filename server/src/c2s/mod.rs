@@ -3,6 +3,7 @@
 pub mod bind;
 pub mod catch_up;
 pub mod inbox;
+pub mod mirrors;
 pub mod saved;
 pub mod saver;
 pub mod session;

@@ -12,7 +12,9 @@ use eider_xmpp::stanza::Stanza;
 use serde::{Deserialize, Serialize};
 
 use crate::sessions::SessionHandle;
+use crate::sessions::ledger::Acknowledged;
 use crate::sessions::mailbox::Origin;
+use crate::sessions::seats::Seats;
 use crate::xep::stream_management::{Sent, StreamManagement};
 
 /// Format written now; older ones are read by what they lack.
@@ -27,8 +29,8 @@ pub struct Saved {
     mechanism: String,
     since_micros: i64,
     resume_seconds: u64,
-    handled: u32,
-    acknowledged: u32,
+    pub(super) handled: u32,
+    pub(super) acknowledged: u32,
     presence: Option<SavedPresence>,
     carbons: bool,
     interested: bool,
@@ -40,7 +42,12 @@ pub struct Saved {
     /// See [`Ledger::left_by`](crate::sessions::ledger::Ledger::left_by).
     #[serde(default)]
     left: Vec<(i64, bool)>,
-    queue: Vec<SavedDelivery>,
+    pub(super) queue: Vec<SavedDelivery>,
+    #[serde(default)]
+    pub(super) seats: Seats,
+    /// Where its home has died and this is its mirror: what its account had acknowledged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) mirrored: Option<(i64, Vec<(i64, i64)>)>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -49,11 +56,12 @@ struct SavedPresence {
     priority: i8,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-struct SavedDelivery {
-    stanza: String,
-    debt: Option<i64>,
-    copy: bool,
+/// A stanza that its client has not acknowledged.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct SavedDelivery {
+    pub stanza: String,
+    pub debt: Option<i64>,
+    pub copy: bool,
 }
 
 /// What a restored session starts from.
@@ -70,6 +78,8 @@ pub struct Restored {
     pub sent: (u64, u64),
     /// Debts that it had no room for, and whether another client has them.
     pub left: Vec<(i64, bool)>,
+    /// What its account had acknowledged, where it comes from its mirror.
+    pub mirrored: Option<Acknowledged>,
 }
 
 /// Writes a session down, with the bytes and stanzas its client has `sent` and the debts it has `left`; `None` where it has
@@ -81,38 +91,53 @@ pub fn save(
     sent: (u64, u64),
     left: Vec<(i64, bool)>,
 ) -> Option<SavedSession> {
-    let id = sm.id.clone()?;
-    let presence = handle.presence().zip(handle.priority());
     let saved = Saved {
-        version: VERSION,
-        jid: handle.full.as_str().to_owned(),
-        mechanism: mechanism.to_owned(),
-        since_micros: Timestamp::from_system(handle.since).0,
-        resume_seconds: sm.resume.as_secs(),
-        handled: sm.handled,
-        acknowledged: sm.acknowledged,
-        presence: presence.map(|(stanza, priority)| SavedPresence {
-            stanza: text(stanza.as_bytes()),
-            priority,
-        }),
-        carbons: handle.carbons(),
-        interested: handle.interested(),
-        blocking_interest: handle.blocking_interest(),
-        directed: handle
-            .directed()
-            .iter()
-            .map(|jid| jid.as_str().to_owned())
-            .collect(),
         sent,
         left,
-        queue: sm.unacknowledged().iter().map(saved_delivery).collect(),
+        queue: sm.unacknowledged().iter().map(delivery).collect(),
+        ..Saved::of(handle, sm, mechanism)
     };
-    Some(SavedSession {
-        id,
-        account: handle.account?,
-        state: Bytes::from(serde_json::to_vec(&saved).ok()?),
-        expires_at: Timestamp::from_system(crate::clock::now() + sm.resume),
-    })
+    saved.stored(sm.id.clone()?, handle.account?)
+}
+
+impl Saved {
+    /// A session without its queue.
+    pub(super) fn of(handle: &SessionHandle, sm: &StreamManagement, mechanism: &str) -> Saved {
+        let presence = handle.presence().zip(handle.priority());
+        Saved {
+            version: VERSION,
+            jid: handle.full.as_str().to_owned(),
+            mechanism: mechanism.to_owned(),
+            since_micros: Timestamp::from_system(handle.since).0,
+            resume_seconds: sm.resume.as_secs(),
+            handled: sm.handled,
+            acknowledged: sm.acknowledged,
+            presence: presence.map(|(stanza, priority)| SavedPresence {
+                stanza: text(stanza.as_bytes()),
+                priority,
+            }),
+            carbons: handle.carbons(),
+            interested: handle.interested(),
+            blocking_interest: handle.blocking_interest(),
+            directed: handle.directed().iter().map(ToString::to_string).collect(),
+            sent: (0, 0),
+            left: Vec::new(),
+            queue: Vec::new(),
+            seats: handle.with_seats(|seats| seats.clone()),
+            mirrored: None,
+        }
+    }
+
+    /// As storage takes it; it waits for its client from now on.
+    pub(super) fn stored(&self, id: String, account: AccountId) -> Option<SavedSession> {
+        let resume = Duration::from_secs(self.resume_seconds);
+        Some(SavedSession {
+            id,
+            account,
+            state: Bytes::from(serde_json::to_vec(self).ok()?),
+            expires_at: Timestamp::from_system(crate::clock::now() + resume),
+        })
+    }
 }
 
 /// Reads a session back. `None` where it was not written by a version we know.
@@ -140,6 +165,7 @@ pub fn restore(saved: &SavedSession, limit_bytes: usize) -> Option<Restored> {
         debts,
         sent: state.sent,
         left: state.left,
+        mirrored: (state.mirrored).map(|(up_to, above)| Acknowledged { up_to, above }),
     })
 }
 
@@ -161,6 +187,7 @@ fn handle(
     for jid in &state.directed {
         handle.add_directed(jid.parse().ok()?, usize::MAX);
     }
+    handle.with_seats(|seats| *seats = state.seats.clone());
     if let Some(presence) = &state.presence {
         handle.set_presence(Some((stanza(&presence.stanza)?, presence.priority)));
     }
@@ -175,7 +202,8 @@ fn stanza(text: &str) -> Option<Stanza> {
     Stanza::parse_stored(Bytes::copy_from_slice(text.as_bytes())).ok()
 }
 
-fn saved_delivery(sent: &Sent) -> SavedDelivery {
+/// As it is saved.
+pub(super) fn delivery(sent: &Sent) -> SavedDelivery {
     SavedDelivery {
         stanza: text(&sent.bytes),
         debt: sent.debt,

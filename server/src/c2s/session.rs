@@ -6,6 +6,7 @@
 mod deliver;
 mod end;
 mod frames;
+mod mirror;
 mod owed;
 mod resume;
 mod timers;
@@ -20,6 +21,7 @@ use std::task::{Context, Poll};
 
 use eider_storage::{AccountId, Storage};
 use eider_xmpp::error::StreamError;
+use tokio::sync::oneshot;
 use tokio::time::{Instant, Sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -103,6 +105,9 @@ pub struct Session {
     /// An `<a/>` is in the write buffer.
     acknowledging: bool,
     draining: bool,
+    /// Its slot is about to go: nothing is read. With who is told once all that was read is handled.
+    held: Option<Option<oneshot::Sender<()>>>,
+    mirrored: Option<Box<mirror::Mirrored>>,
     detached_at: Option<Instant>,
     /// The client sends more than its traffic class allows: nothing is read until then.
     paused_until: Option<Instant>,
@@ -177,6 +182,7 @@ impl Session {
         about.stream_management.store(true, Ordering::Relaxed);
         about.resumable.store(true, Ordering::Relaxed);
         session.wait();
+        session.begin_mirror();
         // While the last run ended, messages may have become owed that its queue does not hold.
         session.start_catch_up();
         session.look_for_host();
@@ -231,6 +237,8 @@ impl Session {
             pending_resume: None,
             acknowledging: false,
             draining: false,
+            held: None,
+            mirrored: None,
             detached_at: Some(now),
             paused_until: None,
             request_at: None,
@@ -269,6 +277,11 @@ impl Session {
             wire.read_later = false;
         }
         loop {
+            if std::task::ready!(self.poll_mirror(cx))
+                && let Move::End(end) = self.write(cx)
+            {
+                return Poll::Ready(end);
+            }
             let mut moved = false;
             // What one step makes, a later one takes on: most stanzas need one round.
             for step in [
@@ -383,6 +396,8 @@ impl Session {
             Control::Reconfigured => self.follow_config(),
             Control::CatchUp => self.catch_up_anew(),
             Control::Drain => self.draining = true,
+            Control::Hold(done) => self.held = Some(Some(done)),
+            Control::GoOn => self.held = None,
         }
         Move::Some
     }

@@ -10,7 +10,9 @@ use raft_store::transport::JoinSecret;
 use super::ask::{ask, own_data_directory};
 use super::backup::stopped;
 use super::{Global, output};
-use crate::admin::protocol::{ClusterMember, ClusterStatus, Failure, FailureKind, Request};
+use crate::admin::protocol::{
+    ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Request,
+};
 use crate::config::Config;
 use crate::lifecycle::{DataDirectory, patiently};
 use crate::server::recovery::{self, Recovered};
@@ -28,6 +30,24 @@ pub enum Cluster {
     Remove {
         /// Its id, as `eider cluster status` shows it; without one, this member
         member: Option<String>,
+    },
+    /// Shows which member is the home of accounts or rooms
+    Home {
+        /// Their addresses
+        #[arg(required = true)]
+        names: Vec<String>,
+    },
+    /// Has one member be the home of a busy account or room, and of the few names that share its slot
+    Pin {
+        /// Its address
+        name: String,
+        /// The member's id, as `eider cluster status` shows it
+        member: String,
+    },
+    /// Lets a pinned name go to whichever member should have it
+    Unpin {
+        /// Its address
+        name: String,
     },
     /// Saves what the members agree on into a file; messages are in `eider backup`
     Save,
@@ -85,6 +105,12 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
             ask::<()>(global, Request::ClusterRemove { member }).await?;
             output::line(done);
         }
+        Cluster::Home { names } => show_homes(
+            global,
+            &ask::<Vec<_>>(global, Request::ClusterHomes { names }).await?,
+        ),
+        Cluster::Pin { name, member } => pin(global, name, Some(member)).await?,
+        Cluster::Unpin { name } => pin(global, name, None).await?,
         Cluster::Save => {
             let file: PathBuf = ask(global, Request::ClusterSave).await?;
             output::line(file.display());
@@ -101,6 +127,26 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+async fn pin(global: &Global, name: String, member: Option<String>) -> Result<(), Failure> {
+    let program = global.program();
+    let done = format!("{name} goes where it should be; see: {program} cluster home {name}");
+    ask::<()>(global, Request::ClusterPin { name, member }).await?;
+    output::line(done);
+    Ok(())
+}
+
+fn show_homes(global: &Global, homes: &[NameHome]) {
+    if global.json {
+        return output::json(&homes);
+    }
+    let row = |home: &NameHome| {
+        let member = home.member.as_deref().unwrap_or("nobody");
+        vec![home.name.clone(), home.slot.to_string(), member.to_owned()]
+    };
+    let rows: Vec<_> = homes.iter().map(row).collect();
+    output::table(&["name", "slot", "home"], &rows, "no names");
 }
 
 /// A server that waits for a lost cluster begins the new one itself.
@@ -220,11 +266,13 @@ fn show(status: &ClusterStatus) {
                 .behind
                 .map(|behind| behind.to_string())
                 .unwrap_or_default(),
+            member.slots.to_string(),
+            member.pinned.join(" "),
         ]
     };
     let rows: Vec<_> = status.members.iter().map(row).collect();
     let heading = [
-        "member", "address", "zone", "role", "state", "version", "behind",
+        "member", "address", "zone", "role", "state", "version", "behind", "slots", "pinned",
     ];
     output::table(&heading, &rows, "no members");
 }

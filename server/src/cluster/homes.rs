@@ -27,11 +27,11 @@ pub use order::Version;
 pub use takeover::Runs;
 
 /// A home that has none is given time to the run that is next in the order before the one after it tries.
-const TURN: Duration = Duration::from_secs(1);
+pub(super) const TURN: Duration = Duration::from_secs(1);
 /// What is asked of the store has to be done in.
-const PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 /// Between two tries at what has failed.
-const RETRY: Duration = Duration::from_millis(200);
+pub(super) const RETRY: Duration = Duration::from_millis(200);
 /// The channel of a link.
 const CHANNEL: &str = "wires";
 
@@ -53,17 +53,17 @@ pub trait Home: Send + Sync {
 
 /// See the module's documentation.
 pub struct Homes {
-    store: Store,
+    pub(super) store: Store,
     runs: Arc<dyn Runs>,
-    own: Incarnation,
+    pub(super) own: Incarnation,
     cluster: [u8; 16],
-    place: watch::Sender<Place>,
-    up: watch::Sender<BTreeMap<MemberId, Incarnation>>,
-    links: watch::Sender<BTreeMap<MemberId, Arc<Link>>>,
+    pub(super) place: watch::Sender<Place>,
+    pub(super) up: watch::Sender<BTreeMap<MemberId, Incarnation>>,
+    pub(super) links: watch::Sender<BTreeMap<MemberId, Arc<Link>>>,
     /// Runs that live, and that there was a link to: one that is closed says more than one that was never made.
     linked: Mutex<BTreeSet<Incarnation>>,
-    /// How long the database has not heard of the home.
-    unheard: Mutex<Option<takeover::Unheard>>,
+    /// How long the database has not heard of each home.
+    unheard: Mutex<BTreeMap<Incarnation, takeover::Unheard>>,
     /// This run has begun to serve the accounts.
     begun: AtomicBool,
     /// This run ends: it takes nothing any more.
@@ -71,7 +71,7 @@ pub struct Homes {
 }
 
 /// Starts work that a member cannot do without: one whose view stands still would mislead its clients for ever.
-fn needed(home: &Arc<dyn Home>, work: impl Future<Output = ()> + Send + 'static) {
+pub(super) fn needed(home: &Arc<dyn Home>, work: impl Future<Output = ()> + Send + 'static) {
     let (home, work) = (home.clone(), Tasks::current().spawn(work));
     Tasks::current().spawn(async move {
         if work.await.is_err_and(|error| error.is_panic()) {
@@ -128,10 +128,30 @@ impl Homes {
         self.links.borrow().values().cloned().collect()
     }
 
+    /// The link to one run.
+    pub fn link(&self, run: u64) -> Option<Arc<Link>> {
+        let links = self.links.borrow();
+        links.values().find(|link| link.peer.0 == run).cloned()
+    }
+
+    /// Whether this run is the keeper and saves its sessions: who comes now waits for the next home.
+    pub fn ends(&self, run: u64) -> bool {
+        let record = self.record().and_then(|(record, _)| record);
+        record.is_some_and(|record| record.run.0 == run && record.state == State::Ends)
+    }
+
+    pub(super) fn take_nothing(&self) {
+        self.leaving.store(true, Ordering::SeqCst);
+    }
+
+    pub(super) fn is_leaving(&self) -> bool {
+        self.leaving.load(Ordering::SeqCst)
+    }
+
     /// This run is about to end: it takes no accounts any more. Those that it has it keeps, and who logs in elsewhere waits
     /// for the next home.
     pub async fn leave(&self) {
-        self.leaving.store(true, Ordering::SeqCst);
+        self.take_nothing();
         self.tell(State::Ends, Instant::now() + TURN).await;
     }
 
@@ -161,7 +181,7 @@ impl Homes {
     }
 
     /// Runs that nobody has declared dead, this one among them; `None` where the store cannot say.
-    fn live(&self) -> Option<BTreeMap<MemberId, Incarnation>> {
+    pub(super) fn live(&self) -> Option<BTreeMap<MemberId, Incarnation>> {
         let members = self.store.status().ok()?.members.into_iter();
         let live = members.filter_map(|member| match member.run {
             Some((run, true)) => Some((member.member, run)),
@@ -171,7 +191,7 @@ impl Homes {
     }
 
     /// What the record says, and its revision; `None` where the store cannot say.
-    fn record(&self) -> Option<(Option<Record>, Revision)> {
+    pub(super) fn record(&self) -> Option<(Option<Record>, Revision)> {
         let (found, _) = self.store.get(KEY).ok()?;
         let Some(found) = found else {
             return Some((None, Revision(0)));
@@ -244,10 +264,20 @@ impl Homes {
                     continue;
                 }
             };
+            let mut news = up.clone();
+            let mut over = Box::pin(async move { drop(news.wait_for(|up| !is_up(up)).await) });
+            // Its next run may be there before that is known here: what that sends is for the next link.
+            let is_it = tokio::select! {
+                peer = channel.sender.run() => peer == Ok(run),
+                () = &mut over => break,
+            };
+            if !is_it {
+                drop(channel);
+                let _ = timeout(RETRY, over).await;
+                continue;
+            }
             let home = home.clone();
             let opened = move |purpose, end| home.clone().opened(purpose, end);
-            let mut news = up.clone();
-            let over = async move { drop(news.wait_for(|up| !is_up(up)).await) };
             let (link, running) = Link::new(run, channel, opened, over);
             self.linked.lock().insert(run);
             self.links
@@ -263,6 +293,7 @@ impl Homes {
             });
         }
         self.linked.lock().remove(&run);
+        self.unheard.lock().remove(&run);
     }
 
     /// Follows the record, and takes the accounts where nobody has them.

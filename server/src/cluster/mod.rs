@@ -1,7 +1,8 @@
 //! Several servers that share one PostgreSQL and serve as one.
 //!
-//! All accounts are served by one member, their home: it has what a single server has. The others hold sockets, do TLS
-//! and logins, and pass the rest on by wires. When the home ends, another member becomes it.
+//! Each account and room is served by one member, the home of its slot. Its clients' sockets may be at any member, which does
+//! TLS and logins and passes the rest on by wires. One member is the keeper: it has what the service has once, and the slots that
+//! are not spread.
 
 mod end;
 mod frame;
@@ -10,9 +11,12 @@ mod lease;
 mod link;
 mod place;
 mod relay;
+mod shares;
 #[cfg(test)]
 mod simulation;
+mod spread;
 mod store;
+mod table;
 
 pub use end::End;
 pub use homes::{Home, Homes, Version};
@@ -20,4 +24,6 @@ pub use lease::Held;
 pub use link::Link;
 pub use place::Place;
 pub use relay::relay;
+pub use shares::{Sight, Standing};
+pub use spread::{Serving, Spread};
 pub use store::{Error, Joined, MEMBER, Opened, Record, address, directory, open};

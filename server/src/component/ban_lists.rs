@@ -17,9 +17,11 @@ use tokio_util::task::TaskTracker;
 
 use super::requests;
 use crate::account::outside::Outside;
-use crate::ban_lists::{BanLists, Hashes, News, Source, hashes_of, restored};
+use crate::ban_lists::{BanLists, Hashes, News, Source, hashes_of, restored, stored};
 use crate::config::{Config, ConfigWatch};
 use crate::metrics::Metrics;
+use crate::peers::{Parcel, Peers};
+use crate::slots::Slot;
 use crate::spec::Component;
 use crate::xep::Routes;
 
@@ -51,6 +53,8 @@ pub struct Follower {
     pub routes: Weak<Routes>,
     pub outside: Arc<Outside>,
     pub metrics: Arc<Metrics>,
+    /// The keeper alone follows lists, and tells them.
+    pub peers: Peers,
     /// The server stops.
     pub closing: CancellationToken,
     pub tasks: TaskTracker,
@@ -73,7 +77,7 @@ fn wanted(config: &Config) -> Vec<Source> {
 }
 
 /// Entries that a list may have.
-fn entries_max(config: &Config, list: &Source) -> usize {
+pub fn entries_max(config: &Config, list: &Source) -> usize {
     let rooms = Component::of(config, list.reader.as_str());
     let max = rooms.map(|(_, host)| host.rooms.ban_list_entries);
     max.unwrap_or(config.federation.ban_list_entries) as usize
@@ -127,6 +131,12 @@ impl Follower {
         mut notices: mpsc::Receiver<Element>,
         missed: Arc<Notify>,
     ) {
+        tokio::select! {
+            biased;
+            () = self.peers.until(|_| self.peers.serves(Slot::KEEPER)) => {}
+            () = async { while notices.recv().await.is_some() {} } => return,
+            () = self.closing.cancelled() => return,
+        }
         let mut stored = self.lists.stored(&list).unwrap_or_default();
         let (mut config, mut is_known) = (self.config.clone(), false);
         loop {
@@ -181,6 +191,16 @@ impl Follower {
     /// Takes what a list says.
     async fn change(&self, list: &Source, news: News) {
         let max = entries_max(&self.config.borrow(), list);
+        self.peers.tell_all(|| {
+            let (reader, added, gone) = (list.reader.to_string(), &news.added, &news.gone);
+            Some(Parcel::BanList(
+                reader,
+                list.name(),
+                stored(added),
+                stored(gone),
+                news.is_purged,
+            ))
+        });
         let new = self.lists.change(list, news, max);
         self.metrics.ban_list_entries.set(self.lists.len() as i64);
         if !new.is_empty() {

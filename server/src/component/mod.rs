@@ -3,6 +3,6 @@
 mod ban_lists;
 pub mod external;
 pub mod muc;
-mod post;
+pub mod post;
 pub mod pubsub;
 mod requests;

@@ -7,6 +7,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 
+use crate::account::apart::kept;
 use crate::account::delivery::LocalDelivery;
 use crate::account::facts::AccountFacts;
 use crate::account::message::Message;
@@ -15,7 +16,9 @@ use crate::account::writer::{SERVICE_WEIGHT, Writer};
 use crate::config::ConfigWatch;
 use crate::destination::Destination;
 use crate::errors::storage_error;
-use crate::pipeline::{Next, Pipeline};
+use crate::peers::{Parcel, Peers, Reply, Stay};
+use crate::pipeline::{Ends, Next, Pipeline};
+use crate::slots::Slot;
 
 /// See the module's documentation.
 pub struct Post {
@@ -31,6 +34,12 @@ pub struct Post {
     pub delivery: Arc<LocalDelivery>,
     /// The archive writer.
     pub writer: Writer,
+    /// The other homes.
+    pub peers: Peers,
+}
+
+fn not_stored() -> StanzaError {
+    StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait)
 }
 
 impl Post {
@@ -40,30 +49,82 @@ impl Post {
     /// Why nobody gets it.
     pub async fn send(&self, stanza: &Stanza, to: &Jid) -> Result<(), StanzaError> {
         let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
-        let from = stanza.from().cloned().ok_or_else(unavailable)?;
-        loop {
-            let config = self.config.borrow().clone();
-            let destination = Destination::of(&config, to);
-            let next = self
-                .pipeline
-                .message(&config, &from, to, destination, stanza);
-            let read = match next {
-                Next::Load(accounts) => self.load(&accounts).await,
-                Next::LoadOwed(account) => self.facts.load_owed(&account).await,
-                Next::LoadContacts(account) => self.load_contacts(&account).await,
+        let config = self.config.borrow().clone();
+        let refusal = match self.enter(to, Destination::of(&config, to)) {
+            Ok(_stay) => match self.staged(stanza, to, Ends::Both).await? {
                 Next::Deliver(message) => {
                     self.delivery.deliver(&message, &[]);
                     return Ok(());
                 }
-                Next::Commit(message) if message.over_bound => return Err(unavailable()),
-                Next::Commit(message) => return self.commit(message).await,
-                Next::Room(_) | Next::End(None) => return Err(unavailable()),
-                Next::End(Some(reply)) => {
-                    let error = reply.child("error", ns::CLIENT);
-                    return Err(error.map_or_else(unavailable, |e| StanzaError::from_element(&e)));
+                Next::Commit(message) if !message.over_bound => return self.commit(message).await,
+                Next::End(reply) => reply,
+                _ => None,
+            },
+            Err(slot) => {
+                let parcel = Parcel::Message {
+                    stanza: stanza.rewrite().to(to.clone()).build(),
+                    weight: SERVICE_WEIGHT,
+                    is_behind: false,
+                    doubt: None,
+                };
+                match self.peers.ask(slot, &parcel).get().await {
+                    Reply::Done => return Ok(()),
+                    Reply::Refused(reply) => reply,
+                    Reply::Failed | Reply::Said(_) => return Err(not_stored()),
                 }
+            }
+        };
+        let error = refusal.and_then(|reply| reply.child("error", ns::CLIENT));
+        Err(error.map_or_else(unavailable, |error| StanzaError::from_element(&error)))
+    }
+
+    /// Keeps the slot here whose home takes a message to this address.
+    ///
+    /// # Errors
+    /// The slot, where that is another home.
+    pub fn enter(&self, to: &Jid, destination: Destination<'_>) -> Result<Stay, Slot> {
+        match destination {
+            Destination::Elsewhere => self.peers.enter_slot(Slot::KEEPER),
+            _ => self.peers.enter(to),
+        }
+    }
+
+    /// That slot, of an account or of another server.
+    pub fn slot(&self, to: &Jid, destination: Destination<'_>) -> Slot {
+        match destination {
+            Destination::Elsewhere => Slot::KEEPER,
+            _ => self.peers.slot(to.bare_str()),
+        }
+    }
+
+    /// What becomes of a message after its stages, once all is read that these need.
+    ///
+    /// # Errors
+    /// That could not be read.
+    pub async fn staged(&self, stanza: &Stanza, to: &Jid, ends: Ends) -> Result<Next, StanzaError> {
+        let from = stanza.from().ok_or_else(not_stored)?;
+        loop {
+            let config = self.config.borrow().clone();
+            let destination = Destination::of(&config, to);
+            let next = (self.pipeline).message(&config, (from, to), destination, stanza, ends);
+            let read = match next {
+                Next::Load(accounts) => self.load(&accounts).await,
+                Next::LoadOwed(account) => self.facts.load_owed(&account).await,
+                Next::LoadContacts(account) => self.load_contacts(&account).await,
+                next => return Ok(next),
             };
             read.map_err(|error| storage_error(&error))?;
+        }
+    }
+
+    /// Has the account of its sender keep a message that a room has passed on.
+    pub async fn keep_own(&self, own: Message) {
+        match self.peers.enter(&own.from) {
+            Ok(_stay) => drop(self.commit(own).await),
+            Err(slot) => {
+                let parcel = Parcel::Whispered(own.stanza.clone(), kept(&own));
+                self.peers.ask(slot, &parcel).get().await;
+            }
         }
     }
 
@@ -71,12 +132,10 @@ impl Post {
     ///
     /// # Errors
     /// `resource-constraint` where it surely was not stored.
-    pub async fn commit(&self, message: Message) -> Result<(), StanzaError> {
+    async fn commit(&self, message: Message) -> Result<(), StanzaError> {
         match self.writer.submit(message, SERVICE_WEIGHT).await {
             Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) | Err(_) => {
-                Err(StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait))
-            }
+            Ok(Err(_)) | Err(_) => Err(not_stored()),
         }
     }
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::Config;
 
 /// What each machine has for itself: its size, and where its files, sockets and neighbours are. Secrets are shown all alike,
-/// so that they would tell nothing. Components that were added by command stand in the configuration of the home alone.
+/// so that they would tell nothing. Components that were added by command come to each member in its own time.
 const OWN: &[&str] = &[
     "data_directory",
     "worker_threads",

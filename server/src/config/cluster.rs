@@ -25,6 +25,19 @@ section! {
         pub members_file: Option<PathBuf> = None,
         /// A command that prints an address of a member in each line: the program, then its arguments.
         pub members_command: Vec<String> = Vec::new(),
+        /// Spreads accounts and rooms over all members, once all of them are of a version that can. Else one member serves them
+        /// all, and the others hold sockets.
+        pub spread: bool = true,
+        /// Seconds that a member has to be ready before it takes its share: one that keeps ending should move nobody.
+        pub settle_seconds: u32 = 60,
+        /// Keeps each session that may be resumed also at the member that takes it over, so that its client goes on where it
+        /// was after its home has died. It costs memory, and a way there and back before each write to a client.
+        pub mirrors: bool = true,
+        /// Address (`host:port`) at which clients reach this very member. Clients whose home it is are told to resume there
+        /// (XEP-0198), which saves the way through another member.
+        pub client_address: Option<String> = None,
+        /// Sends a client that logs in here on to the `client_address` of its home (`see-other-host`), once.
+        pub redirect: bool = false,
         /// Whose the machine is, where a cloud begins and ends machines by itself. The member tells the cloud when it serves, and
         /// gives its part to others before the machine ends.
         pub machine: Option<Cloud> = None,

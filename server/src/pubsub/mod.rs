@@ -30,7 +30,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use eider_storage::{Storage, Timestamp};
 use eider_xmpp::element::Element;
-use eider_xmpp::jid::{BareJid, FullJid, Jid};
+use eider_xmpp::jid::{BareJid, Jid};
 
 pub use authority::Authority;
 pub use config::{AccessModel, Amount, Limits, NodeConfig, SendLast};
@@ -80,12 +80,8 @@ pub trait Audience: Send + Sync {
     /// All contacts who see the account's presence and are not blocked.
     async fn contacts(&self, account: &BareJid) -> Result<Vec<Contact>, eider_storage::Error>;
 
-    /// Available resources of `entity` that the service may know of and whose
-    /// capabilities name the node with `+notify`.
-    fn interested(&self, service: &BareJid, entity: &BareJid, node: &str) -> Vec<FullJid>;
-
-    /// Available resources of `entity` that the service may know of.
-    fn available(&self, service: &BareJid, entity: &BareJid) -> Vec<FullJid>;
+    /// Available resources of `entity`, each with whether its capabilities name the node with `+notify`.
+    async fn resources(&self, entity: &BareJid, node: &str) -> Vec<(Jid, bool)>;
 }
 
 /// One request to a service.

@@ -7,6 +7,7 @@ use eider_xmpp::datetime;
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
+use futures_util::future::join_all;
 
 use super::access::{Affiliation, Standing, SubscriptionState};
 use super::config::{ItemReply, NodeConfig, SendLast};
@@ -145,20 +146,25 @@ impl Engine {
             .await?;
         let mut seen = HashSet::new();
         let mut reached = HashSet::new();
-        for resource in self.audience.interested(service, service, name) {
-            seen.insert(Jid::from(resource.clone()));
-            found.close.push(resource.into());
+        for resource in interested(self.audience.resources(service, name).await) {
+            seen.insert(resource.clone());
+            found.close.push(resource);
         }
-        for contact in self.audience.contacts(service).await? {
-            let standing = standing_of(&contact, &affiliations, &subscriptions, call.now);
-            if !standing.is_auto_subscribed(config) {
-                continue;
-            }
-            let resources = self.audience.interested(service, &contact.jid, name);
+        let mut contacts = self.audience.contacts(service).await?;
+        contacts.retain(|contact| {
+            standing_of(contact, &affiliations, &subscriptions, call.now).is_auto_subscribed(config)
+        });
+        // All at once: other homes may have to be asked.
+        let asked = contacts
+            .iter()
+            .map(|one| self.audience.resources(&one.jid, name));
+        let resources = join_all(asked).await;
+        for (contact, resources) in contacts.into_iter().zip(resources) {
+            let resources = interested(resources);
             if !resources.is_empty() {
                 reached.insert(contact.jid);
             }
-            for resource in resources.into_iter().map(Jid::from) {
+            for resource in resources {
                 if seen.insert(resource.clone()) {
                     found.close.push(resource);
                 }
@@ -177,7 +183,7 @@ impl Engine {
             {
                 continue;
             }
-            for jid in self.addresses(service, name, config, jid) {
+            for jid in self.addresses(name, config, jid).await {
                 if seen.insert(jid.clone()) {
                     found.others.push(jid);
                 }
@@ -216,25 +222,15 @@ impl Engine {
     }
 
     /// XEP-0163 §4.3.2: where notifications for a subscribed JID go.
-    fn addresses(&self, service: &BareJid, name: &str, config: &NodeConfig, jid: Jid) -> Vec<Jid> {
-        let bare = jid.bare();
-        let available = self.audience.available(service, &bare);
-        if !jid.is_bare() {
-            let online = available.iter().any(|full| full.as_str() == jid.as_str());
-            return if config.presence_based_delivery && !online {
-                Vec::new()
-            } else {
-                vec![jid]
-            };
-        }
-        let interested = self.audience.interested(service, &bare, name);
-        if !interested.is_empty() {
-            return interested.into_iter().map(Jid::from).collect();
-        }
-        if config.presence_based_delivery && available.is_empty() {
-            Vec::new()
-        } else {
-            vec![jid]
+    async fn addresses(&self, name: &str, config: &NodeConfig, jid: Jid) -> Vec<Jid> {
+        let available = self.audience.resources(&jid.bare(), name).await;
+        let is_there = available
+            .iter()
+            .any(|(full, _)| jid.is_bare() || *full == jid);
+        match interested(available) {
+            interested if jid.is_bare() && !interested.is_empty() => interested,
+            _ if config.presence_based_delivery && !is_there => Vec::new(),
+            _ => vec![jid],
         }
     }
 
@@ -298,6 +294,12 @@ impl Engine {
         }
         Ok(notices)
     }
+}
+
+/// Those of some resources that want to hear of a node.
+fn interested(resources: Vec<(Jid, bool)>) -> Vec<Jid> {
+    let wanted = resources.into_iter().filter(|(_, wants)| *wants);
+    wanted.map(|(resource, _)| resource).collect()
 }
 
 /// Whether who comes online gets the last item.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::offline;
+use eider_xmpp::payload::{offline, privilege};
 use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza, error_reply};
 use futures_util::future::BoxFuture;
 use smallvec::smallvec;
@@ -16,44 +16,40 @@ use crate::account::message::{Message, Row};
 use crate::account::writer::SERVICE_WEIGHT;
 use crate::config::Config;
 use crate::destination::Destination;
+use crate::peers::parcel::Doubt;
+use crate::peers::{Parcel, Reply};
 use crate::sessions::SessionHandle;
 use crate::sessions::elsewhere::{Arrivals, Outbound, StreamNews};
+use crate::xep::request_kind;
 
 impl Arrivals for Router {
     fn arrive(&self, stanza: Stanza) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
+            let Some((from, to)) = stanza.from().zip(stanza.to()) else {
                 return;
             };
-            if self.outside.answers().take(&stanza) {
-                return;
+            // What a component says for an account begins at the home of that.
+            let is_for_account = to.is_domain() && stanza.has("privilege", ns::PRIVILEGE);
+            let said = is_for_account
+                .then(|| privilege::message(&stanza))
+                .flatten();
+            let name = said.as_ref().and_then(Stanza::from).unwrap_or(to);
+            let Some(slot) = self.sessions.peers.apart(name) else {
+                return self.arrive_here(stanza).await;
+            };
+            let doubt = self
+                .resends
+                .elsewhere
+                .suspects(from, to)
+                .map(|failed| Doubt {
+                    by: 0,
+                    since: failed[0].since.0,
+                    failed: Vec::new(),
+                });
+            let parcel = Parcel::Arrived(stanza.clone(), doubt);
+            if let Reply::Failed = self.sessions.peers.ask(slot, &parcel).get().await {
+                self.not_stored(&self.outside.visitor(from), &stanza);
             }
-            let config = self.config.borrow().clone();
-            if matches!(Destination::of(&config, to), Destination::Elsewhere) {
-                let has_component = |jid: &Jid| config.component(jid.domain()).is_some();
-                // Nobody sends through this server to a third one.
-                if has_component(from) || has_component(to) {
-                    self.pass_on(stanza).await;
-                }
-                return;
-            }
-            if let Some(component) = config.component(from.domain())
-                && self.is_privileged(&config, component, &stanza).await
-            {
-                return;
-            }
-            let visitor = self.outside.visitor(from);
-            if let Err(error) = self.strangers(&config, from, to, &stanza).await {
-                self.metrics.stanza_error(&error);
-                return refuse(&visitor, &stanza, &error);
-            }
-            if stanza.kind() == Kind::Presence {
-                if let Err(error) = self.presence.arrived(&config, &visitor, &stanza).await {
-                    refuse(&visitor, &stanza, &error);
-                }
-                return;
-            }
-            self.take(&visitor, &stanza).await;
         })
     }
 
@@ -65,7 +61,13 @@ impl Arrivals for Router {
                 && error.condition == StanzaCondition::RemoteServerTimeout
                 && let Some((from, to)) = stanza.from().zip(stanza.to())
             {
-                self.presence.not_told(from, to);
+                let peers = &self.sessions.peers;
+                match peers.apart(from) {
+                    Some(slot) => {
+                        peers.send(slot, &Parcel::NotTold(from.clone(), to.clone()), drop)
+                    }
+                    None => self.presence.not_told(from, to),
+                }
             }
             let Some(reply) = error_reply(stanza, &error) else {
                 return true;
@@ -86,15 +88,69 @@ impl Arrivals for Router {
         self.resends.elsewhere.stream(theirs, ours, news);
         if news == StreamNews::Began {
             self.presence.met(theirs);
+            (self.sessions.peers).tell_all(|| Some(Parcel::Met(theirs.to_owned())));
         }
     }
 
     fn gap(&self, theirs: &str) {
         self.presence.gap(theirs);
+        (self.sessions.peers).tell_all(|| Some(Parcel::Gap(theirs.to_owned())));
     }
 }
 
 impl Router {
+    /// A stanza that the keeper has passed on to the home of its addressee.
+    pub async fn arrive_apart(&self, stanza: Stanza, doubt: Option<Doubt>) {
+        if let Some(from) = stanza.from().filter(|_| stanza.kind() == Kind::Message) {
+            self.resends.elsewhere.tell(from, doubt.as_ref());
+        }
+        self.arrive_here(stanza).await;
+    }
+
+    /// Whether a reply is one that somebody here has waited for.
+    pub fn is_awaited(&self, reply: &Stanza) -> bool {
+        self.outside.answers().take(reply) || self.asks.is_answered(reply)
+    }
+
+    async fn arrive_here(&self, stanza: Stanza) {
+        let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
+            return;
+        };
+        if self.outside.answers().take(&stanza) {
+            return;
+        }
+        let config = self.config.borrow().clone();
+        if matches!(Destination::of(&config, to), Destination::Elsewhere) {
+            let has_component = |jid: &Jid| config.component(jid.domain()).is_some();
+            // Nobody sends through this server to a third one.
+            if has_component(from) || has_component(to) {
+                self.pass_on(stanza).await;
+            }
+            return;
+        }
+        if stanza.kind() == Kind::Iq && to.is_domain() && request_kind(&stanza).is_none() {
+            // Any home may have asked in the name of a host or a service.
+            (self.sessions.peers).tell_all(|| Some(Parcel::Answer(stanza.clone())));
+        }
+        if let Some(component) = config.component(from.domain())
+            && self.is_privileged(&config, component, &stanza).await
+        {
+            return;
+        }
+        let visitor = self.outside.visitor(from);
+        if let Err(error) = self.strangers(&config, from, to, &stanza).await {
+            self.metrics.stanza_error(&error);
+            return refuse(&visitor, &stanza, &error);
+        }
+        if stanza.kind() == Kind::Presence {
+            if let Err(error) = self.presence.arrived(&config, &visitor, &stanza).await {
+                refuse(&visitor, &stanza, &error);
+            }
+            return;
+        }
+        self.take(&visitor, &stanza).await;
+    }
+
     /// Counts what somebody sends to an account that does not know him, for its user to read.
     async fn strangers(
         &self,
@@ -185,6 +241,18 @@ impl Router {
     /// The sender of a message that was acknowledged learns that nobody gets it, also where it is away by now. False where it
     /// has no account; `None` where the database fails.
     async fn keep_for_sender(&self, reply: &Stanza) -> Option<bool> {
+        let peers = &self.sessions.peers;
+        match peers.enter(reply.to()?) {
+            Ok(_stay) => self.keep_here(reply).await,
+            Err(slot) => {
+                let answer = peers.ask(slot, &Parcel::Returned(reply.clone()));
+                answer.get().await.said()?
+            }
+        }
+    }
+
+    /// The same at the home of the sender.
+    pub async fn keep_here(&self, reply: &Stanza) -> Option<bool> {
         let (Some(from), Some(to)) = (reply.from(), reply.to()) else {
             return Some(false);
         };

@@ -11,7 +11,7 @@ use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::admin::about::{About, Certificate, Clock};
+use crate::admin::about::{About, Certificate, Clock, Part};
 use crate::admin::accounts::date;
 use crate::clock;
 use crate::cluster::Homes;
@@ -38,6 +38,8 @@ struct OwnRecord {
     config: ConfigWatch,
     tls: Arc<TlsContext>,
     homes: Arc<OnceCell<Arc<Homes>>>,
+    /// From then on it takes its share.
+    settled: Instant,
 }
 
 /// Keeps it as things are, until the server stops.
@@ -53,6 +55,8 @@ pub fn keep(
         config: streams.config.clone(),
         tls: streams.tls.clone(),
         homes: homes.clone(),
+        settled: Instant::now()
+            + Duration::from_secs(streams.config.borrow().cluster.settle_seconds.into()),
     };
     tokio::spawn(record.keep(streams.stop.clone()));
 }
@@ -77,7 +81,9 @@ impl OwnRecord {
             // A way that is being made is missing for a moment.
             let before = std::mem::replace(&mut unheard, self.unheard().unwrap_or_default());
             about.unheard = unheard.intersection(&before).cloned().collect();
-            let mut pause = LOOK;
+            let waits = about.part.as_ref().is_some_and(|part| !part.takes);
+            let settles = self.settled.saturating_duration_since(Instant::now());
+            let mut pause = if waits { LOOK.min(settles) } else { LOOK };
             if about != told {
                 match self.tell(&about).await {
                     Ok(()) => told = about,
@@ -112,6 +118,11 @@ impl OwnRecord {
             certificates: self.certificates(config),
             clock: self.clock(clock).await,
             unheard: BTreeSet::new(),
+            part: Some(Part {
+                spreads: config.cluster.spread,
+                takes: self.settled <= Instant::now(),
+                client_address: config.cluster.client_address.clone(),
+            }),
         }
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::{BufMut, Bytes, BytesMut};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::{Stanza, error_reply};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -20,6 +21,7 @@ use crate::admin::commands::{HomeCommands, Replies};
 use crate::admin::protocol::{Failure, FailureKind, Reply, Request};
 use crate::cluster::{End, Homes, Place};
 use crate::config::ConfigWatch;
+use crate::peers::Peers;
 use crate::stream::BeforeLogin;
 use crate::web::{Bosh, Elsewhere};
 use crate::xep::register;
@@ -128,17 +130,38 @@ pub async fn register(registration: &dyn BeforeLogin, said: &[u8], mut asker: En
     asker.close();
 }
 
-/// Asks the home what administrators want of accounts and sessions.
-pub struct AtHome(pub Known);
+/// Asks the keeper what administrators want of accounts and sessions, and the home of an account what that alone sees.
+pub struct AtHome {
+    pub homes: Known,
+    pub peers: Peers,
+    /// Whether this member is the keeper.
+    pub keeps: bool,
+}
+
+impl AtHome {
+    /// A wire to the home of an account; `None` where that is this member.
+    fn to_home(&self, account: &str) -> Option<Option<End>> {
+        let slot = self.peers.slot(BareJid::parse(account).ok()?.as_str());
+        let home = self.peers.views()?.borrow().home(slot);
+        let link = self.homes.get().and_then(|homes| homes.link(home));
+        (!self.peers.is_own(home)).then(|| link.map(|link| link.open(purpose(COMMAND, &[]))))
+    }
+}
 
 #[async_trait]
 impl HomeCommands for AtHome {
-    async fn ask(&self, request: &Request, replies: &Replies) {
-        let failed = match wire(&self.0, COMMAND, &[]).await {
+    async fn ask(&self, request: &Request, replies: &Replies) -> bool {
+        let way = match request {
+            Request::Trace { account } => self.to_home(account),
+            _ if self.keeps => None,
+            _ => Some(wire(&self.homes, COMMAND, &[]).await),
+        };
+        let Some(way) = way else { return false };
+        let failed = match way {
             None => "no member serves the accounts now",
             Some(home) => {
                 if command(home, request, replies).await {
-                    return;
+                    return true;
                 }
                 "the member that serves the accounts has ended: whether it was done is not known"
             }
@@ -146,6 +169,7 @@ impl HomeCommands for AtHome {
         let failure = Failure::new(FailureKind::Failed, failed).hint("eider cluster status");
         // The asker may be gone.
         let _ = replies.send(Reply::Failed { failure }).await;
+        true
     }
 }
 

@@ -1,14 +1,11 @@
 //! The core in the order its parts stand on each other: who is bound, what is written, where stanzas go.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use aws_lc_rs::rand::{SecureRandom, SystemRandom};
-use eider_storage::{SavedSession, Storage, Timestamp, Watermark};
-use smallvec::smallvec;
+use eider_storage::{SessionRecord, Storage};
 use tokio::task::JoinHandle;
-use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::access::Policy;
@@ -20,26 +17,29 @@ use crate::account::presence::Presence;
 use crate::account::roster::Rosters;
 use crate::account::stanza_ids::StanzaIds;
 use crate::account::writer::{Writer, WriterTask};
+use crate::admin::reload::Reloader;
 use crate::blob::Files;
 use crate::c2s::catch_up::OwedMessages;
 use crate::c2s::saver::Saver;
-use crate::c2s::session::{Session, SessionParts};
-use crate::c2s::{bind, saved};
+use crate::c2s::session::SessionParts;
 use crate::component::external::{self, Components, ComponentsParts, Ways};
 use crate::component::muc::{Rooms, RoomsParts};
 use crate::component::pubsub::{PubsubParts, PubsubServices};
 use crate::config::ConfigWatch;
 use crate::metrics::Metrics;
+use crate::peers::{Peers, Taker};
 use crate::router::{Router, RouterParts};
 use crate::s2s::{Federation, FederationParts};
 use crate::sealed_ids::{KEY_LEN_BYTES, SealedIds};
+use crate::server::between::Between;
 use crate::server::extensions::{ExtensionParts, Extensions};
 use crate::server::guests::Hosts;
+use crate::server::moving::{self, ended_all};
+use crate::sessions::Sessions;
 use crate::sessions::control::Control;
 use crate::sessions::elsewhere::Elsewhere;
 use crate::sessions::resends::Resends;
 use crate::sessions::resumable::Resumables;
-use crate::sessions::{SessionHandle, Sessions};
 use crate::stream::Revocations;
 pub use crate::tls::TlsContext;
 use crate::trace::Tracer;
@@ -53,131 +53,166 @@ const STANZA_ID_KEY: &str = "stanza_id_key";
 const RESUMPTION_ID_KEY: &str = "resumption_id_key";
 /// Where the key of occupants' ids is kept: people are known by them for as long as their rooms.
 const OCCUPANT_ID_KEY: &str = "occupant_id_key";
+/// How long other homes are given to take the last words of this one.
+const LAST_PARCELS: Duration = Duration::from_secs(1);
 /// How long rooms, and publish-subscribe services, may take to end.
 const SERVICES_PATIENCE: Duration = Duration::from_secs(10);
-/// Saved sessions read at once at a start.
-const RESTORE_PAGE: u32 = 256;
 
-/// The running core.
+/// What a core is built over.
+pub struct Ground {
+    /// The configuration valid now.
+    pub config: ConfigWatch,
+    /// Changes it, where other members have a say.
+    pub reloader: Option<Arc<Reloader>>,
+    /// The database.
+    pub storage: Arc<dyn Storage>,
+    /// What users upload.
+    pub files: Option<Arc<Files>>,
+    /// Counters.
+    pub metrics: Arc<Metrics>,
+    /// Who is traced.
+    pub tracer: Tracer,
+    /// Certificates.
+    pub tls: Arc<TlsContext>,
+    /// Access rules.
+    pub policy: Arc<Policy>,
+    /// What has ended sessions.
+    pub revocations: Arc<Revocations>,
+    /// The other homes.
+    pub peers: Peers,
+}
+
+impl Ground {
+    /// Of a server of its own that takes no files.
+    pub fn alone(config: ConfigWatch, storage: Arc<dyn Storage>, tls: Arc<TlsContext>) -> Ground {
+        let policy = Arc::new(Policy::new(&config.borrow()));
+        Ground {
+            config,
+            reloader: None,
+            storage,
+            files: None,
+            metrics: Arc::new(Metrics::new()),
+            tracer: Tracer::new(),
+            tls,
+            policy,
+            revocations: Arc::default(),
+            peers: Peers::default(),
+        }
+    }
+}
+
+/// The running core. Cheap to clone.
+#[derive(Clone)]
 pub struct Core {
     /// What sessions reach.
     pub parts: Arc<SessionParts>,
     /// Extensions that streams reach too.
-    pub extensions: Extensions,
-    /// Other servers.
-    pub federation: Arc<Federation>,
-    /// External components.
-    pub components: Arc<Components>,
-    /// Holds both for whoever sends there.
+    pub extensions: Arc<Extensions>,
+    /// Takes what other homes send.
+    pub(super) between: Arc<Between>,
+    tls: Arc<TlsContext>,
+    /// To other servers and components, for whoever sends there.
     ways: Arc<Ways>,
-    writer: JoinHandle<()>,
+    writer: Arc<tokio::sync::Mutex<JoinHandle<()>>>,
 }
 
 impl Core {
-    /// Builds the core over `storage` and starts its archive writer.
+    /// Builds the core and starts its archive writer.
     ///
     /// # Errors
     /// Storage's.
-    pub async fn build(
-        config: ConfigWatch,
-        storage: Arc<dyn Storage>,
-        files: Option<Arc<Files>>,
-        metrics: Arc<Metrics>,
-        tracer: Tracer,
-        (tls, policy): (Arc<TlsContext>, Arc<Policy>),
-        revocations: Arc<Revocations>,
-    ) -> Result<Core, eider_storage::Error> {
-        let outside = Arc::new(Outside::new(config.clone()));
-        let over = (config, storage, files);
-        let built = parts(over, metrics, tracer, policy, revocations, &outside);
-        let (parts, extensions, task) = built.await?;
-        let ways = ways_over(&parts, tls, &outside).await?;
+    pub async fn build(ground: Ground) -> Result<Core, eider_storage::Error> {
+        let config = ground.config.clone();
+        let outside = Arc::new(Outside::new(config.clone(), ground.peers.clone()));
+        let (between, extensions, task) = parts(&ground, &outside).await?;
+        let (parts, between) = (between.parts.clone(), Arc::new(between));
+        let ways = Arc::new(Ways {
+            config,
+            ban_lists: parts.router.rooms().ban_lists().clone(),
+            ends: OnceLock::new(),
+        });
+        outside.open(&(ways.clone() as Arc<dyn Elsewhere>), &parts.writer);
+        ground.peers.open(&(between.clone() as Arc<dyn Taker>));
         tokio::spawn(reconfigure(parts.clone()));
         Ok(Core {
             parts,
-            extensions,
-            federation: ways.servers.clone(),
-            components: ways.components.clone(),
+            extensions: Arc::new(extensions),
+            between,
+            tls: ground.tls,
             ways,
-            writer: tokio::spawn(task.run()),
+            writer: Arc::new(tokio::sync::Mutex::new(tokio::spawn(task.run()))),
         })
     }
 
-    /// Takes up the sessions that a drained run saved, so that their clients find them (XEP-0198 §5).
+    /// Opens the ways to other servers and to components: a server of its own does, and in a cluster the keeper.
     ///
     /// # Errors
     /// Storage's.
-    pub async fn restore_sessions(&self, now: Timestamp) -> Result<usize, eider_storage::Error> {
-        let storage = &self.parts.storage;
-        let mut restored = 0;
-        let mut expired = Vec::new();
-        loop {
-            let page = storage.sessions_take(RESTORE_PAGE).await?;
-            if page.is_empty() {
-                break;
-            }
-            for (saved, watermark) in page {
-                if saved.expires_at > now {
-                    restored += usize::from(self.restore(&saved, &watermark, now));
-                } else {
-                    expired.push((saved, watermark));
-                }
-            }
-        }
-        // Whoever was taken up has seen the others. They end as any session does whose client does not come back, so
-        // that who logs in again is seen after that.
-        if restored > 0 {
-            for (saved, watermark) in &expired {
-                self.restore(saved, watermark, now);
-            }
-        }
-        let presence = self.parts.presence.clone();
-        let left = presence.left_records().await?;
-        // Not through the drain: what is told of sessions that end then may not get out, and the next run tells it again.
-        let draining = self.parts.draining.clone();
-        tokio::spawn(draining.run_until_cancelled_owned(presence.look_after(left)));
-        self.parts.router.rooms().follow_ban_lists().await;
-        self.parts.router.pubsub().start();
-        Ok(restored)
+    pub(super) async fn open_ways(&self) -> Result<Hosts, eider_storage::Error> {
+        let (parts, storage) = (&self.parts, &self.parts.storage);
+        let components = Arc::new(Components::new(ComponentsParts {
+            config: parts.config.clone(),
+            tls: self.tls.clone(),
+            storage: storage.clone(),
+            arrivals: parts.router.clone(),
+            sessions: parts.sessions.clone(),
+            policy: parts.policy.clone(),
+            metrics: parts.metrics.clone(),
+        }));
+        let federation = Federation::start(FederationParts {
+            config: parts.config.clone(),
+            tls: self.tls.clone(),
+            storage: storage.clone(),
+            arrivals: parts.router.clone(),
+            policy: parts.policy.clone(),
+            metrics: parts.metrics.clone(),
+            ban_lists: self.ways.ban_lists.clone(),
+            answers: self.between.outside.answers().clone(),
+        });
+        // First: what an earlier run has left goes before anything new.
+        let servers = Arc::new(federation.await?);
+        components.take_up().await?;
+        let _ = self.ways.ends.set((components.clone(), servers.clone()));
+        Ok(Hosts {
+            servers,
+            components,
+        })
     }
 
-    /// A session whose time is over at `now` ends at its first turn.
-    fn restore(&self, saved: &SavedSession, watermark: &Watermark, now: Timestamp) -> bool {
-        let limit = self.parts.config.borrow().limits.session_queue_bytes as usize;
-        let Some(mut restored) = saved::restore(saved, limit) else {
-            tracing::error!("a saved session cannot be read; its client will log in anew");
-            return false;
-        };
-        if saved.expires_at <= now {
-            restored.sm.resume = Duration::ZERO;
-        }
-        let handle = restored.handle.clone();
-        let lineage = self.parts.resumables.read(&saved.id);
-        let resends = &self.parts.resends;
-        *handle.resends.lock() = resends.watch_saved(saved.account, &lineage, Instant::now(), now);
-        let acknowledged = bind::acknowledged(watermark);
-        let sessions = &self.parts.sessions;
-        if sessions.insert(&handle, acknowledged, usize::MAX).is_err() {
-            return false;
-        }
-        sessions.with(handle.bare.as_str(), |entry| {
-            if let Some(entry) = entry {
-                let debts = restored.debts.iter();
-                debts.for_each(|position| entry.ledger.add(*position, smallvec![handle.key]));
-                entry.ledger.leave_again(&restored.left, handle.key);
-            }
-        });
-        self.parts.resumables.restore(saved.id.clone(), &handle);
-        self.parts.metrics.sessions.inc();
-        self.parts.metrics.sessions_waiting.inc();
-        tracing::info!(jid = %handle.full, "session restored");
-        let session = Session::restored(self.parts.clone(), restored);
-        tokio::spawn(bind::run(self.parts.clone(), session));
-        true
+    /// Takes up the sessions that a drained run of a server of its own saved; how many wait for their clients.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn restore_sessions(&self) -> Result<usize, eider_storage::Error> {
+        let mut taken = Vec::new();
+        moving::take(&self.parts, |_| true, &mut Vec::new(), &mut taken).await?;
+        let waiting = moving::restore(&self.parts, taken);
+        self.tell_of_left(self.parts.presence.left_records(|_| true).await?);
+        self.parts.presence.gap_everywhere();
+        self.look_after().await;
+        self.parts.router.pubsub().start();
+        Ok(waiting)
+    }
+
+    /// Whoever saw these sessions is told of those that do not come back.
+    pub(super) fn tell_of_left(&self, left: Vec<SessionRecord>) {
+        let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
+        let telling = async move { presence.tell_of_left(left).await };
+        tokio::spawn(draining.run_until_cancelled_owned(telling));
+    }
+
+    /// Begins what every home does beside serving.
+    pub(super) async fn look_after(&self) {
+        // Not through the drain: what is told of sessions that end then may not get out, and the next run tells it again.
+        let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
+        tokio::spawn(draining.run_until_cancelled_owned(presence.look_after()));
+        self.parts.router.rooms().follow_ban_lists().await;
+        self.parts.router.rooms().look_after();
     }
 
     /// Ends every session, resumable ones so that they resume after the restart, within `grace`.
     pub async fn drain(&self, grace: Duration) {
+        self.parts.sessions.peers.end();
         // First: what subscribers are told now, sessions that end would miss.
         self.close_pubsub().await;
         // Before the list is made: who binds later sees it.
@@ -185,7 +220,7 @@ impl Core {
         let sessions = self.parts.sessions.all();
         let (saved, ended): (Vec<_>, Vec<_>) = sessions
             .into_iter()
-            .partition(|handle| handle.about.resumable.load(Ordering::Relaxed));
+            .partition(|handle| moving::is_saved(handle));
         // First those that end for good: the others are to be saved with the news of it.
         let _ = tokio::time::timeout(grace / 2, ended_all(&ended)).await;
         let all = async { tokio::join!(ended_all(&ended), ended_all(&saved)) };
@@ -193,20 +228,23 @@ impl Core {
             tracing::warn!("not every session ended in time");
         }
         self.close_rooms().await;
+        self.parts.sessions.peers.flush(LAST_PARCELS).await;
         self.close_ways().await;
     }
 
-    /// What serves other servers and components.
-    pub(super) fn hosts(&self) -> Hosts {
-        Hosts {
-            servers: self.federation.clone(),
-            components: self.components.clone(),
-        }
+    /// What serves other servers and components, where that is here.
+    pub(super) fn hosts(&self) -> Option<Hosts> {
+        let (components, servers) = self.ways.ends.get()?.clone();
+        Some(Hosts {
+            servers,
+            components,
+        })
     }
 
     /// Last, for who ends tells people elsewhere too.
     async fn close_ways(&self) {
-        let closing = async { tokio::join!(self.federation.close(), self.components.close()) };
+        let Some(hosts) = self.hosts() else { return };
+        let closing = async { tokio::join!(hosts.servers.close(), hosts.components.close()) };
         let closed = tokio::time::timeout(SERVICES_PATIENCE, closing);
         if closed.await.is_err() {
             tracing::warn!("streams with other servers or components did not end in time");
@@ -237,16 +275,9 @@ impl Core {
         self.close_pubsub().await;
         self.close_rooms().await;
         self.close_ways().await;
-        let Core {
-            parts,
-            writer,
-            federation,
-            components,
-            ways,
-            ..
-        } = self;
-        drop((parts, federation, components, ways));
-        if tokio::time::timeout(Duration::from_secs(10), writer)
+        let writer = self.writer.clone();
+        drop(self);
+        if tokio::time::timeout(Duration::from_secs(10), &mut *writer.lock().await)
             .await
             .is_err()
         {
@@ -269,99 +300,94 @@ async fn reconfigure(parts: Arc<SessionParts>) {
     }
 }
 
-/// Has sessions end because the server does.
-async fn ended_all(sessions: &[Arc<SessionHandle>]) {
-    for handle in sessions {
-        let _ = handle.mailbox.control(Control::Drain);
-    }
-    for handle in sessions {
-        handle.ended().cancelled().await;
-    }
-}
-
-fn rosters_over(config: &ConfigWatch, storage: &Arc<dyn Storage>) -> Arc<Rosters> {
-    let accounts_max = config.borrow().limits.facts_cache_entries as usize;
-    Arc::new(Rosters::new(storage.clone(), accounts_max))
-}
-
 /// Rosters, and presence and subscriptions by what they say.
 fn presence_over(
-    config: &ConfigWatch,
+    ground: &Ground,
     sessions: &Arc<Sessions>,
     facts: &Arc<AccountFacts>,
-    storage: &Arc<dyn Storage>,
-    metrics: &Arc<Metrics>,
     outside: &Arc<Outside>,
 ) -> (Arc<Rosters>, Arc<Presence>) {
-    let rosters = rosters_over(config, storage);
+    let accounts_max = ground.config.borrow().limits.facts_cache_entries as usize;
+    let rosters = Rosters::new(ground.storage.clone(), accounts_max, ground.peers.clone());
+    let rosters = Arc::new(rosters);
     let presence = Presence::new(
-        config.clone(),
+        ground.config.clone(),
         sessions.clone(),
         facts.clone(),
         rosters.clone(),
-        storage.clone(),
-        metrics.clone(),
+        ground.storage.clone(),
+        ground.metrics.clone(),
         outside.clone(),
     );
     (rosters, Arc::new(presence))
 }
 
 /// The two ends of the archive's queue.
-fn archive_writer(
-    config: &ConfigWatch,
-    storage: &Arc<dyn Storage>,
-    delivery: &Arc<LocalDelivery>,
-    metrics: &Arc<Metrics>,
-) -> (Writer, WriterTask) {
-    let limits = config.borrow().limits.clone();
+fn archive_writer(ground: &Ground, delivery: &Arc<LocalDelivery>) -> (Writer, WriterTask) {
+    let limits = &ground.config.borrow().limits;
     Writer::new(
-        storage.clone(),
+        ground.storage.clone(),
         delivery.clone(),
-        metrics.clone(),
+        ground.metrics.clone(),
         limits.archive_queue_stanzas as usize,
         limits.archive_queue_bytes,
     )
 }
 
-/// What sessions reach, in the order in which one stands on the other.
-async fn parts(
-    (config, storage, files): (ConfigWatch, Arc<dyn Storage>, Option<Arc<Files>>),
-    metrics: Arc<Metrics>,
-    tracer: Tracer,
-    policy: Arc<Policy>,
-    revocations: Arc<Revocations>,
+/// What extensions are built over, with presence and the ids of sessions that may be resumed.
+async fn base(
+    ground: &Ground,
     outside: &Arc<Outside>,
-) -> Result<(Arc<SessionParts>, Extensions, WriterTask), eider_storage::Error> {
+) -> Result<(ExtensionParts, Arc<Presence>, SealedIds), eider_storage::Error> {
+    let (config, storage, peers) = (ground.config.clone(), &ground.storage, &ground.peers);
     let (ids, resumption_ids) = ids(storage.as_ref()).await?;
-    let sessions = Arc::new(Sessions::new(revocations));
-    let facts = Arc::new(AccountFacts::new(storage.clone(), config.clone()));
-    let delivery = LocalDelivery::new(sessions.clone(), ids.clone(), outside.clone());
-    let delivery = Arc::new(delivery);
-    let (writer, task) = archive_writer(&config, &storage, &delivery, &metrics);
-    let resends = Arc::new(Resends::new(storage.clone(), crate::clock::timestamp()));
-    let (rosters, presence) =
-        presence_over(&config, &sessions, &facts, &storage, &metrics, outside);
+    let sessions = Arc::new(Sessions::new(ground.revocations.clone(), peers.clone()));
+    let facts = Arc::new(AccountFacts::new(
+        storage.clone(),
+        config.clone(),
+        peers.clone(),
+    ));
+    let (rosters, presence) = presence_over(ground, &sessions, &facts, outside);
     let base = ExtensionParts {
-        config: config.clone(),
+        config,
         storage: storage.clone(),
-        files,
-        sessions: sessions.clone(),
-        facts: facts.clone(),
-        rosters: rosters.clone(),
+        files: ground.files.clone(),
+        changes: AccountChanges::new(&sessions, &facts, &presence, storage),
+        sessions,
+        facts,
+        rosters,
         ids,
-        policy: policy.clone(),
-        changes: AccountChanges::new(&sessions, &facts, &presence, &storage),
-        metrics: metrics.clone(),
+        policy: ground.policy.clone(),
+        metrics: ground.metrics.clone(),
         presence: Arc::downgrade(&presence),
         outside: outside.clone(),
     };
+    Ok((base, presence, resumption_ids))
+}
+
+/// What sessions and other homes reach, in the order in which one stands on the other.
+async fn parts(
+    ground: &Ground,
+    outside: &Arc<Outside>,
+) -> Result<(Between, Extensions, WriterTask), eider_storage::Error> {
+    let (base, presence, resumption_ids) = base(ground, outside).await?;
+    let (config, storage) = (base.config.clone(), base.storage.clone());
+    let (sessions, facts, rosters) = (
+        base.sessions.clone(),
+        base.facts.clone(),
+        base.rosters.clone(),
+    );
+    let delivery = LocalDelivery::new(sessions.clone(), base.ids.clone(), outside.clone());
+    let delivery = Arc::new(delivery);
+    let (writer, task) = archive_writer(ground, &delivery);
+    let resends = Arc::new(Resends::new(storage.clone(), crate::clock::timestamp()));
     let (extensions, rooms, pubsub, routes) =
         extend(&presence, base, &delivery, &writer, outside).await?;
     let router = Arc::new(Router::new(RouterParts {
         config: config.clone(),
         sessions: sessions.clone(),
         facts: facts.clone(),
-        rosters,
+        rosters: rosters.clone(),
         delivery: delivery.clone(),
         presence: presence.clone(),
         writer: writer.clone(),
@@ -369,8 +395,8 @@ async fn parts(
         rooms,
         pubsub,
         resends: resends.clone(),
-        metrics: metrics.clone(),
-        policy: policy.clone(),
+        metrics: ground.metrics.clone(),
+        policy: ground.policy.clone(),
         outside: outside.clone(),
         routes,
     }));
@@ -384,52 +410,23 @@ async fn parts(
         saver: Saver::start(storage.clone()),
         storage,
         writer,
-        policy,
-        metrics,
-        tracer,
+        policy: ground.policy.clone(),
+        metrics: ground.metrics.clone(),
+        tracer: ground.tracer.clone(),
         draining: CancellationToken::new(),
         resends,
     });
-    Ok((parts, extensions, task))
-}
-
-/// Opens the ways to other servers and to components.
-async fn ways_over(
-    parts: &Arc<SessionParts>,
-    tls: Arc<TlsContext>,
-    outside: &Outside,
-) -> Result<Arc<Ways>, eider_storage::Error> {
-    let storage = &parts.storage;
-    let components = Arc::new(Components::new(ComponentsParts {
-        config: parts.config.clone(),
-        tls: tls.clone(),
-        storage: storage.clone(),
-        arrivals: parts.router.clone(),
-        sessions: parts.sessions.clone(),
-        policy: parts.policy.clone(),
-        metrics: parts.metrics.clone(),
-    }));
-    let federation = Federation::start(FederationParts {
-        config: parts.config.clone(),
-        tls,
-        storage: storage.clone(),
-        arrivals: parts.router.clone(),
-        policy: parts.policy.clone(),
-        metrics: parts.metrics.clone(),
-        ban_lists: parts.router.rooms().ban_lists().clone(),
-        answers: outside.answers().clone(),
-    });
-    // First: what an earlier run has left goes before anything new.
-    let federation = Arc::new(federation.await?);
-    components.take_up().await?;
-    let ways = Arc::new(Ways {
-        config: parts.config.clone(),
-        components,
-        servers: federation,
-    });
-    let way: Arc<dyn Elsewhere> = ways.clone();
-    outside.open(&way, &parts.writer);
-    Ok(ways)
+    let between = Between {
+        parts,
+        facts,
+        rosters,
+        outside: outside.clone(),
+        pep: extensions.pep.clone(),
+        changes: extensions.changes.clone(),
+        mirrors: Arc::default(),
+        reloader: ground.reloader.clone(),
+    };
+    Ok((between, extensions, task))
 }
 
 async fn rooms_over(

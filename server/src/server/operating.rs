@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use eider_xmpp::jid::BareJid;
 use raft_store::ids::MemberId;
 use raft_store::{MemberStatus, Role, Status, Store};
 use serde::de::DeserializeOwned;
@@ -14,15 +15,24 @@ use tokio::time::{Instant, timeout};
 use super::about;
 use super::asked::{self, COMMAND};
 use crate::admin::commands::ClusterCommands;
-use crate::admin::protocol::{ClusterMember, ClusterStatus, Failure, FailureKind, Reply, Request};
+use crate::admin::protocol::{
+    ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Reply, Request,
+};
+use crate::c2s::mirrors::Mirrors;
 use crate::clock;
-use crate::cluster::{self, Homes, Link};
+use crate::cluster::{self, Homes, Link, Sight, Spread};
 use crate::metrics::Metrics;
+use crate::peers::Peers;
+use crate::slots::Slot;
 
 /// How long the leader is waited for, where another member is asked what that alone knows.
 const ANSWER: Duration = Duration::from_secs(2);
 /// What is to be saved is read behind a round.
 const BARRIER: Duration = Duration::from_secs(20);
+
+/// Names that may be pinned: all stand in one record.
+const PINS_MAX: usize = 100;
+const STARTS: &str = "this member does not know yet who serves what";
 
 const SEEN_HERE: Request = Request::Cluster { seen_here: true };
 
@@ -32,12 +42,36 @@ pub struct Operating {
     pub store: Store,
     /// Who serves the accounts.
     pub homes: Arc<OnceCell<Arc<Homes>>>,
+    /// Who has which slot.
+    pub spread: OnceCell<Arc<Spread>>,
+    /// Which slot a name has.
+    pub peers: Peers,
+    /// What this member keeps of the sessions of others.
+    pub mirrors: Arc<Mirrors>,
     /// The server's files.
     pub data_directory: PathBuf,
 }
 
 pub(super) fn failure(error: impl ToString) -> Failure {
     Failure::new(FailureKind::Failed, error.to_string()).hint("eider cluster status")
+}
+
+fn member_id(member: &str) -> Result<MemberId, Failure> {
+    u64::from_str_radix(member, 16).map(MemberId).map_err(|_| {
+        let what = format!("\"{member}\" is no member: an id has 16 hexadecimal digits");
+        Failure::new(FailureKind::Usage, what).hint("eider cluster status")
+    })
+}
+
+fn named(name: &str) -> Result<BareJid, Failure> {
+    let jid = BareJid::parse(name)
+        .ok()
+        .filter(|jid| jid.localpart().is_some());
+    jid.ok_or_else(|| {
+        let what =
+            format!("\"{name}\" is no account and no room: a name is like juliet@example.org");
+        Failure::new(FailureKind::Usage, what)
+    })
 }
 
 fn role(role: Role) -> &'static str {
@@ -83,12 +117,19 @@ impl Operating {
         let up = seen.members.iter().filter(|member| member.up).count();
         let behind = seen.members.iter().filter_map(|member| member.behind).max();
         let own = about::of(&self.store, status.member).unwrap_or_default();
+        let slots = seen
+            .members
+            .iter()
+            .find(|one| one.member == seen.member)
+            .map(|one| one.slots);
         let is_this = |member: &Option<String>| i64::from(member.as_ref() == Some(&seen.member));
         for (level, value) in [
             (&metrics.cluster_members_up, up as i64),
             (&metrics.cluster_members_unheard, own.unheard.len() as i64),
             (&metrics.cluster_deaths_borne, seen.deaths_borne.into()),
             (&metrics.cluster_serves, is_this(&seen.home)),
+            (&metrics.cluster_slots, slots.unwrap_or(0).into()),
+            (&metrics.cluster_mirrors, self.mirrors.count() as i64),
             (&metrics.cluster_leads, status.leading.into()),
             (
                 &metrics.cluster_behind_entries,
@@ -122,7 +163,25 @@ impl Operating {
         homes.map(|homes| homes.links()).unwrap_or_default()
     }
 
+    fn sight(&self) -> Option<Sight> {
+        self.spread.get()?.sight()
+    }
+
     fn seen(&self, status: &Status) -> ClusterStatus {
+        let sight = self.sight();
+        let slots = |member: &MemberStatus| {
+            let (sight, (run, _)) = sight.as_ref().zip(member.run)?;
+            Some(
+                Slot::of_names()
+                    .filter(|slot| sight.home(*slot) == run.0)
+                    .count() as u32,
+            )
+        };
+        let pinned = |member: MemberId| {
+            let pins = sight.iter().flat_map(|sight| sight.table.pins.values());
+            let pins = pins.filter(|(pinned, _)| *pinned == member.0);
+            pins.map(|(_, name)| name.clone()).collect()
+        };
         let serving = self.homes.get().and_then(|homes| homes.serving());
         let serves = |run: Option<_>| run.is_some_and(|(run, up)| up && serving == Some(run));
         let home = status.members.iter().find(|member| serves(member.run));
@@ -140,6 +199,8 @@ impl Operating {
             up: is_up(member.run),
             behind: member.seen.as_ref().and_then(|seen| seen.behind_entries),
             about: about::of(&self.store, member.member),
+            slots: slots(member).unwrap_or(0),
+            pinned: pinned(member.member),
         });
         let cluster = status.belonging.cluster;
         ClusterStatus {
@@ -192,11 +253,51 @@ impl ClusterCommands for Operating {
             let own = self.store.status().map_err(failure)?.member;
             return self.take_out(own).await;
         };
-        let id = u64::from_str_radix(member, 16).map_err(|_| {
-            let what = format!("\"{member}\" is no member: an id has 16 hexadecimal digits");
-            Failure::new(FailureKind::Usage, what).hint("eider cluster status")
-        })?;
-        self.take_out(MemberId(id)).await
+        self.take_out(member_id(member)?).await
+    }
+
+    async fn pin(&self, name: &str, member: Option<&str>) -> Result<(), Failure> {
+        let (name, member) = (named(name)?, member.map(member_id).transpose()?);
+        let (spread, sight) = self
+            .spread
+            .get()
+            .zip(self.sight())
+            .ok_or_else(|| failure(STARTS))?;
+        if let Some(member) = member {
+            if !sight.is_spread() {
+                let what = "one member serves all: cluster.spread is off, or a member is of a version without it";
+                return Err(failure(what));
+            }
+            if sight.living.values().all(|one| one.member != member.0) {
+                let what = format!("no member {member} is up");
+                return Err(Failure::new(FailureKind::NotFound, what).hint("eider cluster status"));
+            }
+            if sight.table.pins.len() >= PINS_MAX {
+                return Err(failure(format!("{PINS_MAX} names are pinned already")));
+            }
+        }
+        let slot = self.peers.slot(name.as_str());
+        let changed = spread.change(BARRIER, |table| match member {
+            Some(member) => drop(table.pins.insert(slot, (member.0, name.to_string()))),
+            None => drop(table.pins.remove(&slot)),
+        });
+        let failed = || failure("the members have not agreed on it in time");
+        changed.await.then_some(()).ok_or_else(failed)
+    }
+
+    fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure> {
+        let sight = self.sight().ok_or_else(|| failure(STARTS))?;
+        let home = |name: &String| {
+            let name = named(name)?.to_string();
+            let slot = self.peers.slot(&name);
+            let home = sight.living.get(&sight.home(slot));
+            Ok(NameHome {
+                name,
+                slot: slot.index() as u32,
+                member: home.map(|home| MemberId(home.member).to_string()),
+            })
+        };
+        names.iter().map(home).collect()
     }
 
     async fn save(&self) -> Result<PathBuf, Failure> {

@@ -1,5 +1,7 @@
 //! Orders to a session from outside its stream.
 
+use tokio::sync::oneshot;
+
 use crate::stream::Kick;
 use crate::stream::wire::Wire;
 
@@ -17,7 +19,11 @@ pub enum Control {
     Resume(Box<(Wire, Resume)>),
     /// The server stops: end resumable, or with `system-shutdown`.
     Drain,
-    /// The configuration was replaced.
+    /// Its slot is about to go: read no more, and say when all that was read is handled.
+    Hold(oneshot::Sender<()>),
+    /// Its slot stays after all.
+    GoOn,
+    /// The configuration was replaced, or its slot has another heir.
     Reconfigured,
     /// The session shall look at owed messages again.
     CatchUp,

@@ -11,7 +11,7 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 
-use super::mailbox::{Delivery, Refused};
+use super::mailbox::{Delivery, Outlet, Refused};
 
 /// A stanza for another server, with `from` and `to`.
 #[derive(Debug, Clone)]
@@ -76,18 +76,13 @@ pub trait Arrivals: Send + Sync {
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Where the mailbox of a visitor leads.
-pub struct Outlet {
-    way: Arc<dyn Elsewhere>,
-    to: Jid,
+pub(super) struct ToServer {
+    pub way: Arc<dyn Elsewhere>,
+    pub to: Jid,
 }
 
-impl Outlet {
-    /// To this address.
-    pub fn new(way: Arc<dyn Elsewhere>, to: Jid) -> Outlet {
-        Outlet { way, to }
-    }
-
-    pub(super) fn push(&self, delivery: Delivery) -> Result<(), Refused> {
+impl Outlet for ToServer {
+    fn push(&self, delivery: Delivery) -> Result<(), Refused> {
         let stanza = match delivery.stanza.to() {
             Some(_) => delivery.stanza,
             // What many get has no address of its own.
@@ -97,8 +92,8 @@ impl Outlet {
     }
 
     /// Not for ever: a server may take nothing for hours, and what waits for this one's people would hold others up.
-    pub(super) async fn half_empty(&self) {
+    fn half_empty(&self) -> BoxFuture<'_, ()> {
         let empty = self.way.half_empty(self.to.domain());
-        let _ = tokio::time::timeout(PATIENCE, empty).await;
+        Box::pin(async move { drop(tokio::time::timeout(PATIENCE, empty).await) })
     }
 }

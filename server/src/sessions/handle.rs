@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicI16, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::SystemTime;
 
 use eider_storage::AccountId;
@@ -13,9 +13,10 @@ use parking_lot::Mutex;
 use rustls::ProtocolVersion;
 use tokio_util::sync::CancellationToken;
 
-use crate::sessions::elsewhere::{Elsewhere, Outlet};
+use crate::sessions::elsewhere::{Elsewhere, ToServer};
 use crate::sessions::mailbox::Mailbox;
 use crate::sessions::resends::Watch;
+use crate::sessions::seats::Seats;
 use crate::tasks::Errand;
 
 /// Stored in place of a priority while a resource is not available.
@@ -54,7 +55,7 @@ pub struct SessionHandle {
     pub bare: BareJid,
     /// The account's number in storage; `None` for anonymous users.
     pub account: Option<AccountId>,
-    /// Tells two sessions of one full JID apart.
+    /// Tells it from all other sessions, also those of other homes.
     pub key: u64,
     /// The way in.
     pub mailbox: Mailbox,
@@ -76,6 +77,9 @@ pub struct SessionHandle {
     presence: Mutex<Option<Stanza>>,
     /// In order, each once. Most have none or a few.
     directed: Mutex<Vec<Jid>>,
+    seats: Mutex<Seats>,
+    /// Counts changes of what is saved with it.
+    version: AtomicU32,
     /// What its messages are compared with, because its client may send some again.
     pub resends: Mutex<Watch>,
     interests: Mutex<Option<Arc<Interests>>>,
@@ -97,14 +101,18 @@ impl SessionHandle {
         SessionHandle::with(full.into(), account, peer, since, Mailbox::new(limit_bytes))
     }
 
-    fn with(
+    pub(super) fn with(
         full: Jid,
         account: Option<AccountId>,
         peer: Option<IpAddr>,
         since: SystemTime,
         mailbox: Mailbox,
     ) -> SessionHandle {
-        static NEXT_KEY: AtomicU64 = AtomicU64::new(1);
+        // Each process counts from a place of its own, which is never 0.
+        static NEXT_KEY: LazyLock<AtomicU64> = LazyLock::new(|| {
+            let random = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0);
+            AtomicU64::new((random >> 1) + 1)
+        });
         SessionHandle {
             bare: full.bare(),
             full,
@@ -125,6 +133,8 @@ impl SessionHandle {
             is_recorded: AtomicBool::new(false),
             presence: Mutex::new(None),
             directed: Mutex::default(),
+            seats: Mutex::default(),
+            version: AtomicU32::new(0),
             interests: Mutex::new(None),
             resends: Mutex::default(),
             shows_again: Errand::default(),
@@ -134,7 +144,10 @@ impl SessionHandle {
 
     /// Somebody of another server, who is reached by `way`.
     pub fn visitor(jid: Jid, way: Arc<dyn Elsewhere>) -> SessionHandle {
-        let mailbox = Mailbox::leading(Outlet::new(way, jid.clone()));
+        let mailbox = Mailbox::leading(Arc::new(ToServer {
+            way,
+            to: jid.clone(),
+        }));
         SessionHandle::with(jid, None, None, crate::clock::now(), mailbox)
     }
 
@@ -145,8 +158,44 @@ impl SessionHandle {
         way: Arc<dyn Elsewhere>,
     ) -> SessionHandle {
         let jid = who.to_jid();
-        let mailbox = Mailbox::leading(Outlet::new(way, jid.clone()));
+        let mailbox = Mailbox::leading(Arc::new(ToServer {
+            way,
+            to: jid.clone(),
+        }));
         SessionHandle::with(jid, account, None, crate::clock::now(), mailbox)
+    }
+
+    /// As a session of another home.
+    pub(super) fn with_key(self, key: u64) -> SessionHandle {
+        SessionHandle { key, ..self }
+    }
+
+    /// Another one whenever its presence, its flags, its rooms or whom it has shown itself to are.
+    pub fn version(&self) -> u32 {
+        self.version.load(Ordering::Acquire)
+    }
+
+    fn changed(&self) {
+        self.version.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Looks at the rooms that it is in; only sessions of a cluster note them.
+    pub fn with_seats<R>(&self, look: impl FnOnce(&mut Seats) -> R) -> R {
+        look(&mut self.seats.lock())
+    }
+
+    /// Whether this room is among them.
+    pub fn is_seated(&self, room: &str) -> bool {
+        self.seats.lock().has(room)
+    }
+
+    /// A room has let it in by this address, when its archive ended there.
+    pub fn seat(&self, address: &Jid, position: i64) {
+        self.add_directed(address.clone(), usize::MAX);
+        let mut seats = self.seats.lock();
+        if seats.take(address, position) {
+            self.changed();
+        }
     }
 
     /// ` to="…"` with its full JID.
@@ -183,6 +232,7 @@ impl SessionHandle {
             .map_or(UNAVAILABLE, |(_, priority)| i16::from(*priority));
         *self.presence.lock() = presence.map(|(stanza, _)| stanza);
         self.priority.store(priority, Ordering::Release);
+        self.changed();
     }
 
     /// Available from bind on, without any presence: on a host that has none.
@@ -218,6 +268,7 @@ impl SessionHandle {
     /// XEP-0280 §4, §5.
     pub fn set_carbons(&self, wanted: bool) {
         self.carbons.store(wanted, Ordering::Release);
+        self.changed();
     }
 
     /// RFC 6121 §2.2: whether the resource asked for the roster and so gets pushes.
@@ -228,6 +279,7 @@ impl SessionHandle {
     /// See [`SessionHandle::interested`].
     pub fn set_interested(&self) {
         self.interested.store(true, Ordering::Release);
+        self.changed();
     }
 
     /// XEP-0191 §3.2: whether the resource asked for the block list and so gets pushes.
@@ -238,6 +290,7 @@ impl SessionHandle {
     /// See [`SessionHandle::blocking_interest`].
     pub fn set_blocking_interest(&self) {
         self.blocking_interest.store(true, Ordering::Release);
+        self.changed();
     }
 
     /// Whether its account may have somebody on its block list: for rooms, whose messages pass no stages of recipients.
@@ -278,6 +331,7 @@ impl SessionHandle {
             directed.reserve_exact(1);
         }
         directed.insert(place, to);
+        self.changed();
         true
     }
 
@@ -287,6 +341,9 @@ impl SessionHandle {
         if let Ok(place) = directed.binary_search(to) {
             directed.remove(place);
         }
+        let mut seats = self.seats.lock();
+        seats.leave(to);
+        self.changed();
     }
 
     /// Whether presence was sent to anyone beside the contacts.
@@ -302,10 +359,15 @@ impl SessionHandle {
     /// The account of that bare JID learns of the end in another way.
     pub fn remove_directed_account(&self, bare: &str) {
         self.directed.lock().retain(|to| to.bare_str() != bare);
+        self.changed();
     }
 
     /// All of them are taken back.
     pub fn take_directed(&self) -> Vec<Jid> {
+        self.with_seats(|seats| {
+            *seats = Seats::default();
+            self.changed();
+        });
         std::mem::take(&mut *self.directed.lock())
     }
 

@@ -29,6 +29,24 @@ pub struct Acknowledged {
     pub above: Vec<(i64, i64)>,
 }
 
+impl Acknowledged {
+    /// That was acknowledged too.
+    pub fn add(&mut self, other: Acknowledged) {
+        self.up_to = self.up_to.max(other.up_to);
+        let mut ranges = std::mem::take(&mut self.above);
+        ranges.extend(other.above);
+        ranges.retain(|range| range.1 > self.up_to);
+        ranges.sort_unstable();
+        for (from, to) in ranges {
+            match self.above.last_mut() {
+                Some(last) if from <= last.1 + 1 => last.1 = last.1.max(to),
+                _ => self.above.push((from.max(self.up_to + 1), to)),
+            }
+        }
+        self.above.truncate(OUTSTANDING_MAX);
+    }
+}
+
 /// See the module's documentation.
 #[derive(Debug)]
 pub struct Ledger {
@@ -274,22 +292,29 @@ impl Ledger {
     /// What storage knows, and what was paid since: also before the archive was read to its end a
     /// client that comes back after a drain gets nothing twice.
     fn acknowledged_early(&mut self) -> Acknowledged {
-        let base = std::mem::take(&mut self.base);
-        let early = std::mem::take(&mut self.paid_early);
-        let singles = early.into_iter().map(|position| (position, position));
-        let mut ranges: Vec<(i64, i64)> = base.above.into_iter().chain(singles).collect();
-        ranges.sort_unstable();
-        let mut above: Vec<(i64, i64)> = Vec::with_capacity(ranges.len());
-        for (from, to) in ranges {
-            match above.last_mut() {
-                Some(last) if from <= last.1 + 1 => last.1 = last.1.max(to),
-                _ => above.push((from, to)),
-            }
-        }
-        above.truncate(OUTSTANDING_MAX);
-        Acknowledged {
-            up_to: base.up_to,
-            above,
+        let paid = self.paid_so_far();
+        self.paid_early.clear();
+        paid
+    }
+
+    fn paid_so_far(&self) -> Acknowledged {
+        let mut paid = self.base.clone();
+        let early = self
+            .paid_early
+            .iter()
+            .map(|position| (*position, *position));
+        paid.add(Acknowledged {
+            up_to: 0,
+            above: early.collect(),
+        });
+        paid
+    }
+
+    /// All that it knows to be paid.
+    pub fn paid(&self) -> Acknowledged {
+        match self.complete {
+            true => self.acknowledged(),
+            false => self.paid_so_far(),
         }
     }
 

@@ -4,17 +4,20 @@
 //! has gathered in one go, so that many stanzas share one write.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{Kind, Stanza};
+use futures_util::future::BoxFuture;
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 use crate::sessions::control::Control;
-use crate::sessions::elsewhere::Outlet;
+use crate::slots::Run;
 
 /// What a queued stanza costs beyond its bytes: the queue slot and the shared index.
 pub const STANZA_OVERHEAD_BYTES: usize = 192;
@@ -54,6 +57,8 @@ pub struct Delivery {
     pub debt: Option<i64>,
     /// See [`Origin`].
     pub origin: Origin,
+    /// Where it lies in the archive of the room that tells it; 0: in none.
+    pub position: i64,
 }
 
 impl Delivery {
@@ -63,6 +68,7 @@ impl Delivery {
             stanza,
             debt: None,
             origin: Origin::Direct,
+            position: 0,
         }
     }
 
@@ -72,13 +78,15 @@ impl Delivery {
             stanza,
             debt: None,
             origin: Origin::Copy,
+            position: 0,
         }
     }
 
-    /// What a room tells who is inside.
-    pub fn room(stanza: Stanza) -> Delivery {
+    /// What a room tells who is inside, and has at this position.
+    pub fn room(stanza: Stanza, position: i64) -> Delivery {
         Delivery {
             origin: Origin::Room,
+            position,
             ..Delivery::copy(stanza)
         }
     }
@@ -294,13 +302,32 @@ impl Inner {
     }
 }
 
+/// Where the mailbox of somebody leads whose session is not here.
+pub trait Outlet: Send + Sync {
+    /// See [`Mailbox::push`].
+    fn push(&self, delivery: Delivery) -> Result<(), Refused>;
+
+    /// Done once there is room, or after some time.
+    fn half_empty(&self) -> BoxFuture<'_, ()>;
+
+    /// Since when nobody is there, where that is known.
+    fn lost_since(&self) -> Option<Instant> {
+        None
+    }
+
+    /// The run that has the session, where that is a member of this cluster.
+    fn home(&self) -> Option<Run> {
+        None
+    }
+}
+
 /// See the module's documentation. Cheap to share; one reader.
 pub struct Mailbox {
     inner: Mutex<Inner>,
     waker: AtomicWaker,
     room: Notify,
-    /// Of a visitor: nothing is queued here.
-    outlet: Option<Box<Outlet>>,
+    /// Of a visitor or a guest: nothing is queued here.
+    outlet: Option<Arc<dyn Outlet>>,
 }
 
 impl Mailbox {
@@ -329,10 +356,10 @@ impl Mailbox {
         }
     }
 
-    /// One that leads to another server.
-    pub fn leading(outlet: Outlet) -> Mailbox {
+    /// One that leads elsewhere.
+    pub fn leading(outlet: Arc<dyn Outlet>) -> Mailbox {
         Mailbox {
-            outlet: Some(Box::new(outlet)),
+            outlet: Some(outlet),
             ..Mailbox::new(0)
         }
     }
@@ -367,6 +394,34 @@ impl Mailbox {
             self.waker.wake();
         }
         result
+    }
+
+    /// Queues what another home has sent before it could know that there is no room, also over the bound.
+    ///
+    /// # Errors
+    /// [`Refused::Full`] where that home should send no more for now; [`Refused::Closed`] where it is not taken.
+    pub fn push_over(&self, delivery: Delivery) -> Result<(), Refused> {
+        if self.outlet.is_some() || delivery.origin == Origin::Copy {
+            return self.push(delivery);
+        }
+        let mut inner = self.inner.lock();
+        let limit = std::mem::replace(&mut inner.limit_bytes, usize::MAX);
+        let pushed = inner.push(delivery);
+        inner.limit_bytes = limit;
+        let is_full = inner.queued_bytes + inner.held_bytes.max(inner.answer_bytes) >= limit;
+        drop(inner);
+        self.waker.wake();
+        pushed.and(if is_full { Err(Refused::Full) } else { Ok(()) })
+    }
+
+    /// See [`Outlet::lost_since`].
+    pub fn lost_since(&self) -> Option<Instant> {
+        self.outlet.as_ref()?.lost_since()
+    }
+
+    /// See [`Outlet::home`].
+    pub fn home(&self) -> Option<Run> {
+        self.outlet.as_ref()?.home()
     }
 
     /// Queues an order to the session; gives it back when the session has ended.

@@ -6,11 +6,13 @@
 pub mod answers;
 pub mod control;
 pub mod elsewhere;
+pub mod guests;
 mod handle;
 pub mod ledger;
 pub mod mailbox;
 pub mod resends;
 pub mod resumable;
+pub mod seats;
 
 use std::collections::HashMap;
 use std::hash::BuildHasher;
@@ -23,7 +25,9 @@ use eider_xmpp::payload::carbons::Copied;
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 
+use crate::peers::Peers;
 use crate::sessions::control::Control;
+use crate::sessions::guests::Guests;
 use crate::sessions::ledger::{Acknowledged, Ledger};
 use crate::stream::Revocations;
 
@@ -133,22 +137,28 @@ type Shard = Mutex<ShardState>;
 pub struct Sessions {
     /// For logins that are not bound yet.
     pub revocations: Arc<Revocations>,
+    /// The other homes.
+    pub peers: Peers,
+    /// Their sessions here, and ours there.
+    pub guests: Guests,
     hasher: RandomState,
     shards: Box<[Shard]>,
 }
 
 impl Default for Sessions {
     fn default() -> Sessions {
-        Sessions::new(Arc::default())
+        Sessions::new(Arc::default(), Peers::default())
     }
 }
 
 impl Sessions {
     /// Nobody is bound; logins that are not look at `revocations`.
-    pub fn new(revocations: Arc<Revocations>) -> Sessions {
+    pub fn new(revocations: Arc<Revocations>, peers: Peers) -> Sessions {
         let shards = (0..SHARDS).map(|_| Mutex::default()).collect();
         Sessions {
             revocations,
+            peers,
+            guests: Guests::default(),
             hasher: RandomState::default(),
             shards,
         }
@@ -236,6 +246,13 @@ impl Sessions {
             shard.left.insert(bare, left);
         }
         is_settled
+    }
+
+    /// Forgets the ledgers that these accounts have left: another home keeps them from now on.
+    pub fn forget_left(&self, is_gone: impl Fn(&str) -> bool) {
+        for shard in &self.shards {
+            shard.lock().left.retain(|bare, _| !is_gone(bare.as_str()));
+        }
     }
 
     /// The session of a full JID.

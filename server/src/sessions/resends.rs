@@ -264,6 +264,12 @@ impl Resends {
         }
     }
 
+    /// Slots have come here: nothing is known of what their accounts did before.
+    pub fn suspect_all(&self) {
+        *self.suspects.lock() = Suspects::new(Instant::now(), crate::clock::timestamp());
+        self.elsewhere.forget_told();
+    }
+
     /// What a new session of the account has to do; `failed` is what its stream could not resume.
     pub fn watch(
         &self,

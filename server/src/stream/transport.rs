@@ -60,6 +60,11 @@ impl std::fmt::Debug for Transport {
 }
 
 impl Transport {
+    /// Whether its client speaks XMPP by itself to a socket here.
+    pub fn is_socket(&self) -> bool {
+        matches!(self.0.way, Way::Tls(_))
+    }
+
     pub(super) fn new(
         socket: Secured,
         places: (ConnectionPermit, SessionPermit),

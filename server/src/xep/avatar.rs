@@ -72,6 +72,11 @@ pub struct AvatarParts {
 }
 
 impl Avatars {
+    /// Slots have come here: their accounts may have other avatars by now.
+    pub fn forget_all(&self) {
+        self.hashes.clear();
+    }
+
     /// Over its parts.
     pub fn new(parts: AvatarParts) -> Avatars {
         Avatars {

@@ -293,7 +293,7 @@ impl Disco {
             false => items(None, []),
         };
         if may_ask {
-            for resource in self.accounts.available(&request.to, &request.to) {
+            for resource in self.accounts.available(&request.to) {
                 answer.push(Item::new(resource).to_element());
             }
         }

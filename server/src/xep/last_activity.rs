@@ -79,7 +79,7 @@ impl LastActivities {
             }
         }
         let here = Ok(Some(last_activity::result(0, "")));
-        if !self.accounts.available(&request.to, &request.to).is_empty() {
+        if !self.accounts.available(&request.to).is_empty() {
             return here;
         }
         let facts = self.accounts.facts.load(&request.to).await;

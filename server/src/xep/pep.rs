@@ -1,6 +1,7 @@
 //! XEP-0163: Personal Eventing Protocol, XEP-0060 on accounts
 
 pub mod audience;
+mod notices;
 
 use std::sync::Arc;
 
@@ -18,12 +19,13 @@ use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::account::facts::{AccountFacts, Facts};
+use crate::account::facts::AccountFacts;
 use crate::account::outside::Outside;
 use crate::account::presence::PresenceWatcher;
 use crate::account::roster::Rosters;
 use crate::config::{ConfigWatch, Feature};
-use crate::pubsub::{self, ACCOUNT_FEATURES, Call, Engine, Notice, SERVICE_FEATURES};
+use crate::peers::Parcel;
+use crate::pubsub::{self, ACCOUNT_FEATURES, Call, Engine, SERVICE_FEATURES};
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::Component;
@@ -403,17 +405,29 @@ impl Pep {
             Ok(answer) => self.send(answer.notices).await,
             Err(error) => tracing::warn!(%account, %error, "subscriptions not looked at"),
         }
-        if sees_more {
-            let (pep, account) = (self.clone(), account.clone());
-            let sessions = self.parts.sessions.of(contact.as_str());
-            tokio::spawn(async move {
-                for session in sessions {
-                    if let Some(interests) = session.interests() {
-                        pep.last_items(&account, &session, interests.nodes()).await;
-                    }
-                }
-            });
+        let peers = &self.parts.sessions.peers;
+        match peers.apart(&contact.to_jid()) {
+            _ if !sees_more => {}
+            Some(slot) => peers.send(
+                slot,
+                &Parcel::LastItems(contact.clone(), account.clone()),
+                drop,
+            ),
+            None => self.show_last_items(contact, account),
         }
+    }
+
+    /// The clients of `viewer`, whose home is here, get the last items of an account.
+    pub fn show_last_items(self: &Arc<Self>, viewer: &BareJid, account: &BareJid) {
+        let (pep, account) = (self.clone(), account.clone());
+        let sessions = self.parts.sessions.of(viewer.as_str());
+        tokio::spawn(async move {
+            for session in sessions {
+                if let Some(interests) = session.interests() {
+                    pep.last_items(&account, &session, interests.nodes()).await;
+                }
+            }
+        });
     }
 
     /// A message of an account to itself that answers a subscription request (XEP-0060
@@ -472,53 +486,6 @@ impl Pep {
             .handle(&self.call(account, &from, false), pubsub)
             .await?;
         Ok(answer.payload)
-    }
-
-    /// Delivers notices to sessions of ours. Nobody hears of whom it blocks.
-    async fn send(&self, notices: Vec<Notice>) {
-        for notice in notices {
-            let stanza = Stanza::from_element(&notice.message);
-            let Some(service) = stanza.from().map(Jid::bare) else {
-                continue;
-            };
-            for to in notice.to {
-                if !self.blocks(&to.bare(), &service).await {
-                    self.deliver(&to, &stanza);
-                }
-            }
-        }
-    }
-
-    /// Whether an account of ours must not hear of `service`, or is none.
-    async fn blocks(&self, account: &BareJid, service: &BareJid) -> bool {
-        // What accounts elsewhere block, their servers know.
-        if self.parts.outside.has(&account.to_jid()) {
-            return false;
-        }
-        let known = self.parts.facts.load(account).await;
-        let is_free = |facts: &Facts| account == service || !facts.blocks(&service.to_jid());
-        !known.is_ok_and(|facts| facts.is_some_and(|facts| is_free(&facts)))
-    }
-
-    fn deliver(&self, to: &Jid, stanza: &Stanza) {
-        let addressed = stanza.rewrite().to(to.clone()).build();
-        if self.parts.outside.has(to) {
-            return self.parts.outside.tell(addressed);
-        }
-        match to.to_full() {
-            Some(full) => {
-                if let Some(session) = self.parts.sessions.find(&full) {
-                    let _ = session.mailbox.push(Delivery::copy(addressed));
-                }
-            }
-            None => {
-                for session in self.parts.sessions.of(to.as_str()) {
-                    if session.takes_messages() {
-                        let _ = session.mailbox.push(Delivery::copy(addressed.clone()));
-                    }
-                }
-            }
-        }
     }
 }
 

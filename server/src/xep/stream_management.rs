@@ -53,6 +53,7 @@ impl Sent {
             stanza: Stanza::parse_stored(self.bytes).ok()?,
             debt: self.debt,
             origin: self.origin,
+            position: 0,
         })
     }
 }

@@ -107,8 +107,9 @@ pub trait Maintenance {
     /// Pools now, for the metrics.
     fn pools(&self) -> Vec<PoolState>;
 
-    /// Takes the database for this process, which serves from now on: at the start, and in a cluster whenever this member
-    /// is to serve the accounts.
+    /// Takes the database for this process, which serves from now on: at the start, and in a cluster whenever slots come to
+    /// this member: then all that memory says of archives is read anew. Members share it, and each writes the archives of its
+    /// own slots; one of a version that knows no slots has it alone.
     ///
     /// # Errors
     /// [`Error::InUse`] where another server has it and keeps it.

@@ -43,9 +43,12 @@ pub trait SavedSessions {
     /// Saves all in one transaction; an equal id is replaced. A session whose account is gone is left out.
     async fn sessions_save(&self, sessions: &[SavedSession]) -> Result<(), Error>;
 
-    /// Gives out up to `limit` sessions, each exactly once, deleting them in the same transaction; with
-    /// each what its account has acknowledged. Empty once there are none.
-    async fn sessions_take(&self, limit: u32) -> Result<Vec<(SavedSession, Watermark)>, Error>;
+    /// The ids of all, each with the bare JID of its account.
+    async fn sessions_saved(&self) -> Result<Vec<(String, String)>, Error>;
+
+    /// Gives out the sessions of these ids, each exactly once, deleting them in the same transaction; with each what its account
+    /// has acknowledged.
+    async fn sessions_take(&self, ids: &[String]) -> Result<Vec<(SavedSession, Watermark)>, Error>;
 
     /// Writes some records and removes others, in one transaction; each is named once.
     async fn session_records_set(

@@ -270,6 +270,8 @@ impl std::error::Error for StanzaError {}
 pub struct StreamError {
     /// The defined condition.
     pub condition: StreamCondition,
+    /// Where `see-other-host` sends the peer.
+    pub host: Option<Box<str>>,
     /// Human-readable English.
     pub text: Option<Cow<'static, str>>,
     /// An element in an application's namespace beside the defined condition.
@@ -279,10 +281,19 @@ pub struct StreamError {
 }
 
 impl StreamError {
+    /// RFC 6120 §4.9.3.19: the peer is to connect to this `host:port`.
+    pub fn see_other_host(host: String) -> StreamError {
+        StreamError {
+            host: Some(host.into()),
+            ..StreamError::new(StreamCondition::SeeOtherHost)
+        }
+    }
+
     /// An error without text.
     pub fn new(condition: StreamCondition) -> StreamError {
         StreamError {
             condition,
+            host: None,
             text: None,
             application: None,
             limit: None,
@@ -301,6 +312,7 @@ impl StreamError {
         text: impl Into<Cow<'static, str>>,
     ) -> StreamError {
         StreamError {
+            host: None,
             condition,
             text: Some(text.into()),
             application: None,

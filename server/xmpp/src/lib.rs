@@ -25,6 +25,7 @@ pub mod limits;
 pub mod ns;
 pub mod payload;
 pub mod sasl;
+mod serial;
 pub mod stanza;
 pub mod stream;
 pub mod xml;

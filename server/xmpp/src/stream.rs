@@ -189,7 +189,15 @@ pub fn write_features<'a>(out: &mut String, features: impl IntoIterator<Item = &
 pub fn write_error(out: &mut String, error: &StreamError) {
     out.push_str("<stream:error><");
     out.push_str(error.condition.as_str());
-    out.push_str(" xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>");
+    out.push_str(" xmlns='urn:ietf:params:xml:ns:xmpp-streams'");
+    match &error.host {
+        Some(host) => {
+            out.push('>');
+            escape_text(out, host);
+            out.push_str("</see-other-host>");
+        }
+        None => out.push_str("/>"),
+    }
     if let Some(text) = &error.text {
         out.push_str("<text xmlns='urn:ietf:params:xml:ns:xmpp-streams' xml:lang='en'>");
         escape_text(out, text);

@@ -24,6 +24,8 @@ const JOIN_SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899a
 const DATABASE: [&str; 2] = ["fsync=off", "max_connections=300"];
 /// Voters that stand the death of one of them.
 const VOTERS: usize = 3;
+/// Slots of a cluster.
+const SLOTS: u64 = eider::slots::SLOTS as u64;
 /// Digits in a member's name.
 const MEMBER_DIGITS: usize = 16;
 
@@ -78,6 +80,7 @@ impl Cluster {
     fn begin(self) -> Result<Self> {
         self.run(&(0..self.members.len()).collect::<Vec<_>>())?;
         self.agreed()?;
+        self.spread()?;
         Ok(self)
     }
 
@@ -117,6 +120,9 @@ impl Cluster {
             if older().is_none() && !extra.contains("[uploads.bucket]") {
                 let files = files.display();
                 member.change_config(&format!("[uploads]\ndirectory = '{files}'\n"))?;
+            }
+            if older().is_none() && !extra.contains("settle_seconds") {
+                member.change_config("[cluster]\nsettle_seconds = 0\n")?;
             }
             if number % 2 == 1 {
                 member.change_version();
@@ -172,6 +178,63 @@ impl Cluster {
             ensure!(began.elapsed() < AGREED, "no home is agreed on: {views:?}");
             std::thread::sleep(LOOK);
         }
+    }
+
+    /// Waits until each member that runs has its share of the slots, where they are spread; how many each has.
+    pub fn spread(&self) -> Result<Vec<u64>> {
+        let waiting = async {
+            let (began, mut last) = (Instant::now(), None);
+            loop {
+                let shares = self.shares().await.ok().flatten();
+                // Twice the same: nothing is on its way any more.
+                if let Some(shares) = shares.clone().filter(|_| shares == last) {
+                    return Ok(shares);
+                }
+                ensure!(began.elapsed() < AGREED, "slots are not spread: {shares:?}");
+                last = shares;
+                tokio::time::sleep(10 * LOOK).await;
+            }
+        };
+        let runtime = || {
+            tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()
+        };
+        let waited =
+            std::thread::scope(|scope| scope.spawn(|| runtime()?.block_on(waiting)).join());
+        waited.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
+    /// The slots of those that run, where each has its share or they are not spread.
+    async fn shares(&self) -> Result<Option<Vec<u64>>> {
+        let running = self.running();
+        let status = self
+            .status(*running.first().context("nobody runs")?)
+            .await?;
+        let members = status["members"].as_array().context("no members")?.iter();
+        let up: Vec<_> = members.filter(|member| member["up"] == true).collect();
+        let shares = up.iter().map(|one| one["slots"].as_u64().unwrap_or(0));
+        let shares: Vec<u64> = shares.collect();
+        let is_against = |one: &&serde_json::Value| {
+            !one["about"].is_null() && one["about"]["part"]["spreads"] != true
+        };
+        let even = SLOTS / running.len() as u64;
+        let is_even = shares.len() == running.len()
+            && shares.iter().sum::<u64>() == SLOTS
+            && shares
+                .iter()
+                .all(|share| share.abs_diff(even) * 100 <= even * 15);
+        Ok((is_even || up.iter().any(is_against)).then_some(shares))
+    }
+
+    /// The ids of the members that are the homes of these accounts or rooms.
+    pub async fn homes_of(&self, names: &[String]) -> Result<Vec<String>> {
+        let asked = ["--json", "cluster", "home"].map(str::to_owned);
+        let member = &self.members[*self.running().first().context("nobody runs")?];
+        let said = member.command(&[&asked, names].concat(), "").await?;
+        let homes: Vec<serde_json::Value> = serde_json::from_str(&said)?;
+        let id = |home: &serde_json::Value| home["member"].as_str().unwrap_or_default().to_owned();
+        Ok(homes.iter().map(id).collect())
     }
 
     /// Waits until the others go on whichever member dies: who has just joined has no vote yet, and without a majority of

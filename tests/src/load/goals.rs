@@ -8,7 +8,7 @@ use super::report::{Report, Row};
 use super::scenario::hop::AT_HOME;
 use super::scenario::idle::BY_WEBSOCKET;
 use super::scenario::ready::{READY, RESIDENT, with_rooms};
-use super::scenario::{federation, pubsub, room};
+use super::scenario::{federation, homes, pubsub, room};
 use super::server::Engine;
 
 /// One goal and what the run says about it.
@@ -133,6 +133,7 @@ pub fn goals(report: &Report) -> Vec<Goal> {
         20.0,
     );
     browsers(&mut found, cpu, value);
+    between_homes(&mut found, value);
     archived(&mut found, cpu, p50);
     members(&mut found, cpu, value);
     rooms(&mut found, cpu, value);
@@ -204,6 +205,39 @@ fn archived(found: &mut Found<'_>, cpu: Figure, p50: Figure) {
             p50,
             bound,
         );
+    }
+}
+
+fn between_homes(found: &mut Found<'_>, value: Figure) {
+    for mirrors in [false, true] {
+        for (what, bound) in [
+            ("archived chat, closed loop,", 2.2),
+            ("archived chat, 1000 msg/s,", 2.2),
+            ("delivery in a room of 200", 1.3),
+        ] {
+            let row = homes::name(what, mirrors);
+            let (goal, base) = (
+                "CPU of all members against one home",
+                (&*row, homes::ONE_HOME),
+            );
+            found.within(goal, &row, base, |row| row.server_us, bound);
+        }
+    }
+    found.at_most("KiB", homes::MIRROR, value, 1.0);
+    for (members, of_anybody, within_homes) in homes::CARRY {
+        for (is_within, bound) in [(false, of_anybody), (true, within_homes)] {
+            let rate = |members| {
+                found.figure(&homes::carried(members, is_within), "eider", |row| {
+                    row.per_second
+                })
+            };
+            let times = rate(members).zip(rate(1)).map(|(all, one)| all / one);
+            let goal = format!(
+                "{}: messages against one, times",
+                homes::carried(members, is_within)
+            );
+            found.check(goal, times, bound, true);
+        }
     }
 }
 

@@ -20,6 +20,7 @@ pub mod run;
 pub mod scenario;
 pub mod scram;
 pub mod server;
+mod shares;
 pub mod stats;
 pub mod transport;
 pub mod wire;

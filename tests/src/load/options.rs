@@ -79,6 +79,8 @@ pub enum Scenario {
     Files,
     /// Chat and idle connections at another member of a cluster than their home.
     Hop,
+    /// Chat, rooms and presence between homes, mirrors, and what more members carry. As root.
+    Homes,
     /// The home of a cluster is killed, and its clients return.
     Death,
     /// Chat through haproxy, which tells by PROXY protocol whose each connection is, beside the same without it.

@@ -95,6 +95,7 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
         met += match moment {
             Moment::Mixed => mixed(&cluster, &crowd, Duration::from_secs(60) * times)?,
             Moment::Point(point) => points::hit_members(&cluster, &crowd, point, times)?,
+            Moment::InTurn => in_turn(&cluster, &crowd, Duration::from_secs(60) * times)?,
             Moment::Scaled => scale::many(&cluster, times).await?,
             Moment::OtherServer | Moment::NoWay => {
                 remote
@@ -148,6 +149,24 @@ fn mixed(cluster: &Cluster, crowd: &Crowd, time: Duration) -> Result<u32> {
         let chosen = usize::try_from(random(BLOWS.len() as u64))?;
         let pause = Duration::from_millis(random(5_000));
         blow(cluster, crowd, BLOWS[chosen], pause)?;
+        met += 1;
+    }
+    Ok(met)
+}
+
+/// Kills one member after the other for so long, each once the one before has its share again; how many it came to.
+fn in_turn(cluster: &Cluster, crowd: &Crowd, time: Duration) -> Result<u32> {
+    let (began, mut met) = (Instant::now(), 0);
+    while began.elapsed() < time {
+        let member = met as usize % cluster.members.len();
+        block_in_place(|| {
+            std::thread::sleep(Duration::from_millis(1_000 + random(2_000)));
+            crowd.meets(&format!("member {member} is killed"));
+            kill(cluster, &[member])?;
+            cluster.spread()?;
+            cluster.stands_a_death()
+        })?;
+        crowd.meets("all members run");
         met += 1;
     }
     Ok(met)

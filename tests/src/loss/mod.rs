@@ -73,12 +73,17 @@ pub enum Moment {
     NoWay,
     /// At random one of those that members meet, for so many minutes.
     Mixed,
+    /// Each member in turn is killed, for so many minutes.
+    InTurn,
 }
 
 impl Moment {
-    /// Whether the server ends as it is told to, which costs no client its session.
-    fn is_planned(self) -> bool {
-        matches!(self, Moment::Drain | Moment::Rolling | Moment::Scaled)
+    /// Whether it costs no client its session: the server ends as it is told to, or mirrors live.
+    fn keeps_sessions(self) -> bool {
+        matches!(
+            self,
+            Moment::Drain | Moment::Rolling | Moment::Scaled | Moment::InTurn
+        )
     }
 
     /// Its name in the table.
@@ -104,6 +109,7 @@ impl Moment {
             Moment::OtherServer => "other server killed",
             Moment::NoWay => "network cut",
             Moment::Mixed => "members, minutes",
+            Moment::InTurn => "each killed in turn",
         }
     }
 }

@@ -17,7 +17,7 @@ use super::run::Options;
 use super::verdict::{Verdict, archived, judge_archives};
 use crate::load::wire::attribute;
 
-/// Rooms.
+/// Rooms, unless more are asked for.
 pub const ROOMS: u32 = 2;
 /// Each is in all rooms; the last comes and goes.
 const OCCUPANTS: u32 = 5;
@@ -58,7 +58,7 @@ impl Rooms {
     /// Makes the rooms; the accounts from `first` on are in them from now on.
     pub async fn begin(options: &Options, doors: &Doors, first: u32) -> Result<Rooms> {
         let accounts = first..first + OCCUPANTS;
-        let rooms = accounts.end..accounts.end + ROOMS;
+        let rooms = accounts.end..accounts.end + options.room_count;
         let addresses: HashMap<u32, String> = rooms
             .clone()
             .map(|room| (room, address(doors, room)))

@@ -14,7 +14,7 @@ use super::powercut::PowerCut;
 use super::receiver::random;
 use super::remote::{self, Remote};
 use super::verdict::Verdict;
-use super::{Moment, cuts, founders, members, outside, points, table};
+use super::{Moment, cuts, founders, members, outside, points, rooms, table};
 use crate::load::certs;
 use crate::load::postgres::Postgres;
 use crate::load::scram::KeyCache;
@@ -79,6 +79,9 @@ pub struct Options {
     /// Nothing but all of that at random, for so many minutes.
     #[arg(long, value_name = "MINUTES")]
     pub minutes: Option<u32>,
+    /// Nothing but a kill of each member in turn, for so many minutes: every session has to go on.
+    #[arg(long, value_name = "MINUTES")]
+    pub in_turn: Option<u32>,
     /// Only moments whose name in the table has this in it.
     #[arg(long, value_name = "TEXT", default_value = "")]
     pub only: String,
@@ -94,6 +97,9 @@ pub struct Options {
     /// Some are also in rooms, and talk there.
     #[arg(long, conflicts_with_all = ["no_archive", "address"])]
     pub rooms: bool,
+    /// So many rooms.
+    #[arg(long, default_value_t = rooms::ROOMS)]
+    pub room_count: u32,
     /// Most who receive, and one who sends, are at another server. The kill points are those of the outbox; `--blind` also kills
     /// that server so often, and cuts the network.
     #[arg(long, conflicts_with_all = ["rooms", "cuts", "address"])]
@@ -152,6 +158,9 @@ impl Options {
     fn moments_of_members(&self) -> Vec<(Moment, u32)> {
         if let Some(minutes) = self.minutes {
             return vec![(Moment::Mixed, minutes)];
+        }
+        if let Some(minutes) = self.in_turn {
+            return vec![(Moment::InTurn, minutes)];
         }
         if let Some(times) = self.scale {
             return vec![(Moment::Scaled, times)];
@@ -238,7 +247,7 @@ async fn run_in(options: &Options, directory: PathBuf) -> Result<usize> {
             _ => "together",
         };
         table::tell(options, name, killed, &verdict);
-        let lost = match row.iter().all(|(moment, _)| moment.is_planned()) {
+        let lost = match row.iter().all(|(moment, _)| moment.keeps_sessions()) {
             true => &verdict.anew[..],
             false => &[],
         };

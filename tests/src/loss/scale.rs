@@ -17,6 +17,7 @@ pub fn begin(members: u8, extra: &str) -> Result<Cluster> {
     let cluster = Cluster::plan(Arc::new(database), members * GROWTH, extra)?;
     cluster.run(&(0..members.into()).collect::<Vec<_>>())?;
     cluster.agreed()?;
+    cluster.spread()?;
     Ok(cluster)
 }
 
@@ -35,12 +36,22 @@ async fn scale(cluster: &Cluster) -> Result<()> {
     let new: Vec<usize> = others.collect();
     block_in_place(|| {
         cluster.run(&new)?;
-        cluster.agreed()
+        cluster.agreed()?;
+        tell_shares(cluster)
     })?;
     for member in before.iter().chain(&new).take(new.len()) {
         retire(cluster, *member).await?;
     }
+    block_in_place(|| tell_shares(cluster))?;
     block_in_place(|| cluster.stands_a_death())
+}
+
+/// Waits until each member is within 15 % of its share.
+fn tell_shares(cluster: &Cluster) -> Result<()> {
+    let began = std::time::Instant::now();
+    let shares = cluster.spread()?;
+    println!("    slots after {:.1?}: {shares:?}", began.elapsed());
+    Ok(())
 }
 
 /// As an operator does it. The member gives everything away, and ends by itself.

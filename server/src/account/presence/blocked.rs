@@ -48,7 +48,7 @@ impl Presence {
             }
             if self.outside.has(&contact.jid.to_jid()) {
                 if contact.state.from() {
-                    self.show_account(account, &contact.jid, false);
+                    self.shown_to(account, &contact.jid, false, false).await;
                 }
                 if contact.state.to() {
                     self.outside.tell(probe(account, &contact.jid));
@@ -60,10 +60,10 @@ impl Presence {
                 continue;
             }
             if contact.state.from() {
-                self.show_account(account, &contact.jid, false);
+                self.shown_to(account, &contact.jid, false, false).await;
             }
             if theirs.contacts.state(account.as_str()).from() {
-                self.show_account(&contact.jid, account, false);
+                self.shown_to(&contact.jid, account, false, false).await;
             }
         }
         Ok(())

@@ -10,6 +10,7 @@ use eider_xmpp::stanza::{Kind, Stanza};
 
 use super::{Own, Presence, push, refuses, show, unavailable_of};
 use crate::account::facts::Facts;
+use crate::peers::{Answer, Parcel, handled};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Missed;
 
@@ -18,12 +19,21 @@ const CONTACTS_AT_ONCE: usize = 128;
 
 /// What is said of a contact before its presence.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Before {
+pub(super) enum Before {
     Nothing,
     /// That there is none, where that is so.
     GoneIfNone,
     /// That there is none: all that was shown of it before is over.
     Gone,
+}
+
+impl Before {
+    /// As another home has numbered it.
+    pub(super) fn numbered(number: u8) -> Before {
+        let mut all = [Before::GoneIfNone, Before::Gone].into_iter();
+        all.find(|one| *one as u8 == number)
+            .unwrap_or(Before::Nothing)
+    }
 }
 
 fn show_gone(from: &Jid, viewer: &SessionHandle) {
@@ -67,16 +77,21 @@ impl Presence {
         while_current: Option<&SessionHandle>,
     ) {
         let Some(from) = stanza.from() else { return };
-        let mut unknown = Vec::new();
+        let (mut unknown, mut told) = (Vec::new(), Vec::new());
+        let is_current = |session: &SessionHandle| session.presence().as_ref() == Some(stanza);
         let subscribed = own.contacts.iter().filter(|contact| contact.state.from());
         for (number, contact) in subscribed.enumerate() {
             if number % CONTACTS_AT_ONCE == CONTACTS_AT_ONCE - 1 {
                 tokio::task::yield_now().await;
             }
-            if !own.blocks(&contact.jid.to_jid())
-                && !self.tell(&contact.jid, from, stanza, while_current)
-            {
-                unknown.push(&contact.jid);
+            let to = contact.jid.to_jid();
+            if own.blocks(&to) || !while_current.is_none_or(is_current) {
+                continue;
+            }
+            match self.ask_apart(&to, || Parcel::Presence(to.bare(), stanza.clone())) {
+                Some(answer) => told.push(answer),
+                None if self.tell(&contact.jid, from, stanza, while_current) => {}
+                None => unknown.push(&contact.jid),
             }
         }
         for contact in unknown {
@@ -85,11 +100,12 @@ impl Presence {
                 Err(error) => tracing::warn!(%error, "a contact is not told of a presence"),
             }
         }
+        handled(told).await;
     }
 
     /// To every available resource of an account that does not block the sender. False where
     /// that is not in memory.
-    fn tell(
+    pub(super) fn tell(
         &self,
         to: &BareJid,
         from: &Jid,
@@ -124,24 +140,39 @@ impl Presence {
 
     /// RFC 6121 §4.3: a resource that has come online is shown the presence of the account's
     /// other resources and of the contacts the account is subscribed to.
-    pub(super) async fn introduce(&self, viewer: &SessionHandle, own: &Own) {
+    pub(super) async fn introduce(&self, viewer: &Arc<SessionHandle>, own: &Own) {
         self.show_others_of_own(viewer);
-        let mut unknown = Vec::new();
+        let (mut unknown, mut asked) = (Vec::new(), Vec::new());
         let seen = own.contacts.iter().filter(|contact| contact.state.to());
         for (number, contact) in seen.enumerate() {
             if number % CONTACTS_AT_ONCE == CONTACTS_AT_ONCE - 1 {
+                handled(asked.drain(..)).await;
                 tokio::task::yield_now().await;
             }
-            if !self.show(&contact.jid, viewer, own, Before::Nothing) {
-                unknown.push(&contact.jid);
+            match self.show_apart(&contact.jid, viewer, Before::Nothing) {
+                Some(answer) => asked.push(answer),
+                None if self.show(&contact.jid, viewer, own, Before::Nothing) => {}
+                None => unknown.push(&contact.jid),
             }
             viewer.mailbox.taken().await;
         }
+        handled(asked).await;
         for contact in unknown {
             self.load_and_show(contact, viewer, own, Before::Nothing)
                 .await;
             viewer.mailbox.taken().await;
         }
+    }
+
+    /// Has the home of a contact show its presence, where that is another one.
+    fn show_apart(
+        &self,
+        contact: &BareJid,
+        viewer: &Arc<SessionHandle>,
+        before: Before,
+    ) -> Option<Answer> {
+        let show = || Parcel::Show(self.sessions.who(viewer), contact.clone(), before as u8);
+        self.ask_apart(&contact.to_jid(), show)
     }
 
     /// The presence of the account's other resources.
@@ -207,7 +238,9 @@ impl Presence {
                 if to.priority().is_none() {
                     break;
                 }
-                if !this.show(&contact.jid, &to, &own, gone_before) {
+                if let Some(asked) = this.show_apart(&contact.jid, &to, gone_before) {
+                    handled([asked]).await;
+                } else if !this.show(&contact.jid, &to, &own, gone_before) {
                     this.load_and_show(&contact.jid, &to, &own, gone_before)
                         .await;
                 }
@@ -216,7 +249,7 @@ impl Presence {
         });
     }
 
-    async fn load_and_show(
+    pub(super) async fn load_and_show(
         &self,
         contact: &BareJid,
         viewer: &SessionHandle,
@@ -231,7 +264,13 @@ impl Presence {
 
     /// Shows a contact's presence, where the contact's own roster lets it be seen. False where that is not in
     /// memory.
-    fn show(&self, contact: &BareJid, viewer: &SessionHandle, own: &Own, before: Before) -> bool {
+    pub(super) fn show(
+        &self,
+        contact: &BareJid,
+        viewer: &SessionHandle,
+        own: &Own,
+        before: Before,
+    ) -> bool {
         let viewer_jid = viewer.full.clone();
         if self.outside.has(&contact.to_jid()) {
             if before == Before::Gone {
@@ -291,13 +330,37 @@ impl Presence {
     }
 
     /// The presence of each available resource of `from`, to the available resources of `to`:
-    /// as it is, or, with `gone`, as unavailable.
-    pub(super) fn show_account(&self, from: &BareJid, to: &BareJid, gone: bool) {
+    /// as it is, or, with `gone`, as unavailable. `is_news`: because a subscription has changed.
+    pub(super) async fn shown_to(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
+        let shown = || Parcel::Shown {
+            from: from.clone(),
+            to: to.clone(),
+            gone,
+            is_news,
+        };
+        match self.ask_apart(&from.to_jid(), shown) {
+            Some(answer) => drop(answer.get().await),
+            None => self.shown_here(from, to, gone, is_news).await,
+        }
+    }
+
+    /// The same at the home of `from`.
+    pub async fn shown_here(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
+        handled(self.show_account(from, to, gone)).await;
+        for watcher in self.watchers().iter().filter(|_| is_news) {
+            watcher.subscription_changed(from, to, !gone).await;
+        }
+    }
+
+    fn show_account(&self, from: &BareJid, to: &BareJid, gone: bool) -> Vec<Answer> {
+        let (peers, mut told) = (&self.sessions.peers, Vec::new());
+        let apart = peers.apart(&to.to_jid());
         // The viewers are taken first: two entries are never locked at once.
-        let viewers: Vec<Arc<SessionHandle>> = self.sessions.of(to.as_str());
+        let mut viewers: Vec<Arc<SessionHandle>> = self.sessions.of(to.as_str());
+        viewers.retain(|_| apart.is_none());
         let is_outside = viewers.is_empty() && self.outside.has(&to.to_jid());
-        if viewers.is_empty() && !is_outside {
-            return;
+        if viewers.is_empty() && !is_outside && apart.is_none() {
+            return told;
         }
         self.sessions.with(from.as_str(), |entry| {
             let sessions = entry.map(|entry| entry.sessions.as_slice());
@@ -317,7 +380,11 @@ impl Presence {
                 for viewer in viewers.iter().filter(|v| v.priority().is_some()) {
                     push(viewer, presence.clone());
                 }
+                told.extend(
+                    apart.map(|slot| peers.ask(slot, &Parcel::Presence(to.clone(), presence))),
+                );
             }
         });
+        told
     }
 }

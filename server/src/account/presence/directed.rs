@@ -16,6 +16,7 @@ use crate::account::subscription::{Request, State};
 use crate::config::Config;
 use crate::destination::Destination;
 use crate::errors::storage_error;
+use crate::peers::{Parcel, handled};
 use crate::sessions::SessionHandle;
 use crate::sessions::elsewhere::Outbound;
 use crate::sessions::mailbox::Delivery;
@@ -41,7 +42,14 @@ impl Presence {
                 return Ok(());
             }
             PresenceType::Probe if !is_outside => {
-                return self.probe(config, from, stanza, to, &own).await;
+                let probe = || Parcel::Stanza(self.sessions.who(from), stanza.clone());
+                return match self.ask_apart(to, probe) {
+                    Some(answer) => {
+                        answer.get().await;
+                        Ok(())
+                    }
+                    None => self.probe(config, from, stanza, to, &own).await,
+                };
             }
             PresenceType::Available => {
                 let told_anyway =
@@ -61,8 +69,10 @@ impl Presence {
             _ => stanza.clone(),
         };
         let stamped = stamped.addressed(&from.full, to);
-        if is_outside {
+        if self.may_outlive(to) {
             self.records.note(from);
+        }
+        if is_outside {
             return self.outside.deliver(Outbound::fleeting(stamped));
         }
         self.deliver(to, &stamped).await;
@@ -86,10 +96,18 @@ impl Presence {
         if self.outside.has(to) {
             return self.outside.tell(stanza.rewrite().to(to.clone()).build());
         }
-        let here = self.sessions.with(to.bare_str(), |entry| entry.is_some());
-        if !here {
-            return;
+        match self.ask_apart(to, || Parcel::Directed(to.clone(), stanza.clone())) {
+            Some(answer) => handled([answer]).await,
+            None => self.deliver_here(to, stanza).await,
         }
+    }
+
+    /// The same at the home of the account.
+    pub async fn deliver_here(&self, to: &Jid, stanza: &Stanza) {
+        let here = self.sessions.with(to.bare_str(), |entry| entry.is_some());
+        let Some(from) = stanza.from().filter(|_| here) else {
+            return;
+        };
         let known = match self.facts.load(&to.bare()).await {
             Ok(known) => known,
             Err(error) => {
@@ -97,7 +115,7 @@ impl Presence {
                 return;
             }
         };
-        if refuses(known.as_deref(), &from) {
+        if refuses(known.as_deref(), from) {
             return;
         }
         let kind = stanza.presence_type();
@@ -111,7 +129,7 @@ impl Presence {
                 };
                 if gets {
                     if kind == Ok(PresenceType::Unavailable) {
-                        handle.remove_directed(&from);
+                        handle.remove_directed(from);
                     }
                     let _ = handle.mailbox.push(Delivery::direct(stanza.clone()));
                 }

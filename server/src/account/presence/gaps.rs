@@ -48,6 +48,8 @@ struct Gap {
 struct State {
     /// Domains of which it is not known yet who has to do with them.
     lost: HashSet<String>,
+    /// Whether that holds of all.
+    are_all_lost: bool,
     gaps: HashMap<String, Gap>,
     /// Those of `gaps` that nobody waits for yet.
     new: Vec<String>,
@@ -98,6 +100,12 @@ impl Presence {
         self.gaps.news.notify_one();
     }
 
+    /// The same of every server: the streams of an earlier run, or of another keeper, have ended.
+    pub fn gap_everywhere(&self) {
+        self.gaps.state.lock().are_all_lost = true;
+        self.gaps.news.notify_one();
+    }
+
     /// A presence of somebody here did not get there.
     pub fn not_told(&self, from: &Jid, to: &Jid) {
         for session in self.sessions.of(from.bare_str()) {
@@ -112,14 +120,15 @@ impl Presence {
         }
     }
 
-    /// Closes gaps as they come. Sessions of an earlier run have one with every server.
+    /// Closes gaps as they come.
     pub(super) async fn close_gaps(self: &Arc<Self>) {
         let mut waiting = JoinSet::new();
-        self.find_concerned(|_| true).await;
         loop {
             let lost = std::mem::take(&mut self.gaps.state.lock().lost);
-            if !lost.is_empty() {
-                self.find_concerned(|domain| lost.contains(domain)).await;
+            let are_all = std::mem::take(&mut self.gaps.state.lock().are_all_lost);
+            if are_all || !lost.is_empty() {
+                self.find_concerned(|domain| are_all || lost.contains(domain))
+                    .await;
             }
             for domain in std::mem::take(&mut self.gaps.state.lock().new) {
                 waiting.spawn(self.clone().close_gap(domain));

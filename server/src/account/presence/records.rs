@@ -1,7 +1,7 @@
 //! Session records: who is shown as available elsewhere. Contacts and rooms there outlive a crash of this server, so the next run
 //! tells them of people who do not come back.
 //!
-//! Only sessions that somebody elsewhere sees have a record, and nobody waits for it: it is written behind, as it is by then.
+//! In a cluster so do the contacts of other homes. Only sessions that such a one sees have a record, and nobody waits for it: it is written behind, as it is by then.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -13,7 +13,8 @@ use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::{Presence, unavailable_of};
-use crate::sessions::SessionHandle;
+use crate::peers::Parcel;
+use crate::sessions::{Entry, SessionHandle};
 
 /// Between two commits.
 const GATHER: Duration = Duration::from_millis(250);
@@ -45,21 +46,43 @@ impl Records {
 }
 
 impl Presence {
-    /// The records that earlier runs have left. To be read before any client comes: its own would take their place.
+    /// Whether somebody who is shown a presence may outlive this home, and does not find out by itself, as our rooms do.
+    pub(super) fn may_outlive(&self, to: &Jid) -> bool {
+        self.outside.has(to) || (self.sessions.peers.is_member() && !self.is_room(to))
+    }
+
+    /// A session has come from another home.
+    pub fn taken_up(&self, session: &SessionHandle) {
+        if self.sessions.peers.is_member() {
+            self.records.note(session);
+        }
+    }
+
+    /// The records that earlier homes have left of the accounts that are wanted, but for sessions that are here. To be read
+    /// before any client comes: its own would take their place.
     ///
     /// # Errors
     /// Storage's.
-    pub async fn left_records(&self) -> Result<Vec<SessionRecord>, eider_storage::Error> {
-        let mut all: Vec<SessionRecord> = Vec::new();
+    pub async fn left_records(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<Vec<SessionRecord>, eider_storage::Error> {
+        let (mut all, mut last) = (Vec::new(), None);
+        let is_here = |record: &SessionRecord| {
+            let is_here = |entry: Option<&mut Entry>| entry?.find(&record.resource).map(drop);
+            self.sessions.peers.is_member() && self.sessions.with(&record.bare, is_here).is_some()
+        };
         loop {
-            let page = self
-                .storage
-                .session_records(all.last(), PAGE as u32)
-                .await?;
+            let page = self.storage.session_records(last.as_ref(), PAGE as u32);
+            let page = page.await?;
             if page.is_empty() {
                 return Ok(all);
             }
-            all.extend(page);
+            last = page.last().cloned();
+            all.extend(
+                page.into_iter()
+                    .filter(|one| is_wanted(&one.bare) && !is_here(one)),
+            );
         }
     }
 
@@ -70,7 +93,7 @@ impl Presence {
             let changed: Vec<_> = self.records.changed.lock().drain().collect();
             for some in changed.chunks(PAGE) {
                 let (mut kept, mut removed) = (Vec::new(), Vec::new());
-                for (jid, account) in some {
+                for (jid, account) in some.iter().filter(|(jid, _)| self.is_served(jid)) {
                     match self.record_of(jid, *account) {
                         (record, true) => kept.push(record),
                         (record, false) => removed.push(record),
@@ -85,12 +108,18 @@ impl Presence {
         }
     }
 
+    /// Else its next home looks after its record.
+    fn is_served(&self, session: &Jid) -> bool {
+        let peers = &self.sessions.peers;
+        peers.serves(peers.slot(session.bare_str()))
+    }
+
     /// The record of a full JID as it is now, and whether anybody may see it.
     fn record_of(&self, jid: &Jid, account: AccountId) -> (SessionRecord, bool) {
         let session = jid.to_full().and_then(|full| self.sessions.find(&full));
         let session = session.filter(|session| session.account == Some(account));
         let directed = session.iter().flat_map(|session| session.directed());
-        let directed = directed.filter(|to| self.outside.has(to));
+        let directed = directed.filter(|to| self.may_outlive(to));
         let record = SessionRecord {
             account,
             resource: jid.resource().unwrap_or_default().to_owned(),
@@ -106,13 +135,16 @@ impl Presence {
     }
 
     /// Once clients have had their time to come back, whoever saw one that has not is told.
-    pub(super) async fn tell_of_left(&self, left: Vec<SessionRecord>) {
+    pub async fn tell_of_left(&self, left: Vec<SessionRecord>) {
         let seconds = self.config.borrow().federation.return_seconds;
         sleep(Duration::from_secs(seconds.into())).await;
         for record in left {
             let Ok(jid) = Jid::parse(&format!("{}/{}", record.bare, record.resource)) else {
                 continue;
             };
+            if !self.is_served(&jid) {
+                continue;
+            }
             let own = loop {
                 match self.stored(&jid.bare()).await {
                     Ok(own) => break own,
@@ -127,9 +159,12 @@ impl Presence {
             let contacts = own.contacts.iter().filter(|one| is_its && one.state.from());
             let contacts = contacts.map(|one| (one.jid.to_jid(), true));
             let directed = record.directed.iter().filter_map(|to| Jid::parse(to).ok());
+            let contacts = contacts.chain([(jid.bare().to_jid(), true)]);
             for (to, is_contact) in contacts.chain(directed.map(|to| (to, false))) {
-                if self.outside.has(&to) && !own.blocks(&to) {
-                    self.gaps.pace().await;
+                if self.may_outlive(&to) && !own.blocks(&to) {
+                    if self.outside.has(&to) || self.sessions.peers.is_busy() {
+                        self.gaps.pace().await;
+                    }
                     self.tell_if_gone(&jid, to, is_contact);
                 }
             }
@@ -144,9 +179,12 @@ impl Presence {
             let is_seen = session.is_some_and(|session| {
                 session.has_directed(to.bare_str()) || (is_contact && session.presence().is_some())
             });
-            if !is_seen {
-                self.outside
-                    .tell(unavailable_of(jid).rewrite().to(to).build());
+            let (peers, gone) = (&self.sessions.peers, unavailable_of(jid));
+            if !is_seen && self.outside.has(&to) {
+                self.outside.tell(gone.rewrite().to(to).build());
+            } else if !is_seen {
+                // Also where that is here: no two accounts are locked at once.
+                peers.send(peers.slot(to.bare_str()), &Parcel::Directed(to, gone), drop);
             }
         });
     }

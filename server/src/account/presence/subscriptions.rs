@@ -15,15 +15,15 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::blocking::blocked_error;
 use eider_xmpp::stanza::Stanza;
 
+use super::apart::Follows;
 use super::{Presence, push, refuses};
 use crate::account::roster::{Limits, Removal};
-use crate::account::subscription::{
-    Deliver, Entry, Inbound, Kept, Presence as Shown, Request, removal,
-};
+use crate::account::subscription::{Deliver, Entry, Kept, Presence as Shown, Request, removal};
 use crate::clock;
 use crate::config::Config;
 use crate::destination::Destination;
 use crate::errors::storage_error;
+use crate::peers::{Parcel, Reply};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Delivery;
 
@@ -61,15 +61,15 @@ impl Effects {
     /// What follows from a stanza of `from` that the account `to` has received. A reply of type
     /// subscribed comes before the presence it lets see, one of type unsubscribed after the
     /// unavailable presence.
-    fn follow(&mut self, from: &BareJid, to: &BareJid, decision: &Inbound) {
-        if decision.presence == Shown::Unavailable {
-            self.show(to, from, decision.presence);
+    fn follow(&mut self, from: &BareJid, to: &BareJid, (reply, shown): Follows) {
+        if shown == Shown::Unavailable {
+            self.show(to, from, shown);
         }
-        if let Some(reply) = decision.reply {
+        if let Some(reply) = reply {
             self.tell(to, from, reply);
         }
-        if decision.presence == Shown::Current {
-            self.show(to, from, decision.presence);
+        if shown == Shown::Current {
+            self.show(to, from, shown);
         }
     }
 
@@ -213,7 +213,7 @@ impl Presence {
         let received = self.receive(config, from, to, request, &stanza).await;
         if let Some(decision) = received.map_err(|error| error.to_error())? {
             let mut effects = Effects::default();
-            effects.follow(from, to, &decision);
+            effects.follow(from, to, decision);
             self.carry_out(config, effects).await;
         }
         Ok(())
@@ -235,12 +235,7 @@ impl Presence {
     pub async fn carry_out(self: &Arc<Self>, config: &Arc<Config>, mut effects: Effects) {
         while let Some(effect) = effects.0.pop_front() {
             match effect {
-                Effect::Shown { from, to, gone } => {
-                    self.show_account(&from, &to, gone);
-                    for watcher in self.watchers() {
-                        watcher.subscription_changed(&from, &to, !gone).await;
-                    }
-                }
+                Effect::Shown { from, to, gone } => self.shown_to(&from, &to, gone, true).await,
                 Effect::Told {
                     from,
                     to,
@@ -259,28 +254,50 @@ impl Presence {
                     request,
                     stanza,
                 } => {
-                    let received = self.receive(config, &from, &to, request, &stanza);
-                    match received.await {
-                        Ok(Some(decision)) => {
-                            effects.follow(&from, &to, &decision);
-                        }
-                        Ok(None) => {}
-                        Err(error) => tracing::warn!(%error, "a subscription stanza is lost"),
+                    let told = self.tell_account(config, (&from, &to), request, &stanza);
+                    if let Some(follows) = told.await {
+                        effects.follow(&from, &to, follows);
                     }
                 }
             }
         }
     }
 
+    /// Gives a subscription stanza to an account of ours, wherever its home is.
+    async fn tell_account(
+        &self,
+        config: &Arc<Config>,
+        (from, to): (&BareJid, &BareJid),
+        request: Request,
+        stanza: &Stanza,
+    ) -> Option<Follows> {
+        let peers = &self.sessions.peers;
+        let follows = match peers.enter(&to.to_jid()) {
+            Ok(_stay) => {
+                let received = self.receive(config, from, to, request, stanza).await;
+                received.map_err(|error| error.to_string())
+            }
+            Err(slot) => {
+                let answer = peers.ask(slot, &Parcel::Subscription(stanza.clone()));
+                let reply: Reply = answer.get().await;
+                reply.said().ok_or_else(|| "its home has failed".to_owned())
+            }
+        };
+        follows.unwrap_or_else(|error| {
+            tracing::warn!(error, "a subscription stanza is lost");
+            None
+        })
+    }
+
     /// RFC 6121 §A.3: a subscription stanza for an account of ours; `None` where it is ignored.
-    async fn receive(
+    pub(super) async fn receive(
         &self,
         config: &Arc<Config>,
         from: &BareJid,
         to: &BareJid,
         request: Request,
         stanza: &Stanza,
-    ) -> Result<Option<Inbound>, crate::account::roster::Error> {
+    ) -> Result<Option<Follows>, crate::account::roster::Error> {
         if !self.has_rosters(to) {
             return Ok(None);
         }
@@ -323,7 +340,7 @@ impl Presence {
         if let Some(pushed) = pushed {
             self.push_roster(to, &pushed);
         }
-        Ok(Some(decision))
+        Ok(Some((decision.reply, decision.presence)))
     }
 
     /// An account of ours is about to be removed: those who see its presence and those whose

@@ -38,7 +38,7 @@ async fn world() -> World {
     let created = storage.account_create("capulet.lit", "juliet", &nobody, Timestamp(0));
     let account = created.await.expect("a new account");
     World {
-        rosters: Rosters::new(storage, 100),
+        rosters: Rosters::new(storage, 100, Default::default()),
         account,
         directory,
     }

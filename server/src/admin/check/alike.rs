@@ -220,6 +220,7 @@ mod tests {
             ("example.org".to_owned(), certificate)
         });
         About {
+            part: None,
             version: version.to_owned(),
             configuration: [("limits", limits), ("hosts", "1")]
                 .map(|(name, digest)| (name.to_owned(), digest.to_owned()))
@@ -236,6 +237,8 @@ mod tests {
     /// What is found where the members `a` (which is asked), `b`, `c` say this.
     fn found(all: Vec<Option<About>>) -> Vec<String> {
         let member = |(name, about): (char, Option<About>)| ClusterMember {
+            slots: 0,
+            pinned: Vec::new(),
             member: name.to_string(),
             address: format!("{name}:1"),
             zone: String::new(),

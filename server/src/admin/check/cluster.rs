@@ -231,6 +231,8 @@ mod tests {
 
     fn member(name: &str, address: &str, up: bool) -> ClusterMember {
         ClusterMember {
+            slots: 0,
+            pinned: Vec::new(),
             member: name.to_owned(),
             address: address.to_owned(),
             zone: String::new(),

@@ -6,14 +6,11 @@ use std::sync::Arc;
 use eider_storage::{AccountId, SavedSession, Timestamp};
 
 use super::*;
-use crate::access::Policy;
 use crate::c2s::saved;
-use crate::metrics::Metrics;
-use crate::server::core::Core;
+use crate::server::core::{Core, Ground};
 use crate::sessions::mailbox::Queued;
 use crate::stream::Kick;
 use crate::stream::tests::client::{Client, HEADER, PASSWORD, Server};
-use crate::trace::Tracer;
 use crate::xep::stream_management::StreamManagement;
 
 type Tls = tokio_rustls::client::TlsStream<tokio::net::TcpStream>;
@@ -30,19 +27,12 @@ async fn log_in(server: &mut Server) -> (Client<Tls>, Authenticated) {
 }
 
 async fn core(server: &Server) -> Core {
-    let config = server.parts.config.clone();
-    let policy = Arc::new(Policy::new(&config.borrow()));
-    let storage = server.parts.storage.clone();
-    let metrics = Arc::new(Metrics::new());
-    let core = Core::build(
-        config,
-        storage,
-        None,
-        metrics,
-        Tracer::new(),
-        (server.parts.tls.clone(), policy),
-        Arc::default(),
-    );
+    let parts = &server.parts;
+    let core = Core::build(Ground::alone(
+        parts.config.clone(),
+        parts.storage.clone(),
+        parts.tls.clone(),
+    ));
     core.await.expect("a core over a new database")
 }
 
@@ -138,7 +128,7 @@ async fn who_logs_in_again_after_a_restart_is_seen_after_the_old_session_has_gon
     };
     let last_run = [
         saved("juliet@localhost/late", 10),
-        saved("juliet@localhost/back", 30),
+        saved("juliet@localhost/back", i64::MAX),
     ];
     let written = core.parts.storage.sessions_save(&last_run);
     written.await.expect("written");
@@ -146,7 +136,7 @@ async fn who_logs_in_again_after_a_restart_is_seen_after_the_old_session_has_gon
     let viewer = available("juliet@localhost/viewer", server.account);
     assert!(sessions.insert(&viewer, Acknowledged::default(), 9).is_ok());
 
-    let restored = core.restore_sessions(Timestamp(20)).await;
+    let restored = core.restore_sessions().await;
     assert_eq!(restored.expect("read"), 1);
     let again = available("juliet@localhost/late", server.account);
     while let Err(NoPlace::Taken(before)) = sessions.insert(&again, Acknowledged::default(), 9) {

@@ -72,6 +72,11 @@ impl Session {
 
     /// Into the write buffer and the queue of unacknowledged stanzas.
     pub(super) fn put(&mut self, mut delivery: Delivery) {
+        if let Some(room) = delivery.stanza.from().filter(|_| delivery.position > 0)
+            && !(self.handle).with_seats(|seats| seats.hear(room.bare_str(), delivery.position))
+        {
+            return;
+        }
         if delivery.stanza.is_error()
             && self.parts.config.borrow().compatibility.legacy_error_codes
             && let Some(with_code) = error_codes::with_code(&delivery.stanza)
@@ -167,6 +172,14 @@ impl Session {
     }
 
     pub(super) fn poll_write(&mut self, cx: &mut Context<'_>) -> Move {
+        match self.tell_mirror() {
+            true => Move::Some,
+            false => self.write(cx),
+        }
+    }
+
+    /// Writes what has gathered, all of which its mirror knows.
+    pub(super) fn write(&mut self, cx: &mut Context<'_>) -> Move {
         let Some(wire) = self.wire.as_mut() else {
             return Move::None;
         };

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use eider_xmpp::error::{StreamCondition, StreamError};
 use tokio::time::Instant;
@@ -14,6 +15,9 @@ use crate::sessions::control::Control;
 use crate::sessions::mailbox::{Delivery, Mail, Origin, Queued};
 use crate::stream::Kick;
 use crate::xep::stream_management::Sent;
+
+/// How long the client of a session that moves is kept waiting for that at most.
+const MOVE: Duration = Duration::from_secs(5);
 
 /// Why a session ended.
 #[derive(Debug, Clone)]
@@ -36,7 +40,7 @@ pub enum End {
     Overflow,
     /// Its host is not served any more.
     HostGone,
-    /// The server stops.
+    /// The server stops, or its slot goes to another.
     Drained,
 }
 
@@ -81,7 +85,12 @@ impl Session {
     pub(super) async fn finish(mut self: Box<Self>, end: End) {
         let resumable = self.sm.as_ref().is_some_and(|sm| sm.id.is_some());
         note_end(&self.parts, &self.handle, end.reason());
-        if matches!(end, End::Drained) && resumable && self.save().await {
+        let is_saved = matches!(end, End::Drained) && resumable && self.save().await;
+        self.end_mirror();
+        if is_saved {
+            if !self.parts.draining.is_cancelled() {
+                self.move_away().await;
+            }
             self.close_unfinished().await;
             self.handle.ended().cancel();
             return;
@@ -169,6 +178,23 @@ impl Session {
         }
     }
 
+    /// It is saved for the next home of its slot. Its client is cut off once that is known, so that it comes back there.
+    async fn move_away(&mut self) {
+        let (parts, handle) = (&self.parts, &self.handle);
+        if let Some(id) = self.sm.as_ref().and_then(|sm| sm.id.as_deref()) {
+            parts.resumables.remove(id);
+        }
+        if !handle.has_stream() {
+            parts.metrics.sessions_waiting.dec();
+        }
+        take_out(parts, handle);
+        handle.ended().cancel();
+        let peers = &parts.sessions.peers;
+        let slot = peers.slot(handle.bare.as_str());
+        let moved = peers.until(|view| peers.admits(slot) || !peers.is_own(view.home(slot)));
+        let _ = tokio::time::timeout(MOVE, moved).await;
+    }
+
     /// A last `<a/>`, then close_notify and FIN without a closing tag: clients keep their session.
     async fn close_unfinished(&mut self) {
         self.send_acknowledgement();
@@ -206,6 +232,15 @@ pub async fn after_panic(parts: &SessionParts, handle: &Arc<SessionHandle>) {
     handle.ended().cancel();
 }
 
+/// Takes a session out of its account; see [`Sessions::remove`](crate::sessions::Sessions::remove).
+fn take_out(parts: &SessionParts, handle: &SessionHandle) -> bool {
+    parts.sessions.remove(handle, |acknowledged| {
+        if let Some(account) = handle.account {
+            parts.writer.paid(account, acknowledged);
+        }
+    })
+}
+
 /// Unavailable to everyone who saw it, out of the account, then what becomes of each untaken stanza.
 async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut untaken: Vec<Delivery>) {
     if !handle.has_stream() {
@@ -222,12 +257,7 @@ async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut untaken: V
     metrics.refused_times("session_queue_bytes", refused);
     untaken.extend(stanzas.into_iter().filter_map(Queued::into_stanza));
     // What was not paid is owed again; without stream management that is what did not leave.
-    let is_settled = parts.sessions.remove(handle, |acknowledged| {
-        if let Some(account) = handle.account {
-            parts.writer.paid(account, acknowledged);
-        }
-    });
-    if is_settled {
+    if take_out(parts, handle) {
         parts.catch_up.settled(handle.bare.as_str());
     }
     for delivery in &untaken {

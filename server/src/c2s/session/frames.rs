@@ -28,7 +28,8 @@ impl Session {
         let mut moved = false;
         loop {
             // A client that does not read is not read either: each frame may ask for an answer.
-            let waits = self.draining || self.is_inbox_full() || self.is_congested();
+            let ends = self.draining || self.held.is_some();
+            let waits = ends || self.is_inbox_full() || self.is_congested();
             if waits || self.is_paused() {
                 break;
             }
@@ -191,6 +192,7 @@ impl Session {
                 if self.host_has(Feature::ClientState) {
                     self.client_state.deactivate();
                     self.handle.about.inactive.store(true, Ordering::Relaxed);
+                    self.parts.presence.asleep(&self.handle);
                 }
                 Move::Some
             }
@@ -295,6 +297,7 @@ impl Session {
             .resumable
             .store(id.is_some(), Ordering::Relaxed);
         self.sm = Some(Box::new(StreamManagement::new(id, resume)));
+        self.begin_mirror();
         Move::Some
     }
 
@@ -303,6 +306,9 @@ impl Session {
         if let Some(id) = id {
             enabled = enabled.with_attr("id", id).with_attr("resume", "true");
             enabled = enabled.with_attr("max", resume.as_secs().to_string());
+            // XEP-0198 §5: a client that comes back there needs no other member.
+            let location = self.parts.config.borrow().cluster.client_address.clone();
+            enabled = enabled.with_attr_opt("location", location);
         }
         if let Some(wire) = self.wire.as_mut() {
             wire.send(enabled.to_xml().as_bytes());
@@ -325,6 +331,7 @@ impl Session {
             tracing::debug!(jid = %self.handle.full, why, "waiting for the client to return");
             self.detach();
             self.wait();
+            self.parts.presence.asleep(&self.handle);
             return Move::Some;
         }
         self.wire = None;

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::{Move, Session};
 use crate::c2s::catch_up::{CatchUp, Owed, Page};
 use crate::sessions::control::Control;
-use crate::sessions::mailbox::{Delivery, Origin, Queued};
+use crate::sessions::mailbox::{Delivery, Queued};
 use crate::sessions::{Entry, SessionHandle};
 use crate::xep::pep::has_expired;
 
@@ -174,9 +174,8 @@ impl Session {
             self.pass_before(owed.position);
             let debt = Some(owed.position);
             self.pass(Delivery {
-                stanza: owed.stanza,
                 debt,
-                origin: Origin::Direct,
+                ..Delivery::direct(owed.stanza)
             });
         }
         self.request_acknowledgement();

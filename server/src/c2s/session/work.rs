@@ -28,6 +28,9 @@ impl Session {
             self.take_over();
             moved = true;
         }
+        if let Some(done) = self.held.as_mut().filter(|_| self.inbox.is_empty()) {
+            drop(done.take());
+        }
         if self.inbox.is_empty() && self.draining {
             return Move::End(End::Drained);
         }
@@ -55,7 +58,7 @@ impl Session {
 
     /// Whether its stream is about to go: what has begun has to come to its end, whatever the client takes.
     pub(super) fn hurries(&self) -> bool {
-        self.draining || self.pending_resume.is_some() || self.wire.is_none()
+        self.draining || self.held.is_some() || self.pending_resume.is_some() || self.wire.is_none()
     }
 
     /// Routes every item whose turn to begin has come. Over the bound, requests are refused.

@@ -40,7 +40,6 @@ impl Runs for Members {
 /// What the last looks at a run have shown.
 #[derive(Clone, Copy)]
 pub(super) struct Unheard {
-    run: Incarnation,
     /// The database has heard nothing of it since then. A home asks it each second how it is.
     since: Instant,
     /// It has had no connection since then.
@@ -49,7 +48,7 @@ pub(super) struct Unheard {
 
 impl Homes {
     /// Whether the home has lost the database for good, though its link is up: others reach that, and it does not.
-    pub(super) async fn is_cut_off(&self, run: Incarnation) -> bool {
+    pub(in crate::cluster) async fn is_cut_off(&self, run: Incarnation) -> bool {
         let unheard = self.unheard(run).await;
         unheard.is_some_and(|unheard| unheard.since.elapsed() >= CUT_OFF)
     }
@@ -57,7 +56,7 @@ impl Homes {
     /// Whether a run that nobody has declared dead has surely ended: its link is closed, and the database has no
     /// connection of it any more, which a process cannot keep from ending. One that is only cut off from both cannot
     /// serve either. A machine that is gone without a word is found by its lease.
-    pub(super) async fn has_ended(&self, run: Incarnation) -> bool {
+    pub(in crate::cluster) async fn has_ended(&self, run: Incarnation) -> bool {
         if !self.linked.lock().contains(&run) {
             return false;
         }
@@ -70,7 +69,7 @@ impl Homes {
         let asked = timeout(TURN, self.runs.silence(self.run(run))).await;
         let now = Instant::now();
         let mut unheard = self.unheard.lock();
-        let before = unheard.filter(|before| before.run == run);
+        let before = unheard.get(&run).copied();
         let (since, gone) = match asked {
             Ok(Ok(Some(silence))) => (now.checked_sub(silence).unwrap_or(now), None),
             // One that is cut off keeps its connections until the system gives them up.
@@ -79,12 +78,17 @@ impl Homes {
                 before.and_then(|before| before.gone).or(Some(now)),
             ),
             _ => {
-                *unheard = None;
+                unheard.remove(&run);
                 return None;
             }
         };
-        *unheard = Some(Unheard { run, since, gone });
-        *unheard
+        unheard.insert(run, Unheard { since, gone });
+        Some(Unheard { since, gone })
+    }
+
+    /// Has the database refuse a run for good.
+    pub(in crate::cluster) async fn fence(&self, run: u64) -> Result<(), Error> {
+        self.runs.kill(self.run(Incarnation(run))).await
     }
 
     fn run(&self, incarnation: Incarnation) -> Run {

@@ -113,7 +113,8 @@ impl Task {
         match first {
             Ok(first) => {
                 self.shared.metrics.resends_recognised.inc();
-                if let Some(told) = first {
+                // Who has come back hears it in its place.
+                if let Some(told) = first.filter(|_| !self.is_back(&ask.from)) {
                     here::answer(&ask.from, told);
                 }
             }

@@ -13,8 +13,8 @@ use super::here;
 use super::room::{Effects, Event, Room};
 use super::service::{Rooms, Shared};
 use super::task::{Job, Known, Task, What};
-use crate::ban_lists::{BanLists, Hashes, Source, has};
-use crate::component::ban_lists::{Bans, Follower};
+use crate::ban_lists::{BanLists, Hashes, News, Source, has, restored};
+use crate::component::ban_lists::{Bans, Follower, entries_max};
 
 /// Rooms that are told of new entries at once.
 const ROOMS_AT_ONCE: usize = 16;
@@ -39,10 +39,33 @@ impl Rooms {
             routes: Arc::downgrade(&routes),
             outside: shared.outside.clone(),
             metrics: shared.metrics.clone(),
+            peers: shared.sessions.peers.clone(),
             closing: shared.closing.clone(),
             tasks: shared.tasks.clone(),
         };
         Arc::new(follower).start().await;
+    }
+
+    /// See [`Parcel::BanList`](crate::peers::Parcel::BanList).
+    pub async fn ban_list_news(
+        &self,
+        (reader, name): (&str, &str),
+        (added, gone): (&[u8], &[u8]),
+        is_purged: bool,
+    ) {
+        let Some(list) = Source::new(reader, name) else {
+            return;
+        };
+        let news = News {
+            added: restored(added),
+            gone: restored(gone),
+            is_purged,
+        };
+        let max = entries_max(&self.0.config.borrow(), &list);
+        let new = self.0.ban_lists.change(&list, news, max);
+        if !new.is_empty() {
+            Outside(self.0.clone()).banned(&list, new).await;
+        }
     }
 }
 
@@ -53,7 +76,7 @@ struct Outside(Arc<Shared>);
 impl Bans for Outside {
     async fn banned(&self, list: &Source, new: Hashes) {
         let (new, name): (_, Arc<str>) = (Arc::new(new), list.name().into());
-        let rooms = self.0.loaded(list.reader.as_str());
+        let rooms = self.0.loaded(|room| room.domain() == list.reader.as_str());
         stream::iter(rooms)
             .for_each_concurrent(ROOMS_AT_ONCE, |room| {
                 let what = What::Event(Event::Banned(new.clone(), name.clone()));

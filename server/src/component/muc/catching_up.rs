@@ -83,7 +83,9 @@ impl Task {
             (Hearing::Live, Some(refused)) => self.fall_behind(&to, before, refused),
             (Hearing::Dozing(step), _) if here::wakes(frame) => {
                 let heard = Heard { step, ..before };
-                let told = self.tell_news(&to, heard, Some(stanza)).await;
+                let told = self
+                    .tell_news(&to, heard, Some((stanza, frame.position)))
+                    .await;
                 if told == Told::Nothing || (told == Told::Part && is_lost) {
                     return self.apply(Event::Lost(to));
                 }
@@ -91,6 +93,20 @@ impl Task {
             _ => {}
         }
         Effects::default()
+    }
+
+    /// Does what concerns the hearing of clients alone.
+    pub(super) async fn tell_client(&mut self, what: What) -> Effects {
+        match what {
+            What::Awake(client) => self.wake(&client).await,
+            What::Read(client, lacked) => self.tell_read(&client, lacked).await,
+            What::Back(client, address, position) => {
+                here::note_blocks(&self.shared.facts, &client).await;
+                self.come_back(&client, &address, position)
+            }
+            What::Absent => self.give_up_absent(),
+            What::Event(_) | What::Again(..) | What::Close => Effects::default(),
+        }
     }
 
     /// A client is awake again. One that believes to be inside and is not learns it.
@@ -123,16 +139,12 @@ impl Task {
     }
 
     /// The room cannot be read now.
-    pub(super) fn wake_later(&self, client: Arc<SessionHandle>) {
+    pub(super) fn later(&self, what: What) {
         let (shared, jid) = (self.shared.clone(), self.jid.clone());
         tokio::spawn(async move {
             let pause = tokio::time::sleep(RETRY);
             if shared.closing.run_until_cancelled(pause).await.is_some() {
-                let job = Job {
-                    what: What::Awake(client),
-                    done: None,
-                };
-                shared.tell(&jid, job).await;
+                shared.tell(&jid, Job { what, done: None }).await;
             }
         });
     }
@@ -142,7 +154,7 @@ impl Task {
         &mut self,
         to: &Arc<SessionHandle>,
         mut heard: Heard,
-        then: Option<Stanza>,
+        then: Option<(Stanza, i64)>,
     ) -> Told {
         let known = self
             .room()
@@ -151,7 +163,8 @@ impl Task {
             return Told::Nothing;
         };
         let then = then.map(|stanza| (now.step, stanza));
-        for (step, stanza) in news.into_iter().chain(then) {
+        let news = news.into_iter().map(|(step, stanza)| (step, (stanza, 0)));
+        for (step, stanza) in news.chain(then) {
             if let Err(refused) = here::tell_one(to, stanza, &self.shared.facts).await {
                 self.fall_behind(to, heard, refused);
                 return Told::Part;
@@ -191,6 +204,9 @@ impl Task {
     fn fall_behind(&mut self, to: &Arc<SessionHandle>, heard: Heard, refused: Refused) {
         if refused == Refused::Closed {
             self.lose(to);
+        }
+        if to.mailbox.lost_since().is_some() {
+            self.await_absent();
         }
         if let Some(room) = self.room() {
             room.hear(to.key, Hearing::Behind(heard));
@@ -246,7 +262,7 @@ impl Task {
         let mut refused = None;
         for row in lacked.rows.iter().filter(|row| row.pos.0 > had) {
             let told = match room.told_later(row) {
-                Some(stanza) => here::tell_one(to, stanza, &self.shared.facts).await,
+                Some(stanza) => here::tell_one(to, (stanza, row.pos.0), &self.shared.facts).await,
                 None => Ok(()),
             };
             refused = told.err();
@@ -257,7 +273,7 @@ impl Task {
         }
         if refused.is_none() && heard.position >= room.now().position {
             // How it is seen itself may have changed too.
-            let own = room.own_presence(to.key);
+            let own = room.own_presence(to.key).map(|own| (own, 0));
             return match self.tell_news(to, heard, own).await {
                 Told::Nothing => self.apply(Event::Lost(to.clone())),
                 Told::Part | Told::All => Effects::default(),

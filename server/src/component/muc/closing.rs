@@ -1,14 +1,18 @@
 //! The end of what a room's task has in memory, and what is known of it when it is loaded again: after a panic, a change whose outcome
 //! is unknown, or the next start of the server.
 
+use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use eider_storage::{AccountId, Position, RoomOccupant};
+use eider_xmpp::jid::Jid;
 
 use super::change::Change;
 use super::hearing::{Heard, Hearing};
 use super::room::Room;
 use super::task::{Known, Task};
+use crate::sessions::SessionHandle;
 
 /// How often and after what time a write is tried again.
 const TRIES: u32 = 20;
@@ -22,10 +26,16 @@ pub(super) struct Inside {
     pub occupants: Vec<RoomOccupant>,
 }
 
+fn sessions(room: &Room) -> HashMap<Jid, Arc<SessionHandle>> {
+    let handles = room.occupants().clients().map(|(_, client)| &client.handle);
+    handles.map(|one| (one.full.clone(), one.clone())).collect()
+}
+
 impl Task {
     /// What is in memory is not believed any more.
     pub(super) fn give_up(&mut self) {
         if let Known::Room(room) = &self.known {
+            self.given_up = sessions(room);
             // Who had heard it before the panic hears it again; nobody never.
             let heard = self.telling.take().unwrap_or(room.now());
             self.known = Known::Unread(Some(Inside::of(room, heard)));
@@ -38,6 +48,7 @@ impl Task {
         let Known::Room(room) = &self.known else {
             return;
         };
+        self.given_up = sessions(room);
         let mut inside = Inside::of(room, room.now());
         if let Change::Set(_, affiliations) = change {
             for who in &mut inside.occupants {
@@ -66,12 +77,14 @@ impl Task {
             let Some(job) = job else { break };
             self.work(job).await;
         }
+        let is_noted = self.note_visitors_at.is_some();
         let inside = match self.known {
             Known::Room(room) => Some(Inside::of(&room, room.now())),
             Known::Unread(inside) => inside,
             Known::Nothing(_) => None,
         };
-        let Some(Inside { room, occupants }) = inside.filter(|one| !one.occupants.is_empty())
+        let Some(Inside { room, occupants }) =
+            inside.filter(|one| is_noted || !one.occupants.is_empty())
         else {
             return;
         };
@@ -92,8 +105,17 @@ impl Task {
 impl Inside {
     /// `now`: how far those are who hear all as it happens.
     pub(super) fn of(room: &Room, now: Heard) -> Inside {
+        let clients = Inside::clients(room, now).chain(room.gone_unheard());
+        Inside {
+            room: room.id(),
+            occupants: clients.chain(room.granted()).collect(),
+        }
+    }
+
+    /// Of that, the clients that are inside.
+    pub(super) fn clients(room: &Room, now: Heard) -> impl Iterator<Item = RoomOccupant> {
         let clients = room.occupants().clients();
-        let stored = clients.map(|(occupant, client)| RoomOccupant {
+        clients.map(move |(occupant, client)| RoomOccupant {
             jid: client.handle.full.as_str().to_owned(),
             nick: occupant.nick().to_owned(),
             role: occupant.role.as_str().to_owned(),
@@ -103,13 +125,6 @@ impl Inside {
                 Hearing::Live | Hearing::Dozing(_) => now.position,
             }),
             live: client.hearing == Hearing::Live,
-        });
-        Inside {
-            room: room.id(),
-            occupants: stored
-                .chain(room.gone_unheard())
-                .chain(room.granted())
-                .collect(),
-        }
+        })
     }
 }

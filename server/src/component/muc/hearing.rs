@@ -56,6 +56,8 @@ pub struct Notes {
     /// The newest step of which there is no note any more.
     forgotten: u64,
     kept: VecDeque<Note>,
+    /// The steps at the last two marks.
+    marks: [u64; 2],
 }
 
 impl Notes {
@@ -65,6 +67,16 @@ impl Notes {
             now: Heard { position, step: 0 },
             ..Notes::default()
         }
+    }
+
+    /// Some time has passed.
+    pub fn mark(&mut self) {
+        self.marks = [self.marks[1], self.now.step];
+    }
+
+    /// A step of some time ago: what was told before it has arrived.
+    pub fn lately(&self) -> u64 {
+        self.marks[0].max(self.forgotten)
     }
 
     fn keep(&mut self, note: Note) {
@@ -183,6 +195,14 @@ impl Room {
         let mut clients = occupant.clients.iter();
         let client = clients.find(|one| one.handle.key == session)?;
         Some(client.hearing)
+    }
+
+    /// Up to where a client has been given the archive.
+    pub fn position_of(&self, session: u64) -> i64 {
+        match self.hearing(session) {
+            Some(Hearing::Behind(heard)) => heard.position,
+            _ => self.notes.now.position,
+        }
     }
 
     /// Notes how it is from now on.

@@ -48,7 +48,7 @@ pub fn send(to: &Arc<SessionHandle>, stanza: Stanza) -> Result<(), Refused> {
         // Never too much: before it the client has asked to be let in. It stands before what is heard after entering anew.
         Delivery::answer(stanza)
     } else {
-        Delivery::room(stanza)
+        Delivery::room(stanza, 0)
     };
     to.mailbox.push(delivery)
 }
@@ -111,7 +111,11 @@ pub async fn tell(
             continue;
         }
         let is_live = client.hearing == Hearing::Live && (wakes || handle.is_awake());
-        let pushed = is_live.then(|| handle.mailbox.push(Delivery::room(stanza.clone())));
+        let pushed = is_live.then(|| {
+            handle
+                .mailbox
+                .push(Delivery::room(stanza.clone(), frame.position))
+        });
         if let Some(Ok(())) = pushed {
             told += 1;
             fault::reached(Point::RoomHalfTold);
@@ -133,13 +137,13 @@ pub async fn tell(
 /// It had no room for it.
 pub async fn tell_one(
     to: &Arc<SessionHandle>,
-    stanza: Stanza,
+    (stanza, position): (Stanza, i64),
     facts: &AccountFacts,
 ) -> Result<(), Refused> {
     if to.may_block() && blocks(facts, to, &stanza).await {
         return Ok(());
     }
-    to.mailbox.push(Delivery::room(stanza))
+    to.mailbox.push(Delivery::room(stanza, position))
 }
 
 async fn blocks(facts: &AccountFacts, handle: &SessionHandle, stanza: &Stanza) -> bool {

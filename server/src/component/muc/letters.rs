@@ -68,7 +68,7 @@ async fn post(shared: &Shared, letter: Letter) {
             .own
             .filter(|own| !own.rows.is_empty() || own.carbons.sent);
         if let Some(own) = kept {
-            let _ = shared.post.commit(*own).await;
+            shared.post.keep_own(*own).await;
         }
         return;
     };

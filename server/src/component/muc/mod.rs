@@ -30,12 +30,15 @@ mod orders;
 mod owner;
 mod pace;
 mod presence;
+mod reach;
 mod requests;
+mod returning;
 mod role;
 mod room;
 mod search;
 mod service;
 mod slow_mode;
+mod storing;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -43,6 +46,7 @@ mod visitors;
 
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 
+pub use here::is_farewell;
 pub use orders::change_stored;
 pub use service::{Rooms, RoomsParts, name_of, settings_of_command};
 

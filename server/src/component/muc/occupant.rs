@@ -25,6 +25,8 @@ pub struct Client {
     pub presence: Bytes,
     /// How far it has been told what happens.
     pub hearing: Hearing,
+    /// Whether its session has come back from another home, or the room has: it has missed nothing.
+    pub is_back: bool,
 }
 
 impl Client {
@@ -253,13 +255,37 @@ impl Occupants {
         self.by_session.insert(client.handle.key, key.to_owned());
         if let Some(occupant) = self.by_nick.get_mut(key) {
             let same = |other: &Client| other.handle.key == client.handle.key;
-            occupant.clients.retain(|other| !same(other));
+            // Its client has come anew, where it could not take its session up.
+            let is_over = |other: &Client| {
+                other.handle.full == client.handle.full
+                    && other.handle.mailbox.lost_since().is_some()
+            };
+            for over in occupant
+                .clients
+                .iter()
+                .filter(|other| is_over(other) && !same(other))
+            {
+                self.by_session.remove(&over.handle.key);
+            }
+            occupant
+                .clients
+                .retain(|other| !same(other) && !is_over(other));
             occupant.clients.push(client);
             occupant.renew();
             return false;
         }
         self.by_nick.insert(key.to_owned(), Box::new(new(client)));
         true
+    }
+
+    /// A session takes the place of the client of its full JID by this nick; how that was told things.
+    pub fn replace(&mut self, key: &str, session: &Arc<SessionHandle>) -> Option<Hearing> {
+        let mut clients = self.by_nick.get_mut(key)?.clients.iter_mut();
+        let client = clients.find(|client| client.handle.full == session.full)?;
+        self.by_session.remove(&client.handle.key);
+        self.by_session.insert(session.key, key.to_owned());
+        (client.handle, client.is_back) = (session.clone(), true);
+        Some(client.hearing)
     }
 
     /// A client leaves.

@@ -1,6 +1,6 @@
 //! How a room comes into memory: from storage with who was inside, or because somebody makes it (XEP-0045 §10.1).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use eider_storage::{ArchiveFilter, Direction, PageRequest, RoomFound, RoomGone, RoomOccupant};
@@ -23,6 +23,7 @@ use crate::clock;
 use crate::errors::storage_error;
 use crate::fault::{self, Point};
 use crate::sessions::SessionHandle;
+use crate::sessions::guests::absent;
 
 /// Accounts of occupants that are read at once.
 const READ_AT_ONCE: usize = 16;
@@ -77,13 +78,19 @@ impl Task {
         self.noted_roles.clear();
         let clients = room.occupants().clients();
         let clients: Vec<_> = clients.map(|(_, client)| client.handle.clone()).collect();
+        let (absent, clients): (Vec<_>, Vec<_>) =
+            (clients.into_iter()).partition(|client| client.mailbox.lost_since().is_some());
+        if !absent.is_empty() {
+            self.await_absent();
+        }
+        self.given_up = HashMap::new();
         let facts = &self.shared.facts;
         stream::iter(&clients)
             .for_each_concurrent(READ_AT_ONCE, |client| here::note_blocks(facts, client))
             .await;
         fault::reached(Point::RoomLoaded);
         self.known = Known::Room(Box::new(room));
-        if clients.iter().any(|client| self.is_visitor(client)) {
+        if !absent.is_empty() || clients.iter().any(|client| self.is_noted(client)) {
             self.visitors_changed();
         }
         Ok(news)
@@ -139,6 +146,8 @@ impl Task {
             }
         }
         room.keep_own_words();
+        room.notes.mark();
+        room.notes.mark();
         let now = room.now();
         for (client, was) in back {
             let heard = Heard {
@@ -146,7 +155,12 @@ impl Task {
                 step: if was.live { now.step } else { 0 },
             };
             let is_waiting = !was.live && client.is_awake();
-            if heard.position < now.position || is_waiting {
+            if let Some(address) = room.occupants.of(client.key).map(|one| one.jid.to_jid()) {
+                self.seat(&client, &address, heard.position);
+            }
+            if client.mailbox.lost_since().is_some() {
+                room.hear(client.key, Hearing::Behind(heard));
+            } else if heard.position < now.position || is_waiting {
                 room.hear(client.key, Hearing::Behind(heard));
                 news.0.push(Effect::Read(client, heard));
             } else if !was.live {
@@ -168,9 +182,19 @@ impl Task {
         if self.shared.outside.has(&full.to_jid()) {
             return Some(self.shared.outside.visitor(&full.to_jid()));
         }
-        let handle = self.shared.sessions.find(&full)?;
-        let is_inside = handle.has_directed(self.jid.as_str()) || leaver == Some(handle.key);
-        is_inside.then_some(handle)
+        let (sessions, room) = (&self.shared.sessions, self.jid.as_str());
+        let known = self
+            .given_up
+            .get(&full.to_jid())
+            .filter(|one| one.mailbox.home().is_some());
+        let here = sessions.find(&full).filter(|handle| {
+            // One that has a seat says by itself how far it has heard, where the room comes from another home.
+            let is_told = self.given_up.is_empty() && handle.is_seated(room);
+            (handle.has_directed(room) || leaver == Some(handle.key)) && !is_told
+        });
+        let may_come = sessions.peers.is_member() && !was.presence.is_empty();
+        let absent = || may_come.then(|| Arc::new(absent(full.to_jid())));
+        known.cloned().or(here).or_else(absent)
     }
 
     fn tell_outside(&self, handle: &Arc<SessionHandle>, was: &RoomOccupant, news: &mut Effects) {

@@ -148,6 +148,7 @@ impl Room {
             // What was made of another stanza has room for what was left out of that.
             presence: Bytes::copy_from_slice(said.rewrite().from(from).build().as_bytes()),
             hearing: Hearing::Live,
+            is_back: false,
         };
         self.occupants.enter(key, client, |client| Occupant {
             jid,

@@ -326,6 +326,7 @@ impl Room {
             self.rested_at = now;
             self.granted.forget_if_over(now);
             self.occupants.rest();
+            self.notes.mark();
         }
         out
     }

@@ -13,7 +13,6 @@ use eider_xmpp::payload::disco::{Identity, Info, Item, items};
 use eider_xmpp::payload::rsm;
 use eider_xmpp::stanza::{Stanza, error_reply, iq_result};
 use foldhash::fast::RandomState;
-use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -29,7 +28,7 @@ use crate::account::delivery::LocalDelivery;
 use crate::account::facts::AccountFacts;
 use crate::account::message::Message;
 use crate::account::outside::Outside;
-use crate::account::presence::{RoomOrder, RoomPresence};
+use crate::account::presence::RoomPresence;
 use crate::account::roster::Rosters;
 use crate::account::stanza_ids::StanzaIds;
 use crate::account::writer::{Stored, Writer};
@@ -132,6 +131,7 @@ impl Rooms {
             rosters,
             delivery,
             writer,
+            peers: sessions.peers.clone(),
         };
         Rooms(Arc::new(Shared {
             archives: Archives::new(storage.clone(), facts.clone(), ids.clone()),
@@ -211,10 +211,11 @@ impl Rooms {
         }
     }
 
-    /// Waits until a room takes something.
-    pub async fn wait(&self, room: &BareJid) {
+    /// Waits until a room takes something; false where it is not served here any more.
+    pub async fn wait(&self, room: &BareJid) -> bool {
         let way = self.0.way(room);
         drop(way.reserve().await);
+        self.0.is_served(room)
     }
 
     /// An iq for a room or an occupant; done once it is answered or passed on.
@@ -224,7 +225,7 @@ impl Rooms {
         let _ = answer.await;
     }
 
-    async fn ask(
+    pub(super) async fn ask(
         &self,
         from: &Arc<SessionHandle>,
         stanza: Stanza,
@@ -290,59 +291,6 @@ impl Rooms {
     }
 }
 
-impl RoomPresence for Weak<Shared> {
-    fn presence<'a>(&'a self, from: &'a Arc<SessionHandle>, stanza: Stanza) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
-            if let Some(shared) = self.upgrade() {
-                let enters = stanza.has("x", ns::MUC);
-                let (done, answer) = oneshot::channel();
-                Rooms(shared).ask(from, stanza, Some(done)).await;
-                if enters {
-                    // It is told much: the next time only once it has taken that.
-                    let _ = answer.await;
-                    from.mailbox.taken().await;
-                }
-            }
-        })
-    }
-
-    fn awake<'a>(&'a self, client: &'a Arc<SessionHandle>, room: &'a BareJid) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
-            if let Some(shared) = self.upgrade() {
-                let what = What::Awake(client.clone());
-                shared.tell(room, Job { what, done: None }).await;
-            }
-        })
-    }
-
-    fn account_gone<'a>(&'a self, account: &'a BareJid) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
-            let Some(shared) = self.upgrade() else {
-                return;
-            };
-            let rooms: Vec<BareJid> = shared.rooms.lock().keys().cloned().collect();
-            for room in rooms {
-                let what = What::Event(Event::AccountGone(account.clone()));
-                shared.tell(&room, Job { what, done: None }).await;
-            }
-        })
-    }
-
-    fn order<'a>(&'a self, room: &'a BareJid, order: RoomOrder) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
-            let (done, answer) = oneshot::channel();
-            let job = Job {
-                what: What::Event(Event::Ordered(order)),
-                done: Some(done),
-            };
-            if let Some(shared) = self.upgrade() {
-                shared.tell(room, job).await;
-                let _ = answer.await;
-            }
-        })
-    }
-}
-
 /// What the owners of a stored room call it.
 pub fn name_of(settings: &RoomSettings) -> String {
     let config: Option<RoomConfig> = serde_json::from_slice(&settings.config).ok();
@@ -361,6 +309,20 @@ pub fn settings_of_command(archived: bool) -> RoomSettings {
 }
 
 impl Shared {
+    fn is_served(&self, room: &BareJid) -> bool {
+        let peers = &self.sessions.peers;
+        // What is said to the service as if it were a room is refused anywhere.
+        let is_here = room.localpart().is_none() || peers.serves(peers.slot(room.as_str()));
+        is_here && !self.closing.is_cancelled()
+    }
+
+    /// Takes the ways to some rooms away.
+    pub(super) fn take_ways(&self, is_taken: impl Fn(&BareJid) -> bool) -> Vec<mpsc::Sender<Job>> {
+        let mut rooms = self.rooms.lock();
+        let taken = rooms.extract_if(|room, _| is_taken(room));
+        taken.map(|(_, way)| way).collect()
+    }
+
     /// The way to a room, whose task is started where there is none.
     fn way(self: &Arc<Self>, room: &BareJid) -> mpsc::Sender<Job> {
         let mut rooms = self.rooms.lock();
@@ -368,7 +330,7 @@ impl Shared {
             return way.clone();
         }
         let (way, jobs) = mpsc::channel(JOBS_MAX);
-        if !self.closing.is_cancelled() {
+        if self.is_served(room) {
             rooms.insert(room.clone(), way.clone());
             let (shared, jid) = (self.clone(), room.clone());
             let task = Task::new(shared.clone(), jid.clone(), jobs);
@@ -382,7 +344,7 @@ impl Shared {
     }
 
     pub(super) async fn tell(self: &Arc<Self>, room: &BareJid, mut job: Job) {
-        while !self.closing.is_cancelled() {
+        while self.is_served(room) {
             match self.way(room).send(job).await {
                 Ok(()) => return,
                 // It was idle, and has just ended.
@@ -421,10 +383,10 @@ impl Shared {
         self.routes.get().and_then(Weak::upgrade)
     }
 
-    /// Rooms of a service that are in memory.
-    pub(super) fn loaded(&self, service: &str) -> Vec<BareJid> {
+    /// Some of the rooms that are in memory.
+    pub(super) fn loaded(&self, is_wanted: impl Fn(&BareJid) -> bool) -> Vec<BareJid> {
         let rooms = self.rooms.lock();
-        let rooms = rooms.keys().filter(|room| room.domain() == service);
+        let rooms = rooms.keys().filter(|room| is_wanted(room));
         rooms.cloned().collect()
     }
 

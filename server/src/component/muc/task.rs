@@ -7,11 +7,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_storage::{Keep, RoomGone, RoomOccupant};
+use eider_storage::{RoomGone, RoomOccupant};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot};
@@ -19,7 +18,6 @@ use tokio::time::{Instant, sleep_until};
 
 use super::again::{Earlier, Sayer, sayer};
 use super::catching_up::Lacked;
-use super::change::{Change, Lasting};
 use super::closing::Inside;
 use super::hearing::Heard;
 use super::here;
@@ -27,12 +25,11 @@ use super::letters::Post;
 use super::moderation::Burial;
 use super::room::{Ask, Effect, Effects, Event, Frame, Room};
 use super::service::Shared;
-use crate::account::message::{Message, Row};
-use crate::account::writer::{SERVICE_WEIGHT, Stored};
+use crate::account::message::Message;
+use crate::account::writer::Stored;
 use crate::clock;
 use crate::config::ConfigWatch;
 use crate::errors::storage_error;
-use crate::fault::{self, Point};
 use crate::sessions::SessionHandle;
 use crate::sessions::resumable::Lineage;
 
@@ -44,8 +41,6 @@ const PAUSE: Duration = Duration::from_secs(30);
 const SENT_AGAIN: Duration = Duration::from_secs(5 * 60);
 /// Messages after which a room without an archive deletes what nobody is shown any more.
 const TRIM_AFTER: u32 = 100;
-/// Rows deleted in one step.
-const TRIM_ROWS: u32 = 500;
 
 /// What reaches a room's task.
 pub enum What {
@@ -57,6 +52,12 @@ pub enum What {
     Awake(Arc<SessionHandle>),
     /// What a client lacks, as it was read from the archive.
     Read(Arc<SessionHandle>, Lacked),
+    /// A session is inside by this address and has heard up to this position: see `returning`.
+    Back(Arc<SessionHandle>, Jid, i64),
+    /// The time of some who have not come back may be over.
+    Absent,
+    /// Its slot goes to another home.
+    Close,
 }
 
 /// The same, and who waits for it.
@@ -72,7 +73,7 @@ pub(super) struct Committing {
     pub(super) answer: oneshot::Receiver<Stored>,
     pub(super) stanza: Stanza,
     pub(super) burial: Burial,
-    done: Option<oneshot::Sender<Stored>>,
+    pub(super) done: Option<oneshot::Sender<Stored>>,
 }
 
 /// What is known of the address.
@@ -97,7 +98,8 @@ enum Next {
 enum Step {
     On,
     End,
-    Close,
+    /// With who waits for that.
+    Close(Option<oneshot::Sender<Stored>>),
 }
 
 /// See the module's documentation.
@@ -113,7 +115,7 @@ pub struct Task {
     config: ConfigWatch,
     /// Wakes it for one.
     reloads: ConfigWatch,
-    since_trim: u32,
+    pub(super) since_trim: u32,
     /// When the last message was stored.
     said_at: Instant,
     /// Takes letters, once there was one.
@@ -128,6 +130,10 @@ pub struct Task {
     pub(super) note_visitors_at: Option<Instant>,
     /// The granted roles that were stored with them last.
     pub(super) noted_roles: Vec<RoomOccupant>,
+    /// Who was inside when the room was given up, until it is loaded again.
+    pub(super) given_up: HashMap<Jid, Arc<SessionHandle>>,
+    /// When it last began to wait for somebody to come back.
+    pub(super) awaits_absent: Option<Instant>,
 }
 
 impl Task {
@@ -150,6 +156,8 @@ impl Task {
             earlier: HashMap::new(),
             note_visitors_at: None,
             noted_roles: Vec::new(),
+            given_up: HashMap::new(),
+            awaits_absent: None,
         }
     }
 
@@ -160,7 +168,10 @@ impl Task {
             match AssertUnwindSafe(self.step()).catch_unwind().await {
                 Ok(Step::On) => {}
                 Ok(Step::End) => return,
-                Ok(Step::Close) => return self.close().await,
+                Ok(Step::Close(done)) => {
+                    self.close().await;
+                    return drop(done);
+                }
                 Err(_) => {
                     tracing::error!(room = %self.jid, "a room has panicked; it is loaded again");
                     self.shared.metrics.panics.inc();
@@ -172,6 +183,10 @@ impl Task {
 
     async fn step(&mut self) -> Step {
         match self.next().await {
+            Next::Job(Job {
+                what: What::Close,
+                done,
+            }) => return Step::Close(done),
             Next::Job(job) if self.committing.is_empty() || self.overlaps(&job.what) => {
                 self.work(job).await;
             }
@@ -180,7 +195,7 @@ impl Task {
             Next::Visitors => self.note_visitors().await,
             Next::Pause if self.pause().await => return Step::End,
             Next::Pause => {}
-            Next::Close => return Step::Close,
+            Next::Close => return Step::Close(None),
         }
         Step::On
     }
@@ -286,12 +301,8 @@ impl Task {
                 Ok(None) => Event::Asked(ask, own),
                 known => return self.carry_out(self.repeat(&ask, known), done).await,
             },
-            What::Awake(client) => {
-                let out = self.wake(&client).await;
-                return self.carry_out(out, done).await;
-            }
-            What::Read(client, lacked) => {
-                let out = self.tell_read(&client, lacked).await;
+            of_clients => {
+                let out = self.tell_client(of_clients).await;
                 return self.carry_out(out, done).await;
             }
         };
@@ -319,7 +330,8 @@ impl Task {
         if let (Some(client), Some(room)) = (client, self.room())
             && let Some(occupant) = room.occupants().of(client.key)
         {
-            client.add_directed(occupant.jid.to_jid(), usize::MAX);
+            let (address, position) = (occupant.jid.to_jid(), room.position_of(client.key));
+            self.seat(&client, &address, position);
         }
     }
 
@@ -330,6 +342,7 @@ impl Task {
         for _ in 0..self.jobs.len() {
             jobs.extend(self.jobs.try_recv().ok());
         }
+        self.held = (jobs.pop_if(|last| matches!(last.what, What::Close))).or(self.held.take());
         for Job { what, done } in jobs {
             let mut out = Effects::default();
             match what {
@@ -337,8 +350,8 @@ impl Task {
                     out.refuse(&ask, &error);
                 }
                 // It may lack something that nobody else will make the room tell it.
-                What::Awake(client) => self.wake_later(client),
-                What::Event(_) | What::Read(..) => {}
+                what @ (What::Awake(_) | What::Back(..)) => self.later(what),
+                What::Event(_) | What::Read(..) | What::Absent | What::Close => {}
             }
             self.carry_out(out, done).await;
         }
@@ -469,70 +482,6 @@ impl Task {
         out
     }
 
-    /// Gives a message to the archive's writer, which commits all rooms' and accounts' together, and with it what it takes back.
-    pub(super) fn commit(
-        &mut self,
-        stanza: Stanza,
-        from: Jid,
-        is_kept: bool,
-        mut burial: Burial,
-        done: Option<oneshot::Sender<Stored>>,
-    ) {
-        let Known::Room(room) = &self.known else {
-            return;
-        };
-        let row = Row {
-            owner: room.id(),
-            outgoing: false,
-            archived: true,
-            debt: false,
-        };
-        let full_text = self.shared.config.borrow().archive.full_text && is_kept;
-        let message = Message {
-            rows: is_kept.then_some(row).into_iter().collect(),
-            text: full_text.then(|| hints::body_text(&stanza)).flatten(),
-            tombstones: std::mem::take(&mut burial.tombstones),
-            ..Message::new(stanza.clone(), from, self.jid.to_jid())
-        };
-        let answer = self.shared.post.writer.submit(message, SERVICE_WEIGHT);
-        self.committing.push_back(Committing {
-            answer,
-            stanza,
-            burial,
-            done,
-        });
-    }
-
-    /// Stores a change; then it comes true.
-    async fn store(&mut self, change: &Change, lasting: Box<Lasting>) -> Effects {
-        let Known::Room(room) = &self.known else {
-            return Effects::default();
-        };
-        let (id, storage) = (room.id(), &self.shared.storage);
-        let stored = match change {
-            Change::Set(settings, affiliations) => {
-                let settings = settings.as_ref();
-                storage.room_change(id, settings, affiliations).await
-            }
-            Change::Card(card, settings) => {
-                self.shared.set_card(id, card.as_deref(), settings).await
-            }
-            Change::Destroy(gone) => storage.room_destroy(id, gone.as_ref()).await.map(drop),
-        };
-        let Err(error) = stored else {
-            fault::reached(Point::RoomChanged);
-            return self.apply(Event::Stored(lasting));
-        };
-        if matches!(error, eider_storage::Error::Unknown(_)) {
-            self.doubt(change);
-        }
-        let mut out = Effects::default();
-        if let Some(by) = lasting.by() {
-            out.refuse(by, &storage_error(&error));
-        }
-        out
-    }
-
     /// Nothing has happened for a while. True where the room is forgotten.
     async fn pause(&mut self) -> bool {
         if !matches!(self.known, Known::Unread(None)) {
@@ -552,27 +501,6 @@ impl Task {
             Known::Nothing(_) => true,
         };
         is_idle && self.shared.forget(&self.jid, &self.jobs)
-    }
-
-    /// A room without an archive keeps only what who enters is shown.
-    async fn trim(&mut self, after: u32) {
-        let Known::Room(room) = &self.known else {
-            return;
-        };
-        if room.config.archived || self.since_trim <= after {
-            return;
-        }
-        let keep = Keep {
-            not_before: None,
-            rows_max: Some(room.history_max() as u64),
-        };
-        let storage = &self.shared.storage;
-        let mut more = true;
-        while more {
-            let step = storage.archive_retain(room.id(), keep, TRIM_ROWS).await;
-            more = step.is_ok_and(|step| step.more);
-        }
-        self.since_trim = 0;
     }
 }
 

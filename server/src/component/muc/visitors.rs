@@ -1,10 +1,12 @@
-//! Occupants of other servers. Their clients notice nothing of what happens here, so the room itself has to tell them where they
-//! are not inside any more. Granted roles are stored with them: both have to outlive a crash.
+//! Occupants that outlive the room's home: those of other servers, and in a cluster all. They are stored, and granted roles with
+//! them. Clients of other servers notice nothing of what happens here, so the room itself has to tell them where they are not
+//! inside any more.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::{Kind, Stanza};
 use tokio::time::Instant;
 
@@ -24,7 +26,17 @@ impl Task {
         client.account.is_none() && self.shared.outside.has(&client.full)
     }
 
-    /// A visitor may have come or gone.
+    /// Whether a client may outlive this home.
+    pub(super) fn is_noted(&self, client: &SessionHandle) -> bool {
+        self.shared.sessions.peers.is_member() || self.is_visitor(client)
+    }
+
+    /// A client is inside by this address, and has been given the archive up to there.
+    pub(super) fn seat(&self, client: &SessionHandle, address: &Jid, position: i64) {
+        self.shared.sessions.seat(client, address, position);
+    }
+
+    /// One of them may have come or gone.
     pub(super) fn visitors_changed(&mut self) {
         self.note_visitors_at.get_or_insert(Instant::now() + GATHER);
     }
@@ -40,21 +52,21 @@ impl Task {
         }
     }
 
-    /// Stores who they are, without what would let them in again: after a crash nobody knows what they have heard, and they
-    /// are put outside once the room is loaded.
+    /// Stores who they are. Visitors without what would let them in again: after a crash nobody knows what they have heard, and
+    /// they are put outside once the room is loaded.
     pub(super) async fn note_visitors(&mut self) {
         self.note_visitors_at = None;
         let Known::Room(room) = &self.known else {
             return;
         };
-        let clients = room.occupants().clients();
-        let visitors = clients.map(|(_, client)| self.is_visitor(&client.handle));
-        let all = Inside::of(room, room.now())
-            .occupants
-            .into_iter()
-            .zip(visitors);
-        let mut noted: Vec<_> = all.filter_map(|(who, is)| is.then_some(who)).collect();
-        noted.iter_mut().for_each(|who| who.presence = Bytes::new());
+        let clients = room.occupants().clients().map(|(_, client)| &client.handle);
+        let mut noted = Vec::new();
+        for (mut who, client) in Inside::clients(room, room.now()).zip(clients) {
+            if self.is_visitor(client) {
+                who.presence = Bytes::new();
+            }
+            noted.extend(self.is_noted(client).then_some(who));
+        }
         self.noted_roles = room.granted();
         noted.extend_from_slice(&self.noted_roles);
         let storage = &self.shared.storage;
@@ -66,7 +78,7 @@ impl Task {
 
     /// What a client has asked for. For sessions here there is always room for that, on the way to another server not.
     pub(super) fn answer(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
-        if stanza.kind() == Kind::Presence && self.is_visitor(to) {
+        if stanza.kind() == Kind::Presence && self.is_noted(to) {
             self.visitors_changed();
         }
         if !here::answer(to, stanza) {
@@ -76,7 +88,7 @@ impl Task {
 
     /// Tells one client.
     pub(super) fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
-        if here::is_farewell(&stanza) && self.is_visitor(to) {
+        if stanza.kind() == Kind::Presence && self.is_noted(to) {
             self.visitors_changed();
         }
         if let Err(refused) = here::send(to, stanza) {

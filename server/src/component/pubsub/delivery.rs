@@ -8,8 +8,9 @@ use eider_xmpp::error::StanzaCondition;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::{MessageType, Stanza};
 
-use super::service::{Shared, admins};
+use super::service::{PubsubServices, Shared, admins};
 use super::telling::RETRY_PAUSE;
+use crate::peers::{Parcel, handled};
 use crate::pubsub::{Carrier, Notice};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Delivery;
@@ -32,6 +33,19 @@ impl Shared {
         known.is_ok_and(|facts| facts.is_some_and(|facts| facts.blocks(service)))
     }
 
+    /// Tells who is there now, at its home.
+    async fn notify_here(&self, to: &Jid, message: &Stanza) {
+        let there = self.there(to);
+        if let Some((first, service)) = there.first().zip(message.from())
+            && !self.blocks(first, service).await
+        {
+            // Without `to`, so that all share its bytes (RFC 6120 §8.1.1.1).
+            for session in there {
+                let _ = session.mailbox.push(Delivery::copy(message.clone()));
+            }
+        }
+    }
+
     /// The clients that a message to this address reaches now.
     fn there(&self, to: &Jid) -> Vec<Arc<SessionHandle>> {
         match to.to_full() {
@@ -42,6 +56,13 @@ impl Shared {
                 all
             }
         }
+    }
+}
+
+impl PubsubServices {
+    /// See [`Parcel::Notice`].
+    pub async fn notify_here(&self, to: &Jid, notice: &Stanza) {
+        self.0.notify_here(to, notice).await;
     }
 }
 
@@ -60,15 +81,14 @@ impl Carrier for Shared {
                 self.outside.tell(message.rewrite().to(to.clone()).build());
                 return true;
             }
-            let there = self.there(to);
-            let (Some(first), Some(service)) = (there.first(), message.from()) else {
+            let peers = &self.sessions.peers;
+            let Some(slot) = peers.apart(to) else {
+                self.notify_here(to, message).await;
                 return true;
             };
-            if !self.blocks(first, service).await {
-                // Without `to`, so that all share its bytes (RFC 6120 §8.1.1.1).
-                for session in there {
-                    let _ = session.mailbox.push(Delivery::copy(message.clone()));
-                }
+            let told = peers.ask(slot, &Parcel::Notice(to.clone(), message.clone(), false));
+            if peers.is_busy() {
+                handled([told]).await;
             }
             return true;
         }

@@ -116,6 +116,7 @@ impl PubsubServices {
             rosters,
             delivery,
             writer,
+            peers: sessions.peers.clone(),
         };
         PubsubServices(Arc::new(Shared {
             outside,

@@ -14,6 +14,8 @@ use eider_storage::SqliteConfig;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::ns;
 
+use eider_xmpp::jid::FullJid;
+
 use super::*;
 
 const OWNER: &str = "juliet@capulet.lit";
@@ -104,12 +106,10 @@ impl Audience for World {
         Ok(seeing.cloned().collect())
     }
 
-    fn interested(&self, _: &BareJid, entity: &BareJid, node: &str) -> Vec<FullJid> {
-        self.resources(entity, Some(node))
-    }
-
-    fn available(&self, _: &BareJid, entity: &BareJid) -> Vec<FullJid> {
-        self.resources(entity, None)
+    async fn resources(&self, entity: &BareJid, node: &str) -> Vec<(Jid, bool)> {
+        let interested = self.resources(entity, Some(node));
+        let told = |full: FullJid| (full.to_jid(), interested.contains(&full));
+        self.resources(entity, None).into_iter().map(told).collect()
     }
 }
 

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use super::likeness::{Key, arrived, stored_arrival};
 use super::{PAGE_BYTES, REMEMBERED, WATCHED};
+use crate::peers::parcel;
 use crate::sessions::elsewhere::StreamNews;
 use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
 
@@ -65,10 +66,15 @@ struct State {
     /// Until then every stream is in doubt of whose forerunner nothing is known: an earlier run may have had it.
     unknown_until: Instant,
     domains: HashMap<String, Vec<Pair>, RandomState>,
+    /// Senders whose last message came from another home with a doubt, and whose that was.
+    told: HashMap<Jid, (u64, Doubt), RandomState>,
 }
 
 impl State {
     fn doubt(&mut self, from: &Jid, to: &Jid, now: Instant) -> Option<&mut Doubt> {
+        if let Some((_, told)) = self.told.get_mut(from) {
+            return Some(told).filter(|told| now <= told.until);
+        }
         let mut pairs = self.domains.get_mut(from.domain())?.iter_mut();
         let pair = pairs.find(|pair| pair.ours == to.domain())?;
         // One of several streams may be dead at any time, and what it has brought come again by another.
@@ -147,6 +153,7 @@ impl Doubts {
         let state = State {
             unknown_until: Instant::now() + REMEMBERED,
             domains: HashMap::default(),
+            told: HashMap::default(),
         };
         Doubts {
             storage,
@@ -158,6 +165,35 @@ impl Doubts {
     pub fn stream(&self, theirs: &str, ours: &str, news: StreamNews) {
         let now = (Instant::now(), crate::clock::timestamp());
         self.state.lock().note(theirs, ours, news, now);
+    }
+
+    /// What another home says of the message of this sender that is looked at next.
+    pub fn tell(&self, from: &Jid, told: Option<&parcel::Doubt>) {
+        let all = &mut self.state.lock().told;
+        let Some(told) = told else {
+            return drop(all.remove(from));
+        };
+        let (now, since) = (Instant::now(), Timestamp(told.since));
+        match all.get_mut(from) {
+            Some((by, known)) if (*by, known.since) == (told.by, since) => {
+                known.until = now + WATCHED
+            }
+            _ => {
+                if all.len() >= WINDOWS_MAX && all.len().is_power_of_two() {
+                    all.retain(|_, (_, doubt)| now <= doubt.until);
+                }
+                let doubt = Doubt {
+                    since,
+                    ..Doubt::new(1, (now, since))
+                };
+                all.insert(from.clone(), (told.by, doubt));
+            }
+        }
+    }
+
+    /// What was read for such doubts may lack what other homes have stored since.
+    pub fn forget_told(&self) {
+        self.state.lock().told.clear();
     }
 
     /// Has `then` act on what a message for this account is, before another stream can bring the same. `keeps`: whether a new one
@@ -274,6 +310,7 @@ mod tests {
         let mut state = State {
             unknown_until: start + REMEMBERED,
             domains: HashMap::default(),
+            told: HashMap::default(),
         };
         let jids = ["a@far", "b@here"].map(|jid| Jid::parse(jid).expect("a JID"));
         let mut after = |news: &[StreamNews], now: Instant| {

@@ -271,10 +271,10 @@ impl AdminCommand {
 
     async fn look_for(&self, jid: &Jid, account: &Account) -> Result<(), Outcome> {
         if self.kind == Kind::EndSession {
-            let sessions = self.parts.sessions.of(jid.bare_str());
+            let sessions = self.parts.sessions.everywhere(Some(jid.bare_str())).await;
             let is_named = |full: &Jid| jid.resource().is_none_or(|r| full.resource() == Some(r));
             // Of anonymous users there are sessions alone.
-            if sessions.iter().any(|session| is_named(&session.full)) {
+            if sessions.iter().any(is_named) {
                 return Ok(());
             }
             if jid.resource().is_some() {
@@ -324,11 +324,11 @@ impl AdminCommand {
                 ("registeredusersnum", count.map_err(refuse)?)
             }
             _ => {
-                let all = self.parts.sessions.all();
+                let all = self.parts.sessions.everywhere(None).await;
                 let mut online: Vec<&str> = all
                     .iter()
-                    .filter(|session| session.bare.domain() == host)
-                    .map(|session| session.bare.as_str())
+                    .filter(|session| session.domain() == host)
+                    .map(Jid::bare_str)
                     .collect();
                 online.sort_unstable();
                 online.dedup();

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use eider_storage::AccountId;
-use eider_xmpp::jid::{BareJid, FullJid};
+use eider_xmpp::jid::{BareJid, Jid};
 
 use crate::account::contacts::{self, Contacts};
 use crate::account::facts::{AccountFacts, Facts};
 use crate::account::outside::Outside;
 use crate::account::roster::Rosters;
+use crate::peers::Parcel;
 use crate::pubsub::{Audience, Contact};
 use crate::sessions::{SessionHandle, Sessions};
 
@@ -26,6 +27,12 @@ pub struct Accounts {
 }
 
 impl Accounts {
+    /// The available resources of an account whose home is here.
+    pub fn available(&self, account: &BareJid) -> Vec<Jid> {
+        let all = resources_here(&self.sessions, &self.outside, account, "");
+        all.into_iter().map(|(resource, _)| resource).collect()
+    }
+
     async fn facts(&self, account: &BareJid) -> Result<Option<Arc<Facts>>, eider_storage::Error> {
         self.facts.load(account).await
     }
@@ -33,21 +40,24 @@ impl Accounts {
     async fn roster(&self, account: AccountId) -> Result<Contacts, eider_storage::Error> {
         self.rosters.contacts(account).await
     }
+}
 
-    /// Available resources of an account for which `wanted` holds.
-    fn resources(&self, entity: &BareJid, wanted: impl Fn(&SessionHandle) -> bool) -> Vec<FullJid> {
-        let mut sessions = self.sessions.of(entity.as_str());
-        if sessions.is_empty() {
-            sessions = self.outside.present(entity);
-        }
-        let available = sessions
-            .iter()
-            .filter(|session| session.priority().is_some());
-        available
-            .filter(|session| wanted(session))
-            .filter_map(|session| session.full.to_full())
-            .collect()
+/// See [`Audience::resources`]; as far as this home knows them.
+pub fn resources_here(
+    sessions: &Sessions,
+    outside: &Outside,
+    entity: &BareJid,
+    node: &str,
+) -> Vec<(Jid, bool)> {
+    let mut all = sessions.of(entity.as_str());
+    if all.is_empty() {
+        all = outside.present(entity);
     }
+    all.retain(|session| session.priority().is_some() && session.full.resource().is_some());
+    let wants = |session: &SessionHandle| session.interests().is_some_and(|all| all.include(node));
+    all.iter()
+        .map(|one| (one.full.clone(), wants(one)))
+        .collect()
 }
 
 fn contact(found: &contacts::Contact, facts: &Facts) -> Contact {
@@ -99,15 +109,12 @@ impl Audience for Accounts {
             .collect())
     }
 
-    fn interested(&self, _: &BareJid, entity: &BareJid, node: &str) -> Vec<FullJid> {
-        self.resources(entity, |session| {
-            session
-                .interests()
-                .is_some_and(|interests| interests.include(node))
-        })
-    }
-
-    fn available(&self, _: &BareJid, entity: &BareJid) -> Vec<FullJid> {
-        self.resources(entity, |_| true)
+    async fn resources(&self, entity: &BareJid, node: &str) -> Vec<(Jid, bool)> {
+        let peers = &self.sessions.peers;
+        let Some(slot) = peers.apart(&entity.to_jid()) else {
+            return resources_here(&self.sessions, &self.outside, entity, node);
+        };
+        let asked = peers.ask(slot, &Parcel::Resources(entity.clone(), node.to_owned()));
+        asked.get().await.said().unwrap_or_default()
     }
 }

@@ -105,6 +105,11 @@ impl Setup {
         self.hosts.may_move()
     }
 
+    /// The run that connects, where that is known.
+    pub(super) fn run(&self) -> Option<crate::Run> {
+        self.membership.as_ref()?.run
+    }
+
     pub(super) fn is_members(&self) -> bool {
         self.membership.is_some()
     }

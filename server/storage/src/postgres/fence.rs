@@ -28,7 +28,7 @@ const TAG: u8 = 0x66;
 #[derive(Debug, Clone)]
 pub(crate) struct Membership {
     /// `None`: not a run yet, and nothing of an account is written.
-    run: Option<Run>,
+    pub(super) run: Option<Run>,
     /// It was seen dead. That holds though a failover may lose the mark.
     dead: Arc<AtomicBool>,
 }

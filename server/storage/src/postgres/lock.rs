@@ -6,16 +6,21 @@ use sqlx::{AssertSqlSafe, Row};
 use super::connection::error;
 use super::pool::Lease;
 use super::{get, scalar};
-use crate::Error;
+use crate::{Error, Run};
 
 /// The first key of all but those of runs ("eidw").
 const CLASS: i32 = 0x6569_6477;
 /// The second key: the database. A server of its own has it alone, the members of a cluster share it.
 pub(super) const DATABASE: i32 = 0;
-/// The archives, where members share the database: who writes them has it alone.
+/// The archives, where members share the database: all who write them share it. Versions without slots take it alone.
 pub(super) const ARCHIVES: i32 = 1;
 /// A round of upkeep, where members share the database.
 pub(super) const UPKEEP: i32 = 2;
+
+/// The one connection by which this run of a member writes archives.
+pub(super) fn writer(run: Run) -> i32 {
+    (run.incarnation as i32 & 0x3fff_ffff) | 0x4000_0000
+}
 
 /// A granted lock `l` with the keys `$1` and `$2` in this database.
 const HELD: &str = "l.locktype = 'advisory' AND l.granted AND l.classid = $1::bigint::oid

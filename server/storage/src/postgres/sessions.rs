@@ -39,17 +39,23 @@ impl SavedSessions for Postgres {
         self.write(statement).await.map(drop)
     }
 
-    async fn sessions_take(&self, limit: u32) -> Result<Vec<(SavedSession, Watermark)>, Error> {
+    async fn sessions_saved(&self) -> Result<Vec<(String, String)>, Error> {
+        let sql = "SELECT s.id, a.localpart || '@' || a.host FROM saved_session s JOIN account a ON a.id = s.account";
+        let rows = self.all(sqlx::query(sql)).await?;
+        let read = |row| Ok((get(row, 0)?, get(row, 1)?));
+        rows.iter().map(read).collect()
+    }
+
+    async fn sessions_take(&self, ids: &[String]) -> Result<Vec<(SavedSession, Watermark)>, Error> {
         let sql = concat!(
-            "WITH taken AS (DELETE FROM saved_session WHERE id IN
-             (SELECT id FROM saved_session ORDER BY id LIMIT $1 FOR UPDATE)
+            "WITH taken AS (DELETE FROM saved_session WHERE id = ANY($1)
              RETURNING id, account, state, expires_at)
              SELECT t.id, t.account, t.state, t.expires_at, coalesce(greatest(o.acked_up_to, ",
             told_by_newest_row!(),
             "), 0), coalesce(o.acked_above, '')
              FROM taken t LEFT JOIN archive_owner o ON o.owner = t.account"
         );
-        let rows = self.write(sqlx::query(sql).bind(i64::from(limit))).await?;
+        let rows = self.write(sqlx::query(sql).bind(ids)).await?;
         rows.iter()
             .map(|row| {
                 let watermark = decode_watermark(get(row, 4)?, get(row, 5)?)?;

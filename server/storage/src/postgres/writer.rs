@@ -91,7 +91,7 @@ impl Writer {
         let taken_by = TakenBy::default();
         let task = Task {
             lock: match setup.is_members() {
-                true => lock::ARCHIVES,
+                true => setup.run().map_or(lock::ARCHIVES, lock::writer),
                 false => lock::DATABASE,
             },
             setup: setup.clone(),
@@ -494,7 +494,10 @@ impl Task {
         self.place = place;
         let began = Instant::now();
         loop {
-            if let Some(backend) = lock::take(&mut connection, self.lock).await? {
+            let is_shared =
+                self.lock == lock::DATABASE || lock::share(&mut connection, lock::ARCHIVES).await?;
+            let stands = if is_shared { self.lock } else { lock::ARCHIVES };
+            if is_shared && let Some(backend) = lock::take(&mut connection, self.lock).await? {
                 self.backend = backend;
                 if self.taken_by.lock().take().is_some() {
                     tracing::warn!("the database is this server's again");
@@ -506,7 +509,7 @@ impl Task {
             if self.claimed
                 && began.elapsed() >= CLAIM_SAID_AFTER
                 && self.taken_by.lock().is_none()
-                && let Some(holder) = lock::holder(&mut connection, self.lock).await?
+                && let Some(holder) = lock::holder(&mut connection, stands).await?
             {
                 tracing::error!(
                     "another server has taken the database ({holder}): nothing is stored"
@@ -519,6 +522,8 @@ impl Task {
 
     /// Connects and takes the lock, or says who has it.
     async fn claim(&mut self) -> Result<(), Error> {
+        // Another member may have written meanwhile.
+        self.heads.clear();
         let began = Instant::now();
         for patience in [CLAIM_SAID_AFTER, CLAIM_PATIENCE] {
             if self.connection.is_some() {
@@ -537,7 +542,7 @@ impl Task {
             }
         }
         let (mut connection, _) = self.setup.connect().await?;
-        let holder = lock::holder(&mut connection, self.lock).await?;
+        let holder = lock::holder(&mut connection, self.lock.min(lock::ARCHIVES)).await?;
         Err(holder.map_or_else(silent, Error::InUse))
     }
 

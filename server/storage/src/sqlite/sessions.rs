@@ -37,20 +37,31 @@ impl SavedSessions for Sqlite {
         .await
     }
 
-    async fn sessions_take(&self, limit: u32) -> Result<Vec<(SavedSession, Watermark)>, Error> {
+    async fn sessions_saved(&self) -> Result<Vec<(String, String)>, Error> {
+        let sql = "SELECT s.id, a.localpart || '@' || a.host FROM saved_session s JOIN account a ON a.id = s.account";
+        self.read(move |connection| all(connection, sql, [], |row| Ok((row.get(0)?, row.get(1)?))))
+            .await
+    }
+
+    async fn sessions_take(&self, ids: &[String]) -> Result<Vec<(SavedSession, Watermark)>, Error> {
         let select = concat!(
             "SELECT s.id, s.account, s.state, s.expires_at, max(o.acked_up_to, coalesce(",
             told_by_newest_row!(),
             ", 0)), o.acked_above
-             FROM saved_session s LEFT JOIN archive_owner o ON o.owner = s.account ORDER BY s.id LIMIT ?1"
+             FROM saved_session s LEFT JOIN archive_owner o ON o.owner = s.account WHERE s.id = ?1"
         );
+        let ids = ids.to_vec();
         self.write(move |connection| {
-            let taken = all(connection, select, params![limit], |row| {
-                Ok((session(row)?, row.get::<_, Option<i64>>(4)?, blob(row, 5)?))
-            })?;
-            if let Some((last, _, _)) = taken.last() {
-                let delete = "DELETE FROM saved_session WHERE id <= ?1";
-                execute(connection, delete, params![last.id])?;
+            let mut taken = Vec::new();
+            for id in &ids {
+                taken.extend(all(connection, select, params![id], |row| {
+                    Ok((session(row)?, row.get::<_, Option<i64>>(4)?, blob(row, 5)?))
+                })?);
+                execute(
+                    connection,
+                    "DELETE FROM saved_session WHERE id = ?1",
+                    params![id],
+                )?;
             }
             taken
                 .into_iter()

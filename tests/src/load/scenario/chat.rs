@@ -127,6 +127,12 @@ impl Chat {
         connections: Vec<Connection>,
         pace: Pace,
     ) -> Result<Self> {
+        let jids = (first..).map(|account| clients.jid(account));
+        Self::between(jids.zip(connections).collect(), pace)
+    }
+
+    /// The same between the first of these and the second, and so on; each with its JID.
+    pub fn between(connections: Vec<(String, Connection)>, pace: Pace) -> Result<Self> {
         let meter = Arc::<Meter>::default();
         let pairs = connections.len() / 2;
         let rate = f64::from(pace.rate().unwrap_or(1));
@@ -134,13 +140,14 @@ impl Chat {
         let mut workers = Workers::new();
         let mut connections = connections.into_iter();
         for slot in 0..pairs {
-            let (Some(from), Some(to)) = (connections.next(), connections.next()) else {
+            let (Some((_, from)), Some((jid, to))) = (connections.next(), connections.next())
+            else {
                 bail!("no pair")
             };
             let pair = Pair {
                 from,
                 to,
-                jid: clients.jid(first + u32::try_from(2 * slot + 1)?),
+                jid,
                 pace,
                 pacer: pacer.clone(),
                 slot,

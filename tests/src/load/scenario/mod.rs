@@ -8,6 +8,7 @@ pub mod disturbed;
 pub mod fanout;
 pub mod federation;
 pub mod files;
+pub mod homes;
 pub mod hop;
 pub mod idle;
 pub mod iq;
@@ -56,6 +57,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         _ if !run.options.kinds().contains(&Kind::Eider) => Ok(()),
         Scenario::Files => files::measure(run).await,
         Scenario::Hop => hop::measure(run).await,
+        Scenario::Homes => homes::measure(run).await,
         Scenario::Death => death::measure(run).await,
         Scenario::Proxy => proxy::measure(run).await,
         Scenario::Cloud => cloud::measure(run).await,

@@ -19,7 +19,7 @@ const CONTACTS: u32 = 20;
 const GROUPS: u32 = 10;
 
 /// Another presence each round.
-const TALK: Talk = Talk {
+pub const TALK: Talk = Talk {
     says: |round| {
         let show = if round % 2 == 0 { "away" } else { "dnd" };
         format!("<presence><show>{show}</show><status>round {round}</status></presence>")

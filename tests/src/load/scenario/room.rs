@@ -41,7 +41,7 @@ pub const OCCUPANT: &str = "memory per occupant";
 pub const SESSION: &str = "memory per session outside";
 
 /// One message after the other.
-const TALK: Talk = Talk {
+pub const TALK: Talk = Talk {
     says: |round| {
         format!(
             "<message to='r0@{ROOMS}' type='groupchat' id='m{round}'>\
@@ -199,11 +199,11 @@ async fn rest(connections: Vec<Connection>, time: Duration) -> Result<Vec<Connec
 }
 
 /// Roles whose presence a room may show, the highest first.
-const ROLES: [&str; 3] = ["moderator", "participant", "visitor"];
+pub const ROLES: [&str; 3] = ["moderator", "participant", "visitor"];
 
 /// The first of these makes a room that shows the presence of some roles, then all others enter at once: how long it takes
 /// until each `sees` so many.
-async fn enter(
+pub async fn enter(
     mut connections: Vec<Connection>,
     room: usize,
     shown: &[&str],

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use eider_storage::{Config, PostgresConfig};
 use tokio::task::block_in_place;
 
@@ -29,15 +29,65 @@ pub struct Members {
 }
 
 impl Members {
-    /// Starts a cluster with the accounts of `plan`, which so many may join later.
+    /// Starts a cluster with the accounts of `plan`, which so many may join later. One member serves them all.
     pub async fn start(site: &Site, plan: &Plan, later: u8) -> Result<Self> {
+        Self::begin(
+            site,
+            plan,
+            (RUNNING, later),
+            "spread = false\nmirrors = false",
+        )
+        .await
+    }
+
+    /// Starts so many members, each with its share of the accounts.
+    pub async fn spread(site: &Site, plan: &Plan, count: u8, mirrors: bool) -> Result<Self> {
+        let members = Self::begin(site, plan, (count, 0), &format!("mirrors = {mirrors}")).await?;
+        block_in_place(|| members.cluster.spread())?;
+        Ok(members)
+    }
+
+    /// Which member is the home of each of these names.
+    pub async fn homes_of(&self, names: &[String]) -> Result<Vec<usize>> {
+        let mut ids = Vec::new();
+        for member in self.cluster.running() {
+            ids.push(self.cluster.status(member).await?["member"].clone());
+        }
+        let mut homes = Vec::new();
+        for some in names.chunks(500) {
+            for home in self.cluster.homes_of(some).await? {
+                homes.push(ids.iter().position(|id| *id == *home).context("no home")?);
+            }
+        }
+        Ok(homes)
+    }
+
+    /// What all have sent to other homes so far.
+    pub async fn bytes_between_homes(&self) -> Result<f64> {
+        let mut bytes = 0.0;
+        for member in self.cluster.running() {
+            let metrics = self.cluster.members[member].metrics().await?;
+            let mut lines = metrics.lines();
+            let count =
+                lines.find_map(|line| line.strip_prefix("eider_between_homes_bytes_total "));
+            bytes += count.context("no bytes are counted")?.parse::<f64>()?;
+        }
+        Ok(bytes)
+    }
+
+    async fn begin(
+        site: &Site,
+        plan: &Plan,
+        (running, later): (u8, u8),
+        options: &str,
+    ) -> Result<Self> {
         let extra = format!(
-            "{}[login]\nlogins_per_account_per_minute = 0\n",
+            "{}[login]\nlogins_per_account_per_minute = 0\n[cluster]\n{options}\n",
             eider::host(plan)
         );
         let cluster = block_in_place(|| {
             let database = Arc::new(Postgres::start(&["max_connections=300"])?);
-            Cluster::plan(database, RUNNING + later, &extra)
+            Cluster::plan(database, running + later, &extra)
         })?;
         let mut config = PostgresConfig::new(&cluster.dsn);
         config.synchronous_commit = Some("off".to_owned());
@@ -45,7 +95,7 @@ impl Members {
         eider::fill(storage.clone(), plan).await?;
         storage.close().await;
         let home = block_in_place(|| {
-            cluster.run(&(0..RUNNING.into()).collect::<Vec<_>>())?;
+            cluster.run(&(0..running.into()).collect::<Vec<_>>())?;
             cluster.stands_a_death()?;
             cluster.agreed()
         })?;
@@ -86,7 +136,8 @@ impl Members {
         members.map(|member| member.ended_itself()).sum()
     }
 
-    fn processes(&self) -> impl Iterator<Item = u32> {
+    /// The processes of those that run.
+    pub fn processes(&self) -> impl Iterator<Item = u32> {
         let members = self.cluster.members.iter();
         members.filter_map(|member| member.process_id())
     }

@@ -63,10 +63,10 @@ fn rooms_over(config: Config, storage: &Arc<dyn Storage>, sessions: &Arc<Session
     let config = watch::channel(Arc::new(config)).1;
     let ids = Arc::new(StanzaIds::new(SealedIds::new(&[1; KEY_LEN_BYTES])));
     let (facts, metrics) = (
-        AccountFacts::new(storage.clone(), config.clone()),
+        AccountFacts::new(storage.clone(), config.clone(), Default::default()),
         Arc::new(Metrics::new()),
     );
-    let outside = Arc::new(Outside::new(config.clone()));
+    let outside = Arc::new(Outside::new(config.clone(), Default::default()));
     let delivery = LocalDelivery::new(sessions.clone(), ids.clone(), outside.clone());
     let delivery = Arc::new(delivery);
     let (writer, _) = Writer::new(storage.clone(), delivery.clone(), metrics.clone(), 9, 9_000);
@@ -75,7 +75,7 @@ fn rooms_over(config: Config, storage: &Arc<dyn Storage>, sessions: &Arc<Session
         storage: storage.clone(),
         sessions: sessions.clone(),
         facts: Arc::new(facts),
-        rosters: Arc::new(Rosters::new(storage.clone(), 9)),
+        rosters: Arc::new(Rosters::new(storage.clone(), 9, Default::default())),
         delivery,
         writer,
         outside,
@@ -152,7 +152,7 @@ async fn who_lacks_what_is_nowhere_any_more_enters_again() {
     };
     let deleted = storage.archive_retain(room, keep, 9).await;
     assert_eq!(deleted.expect("deleted").rows_deleted, 2);
-    let sessions = Arc::new(Sessions::new(Arc::default()));
+    let sessions = Arc::new(Sessions::default());
     let mut inside = Vec::new();
     let mut clients = Vec::new();
     for (nick, heard) in [("first", 1), ("second", 2)] {
@@ -220,10 +220,7 @@ async fn after_a_crash_temporary_rooms_end_where_nobody_is_inside() {
         noted.expect("written");
     }
     // The session of one has been restored, with the nick that it had wished for.
-    let (sessions, first) = (
-        Arc::new(Sessions::new(Arc::default())),
-        client("first@localhost/1"),
-    );
+    let (sessions, first) = (Arc::new(Sessions::default()), client("first@localhost/1"));
     first.add_directed(format!("coven@{SERVICE}/First").parse().expect("a JID"), 9);
     assert!(sessions.insert(&first, Default::default(), 9).is_ok());
 

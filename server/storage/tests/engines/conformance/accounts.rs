@@ -215,7 +215,7 @@ pub async fn removal_takes_everything(bench: &mut Bench) {
         s.pubsub_node("alice@example.org", "urn:n").await.unwrap(),
         None
     );
-    assert_eq!(s.sessions_take(9).await.unwrap(), []);
+    assert_eq!(super::sessions::take_all(s.as_ref()).await, []);
     assert_eq!(s.archive_metadata(alice).await.unwrap(), Default::default());
     // A commit under way for an account that is gone leaves nothing and hurts nobody.
     let rows = vec![

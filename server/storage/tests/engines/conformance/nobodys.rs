@@ -1,7 +1,7 @@
 //! Calls of storage that need no check of whose data they touch.
 
 /// Calls that take nobody's key, and why that is right.
-pub const NOBODYS: [(&str, &str); 52] = [
+pub const NOBODYS: [(&str, &str); 53] = [
     ("account_create", "makes one"),
     ("account_login", "by name: the login itself"),
     ("account_id", "by name: whom to deliver to"),
@@ -9,6 +9,7 @@ pub const NOBODYS: [(&str, &str); 52] = [
     ("account_show", "an administrator's"),
     ("account_count", "an administrator's"),
     ("archive_resolve", "by the commit's own ticket"),
+    ("sessions_saved", "the server's own, at a start"),
     ("sessions_take", "the server's own, at a start"),
     ("session_records", "the server's own, at a start"),
     ("session_records_set", "the server's own"),

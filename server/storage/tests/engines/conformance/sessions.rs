@@ -24,21 +24,21 @@ pub async fn taken_once(bench: &mut Bench) {
     let tasks: Vec<_> = (0..8)
         .map(|_| {
             let s = s.clone();
-            tokio::spawn(async move { s.sessions_take(7).await.unwrap() })
+            tokio::spawn(async move { take_all(s.as_ref()).await })
         })
         .collect();
     let mut taken = Vec::new();
     for task in tasks {
         taken.extend(task.await.unwrap());
     }
-    taken.extend(s.sessions_take(7).await.unwrap());
+    taken.extend(take_all(s.as_ref()).await);
     taken.sort_by_key(|(session, _)| session.id[1..].parse::<u32>().unwrap());
     let all: Vec<_> = sessions
         .into_iter()
         .map(|session| (session, Watermark::default()))
         .collect();
     assert_eq!(taken, all);
-    assert_eq!(s.sessions_take(7).await.unwrap(), []);
+    assert_eq!(take_all(s.as_ref()).await, []);
 }
 
 pub async fn taken_with_watermark(bench: &mut Bench) {
@@ -59,7 +59,7 @@ pub async fn taken_with_watermark(bench: &mut Bench) {
     let gone = AccountId(alice.0 + 99);
     s.sessions_save(&[session("u", gone, 20)]).await.unwrap();
     let expected = sessions.map(|session| (session, watermark.clone()));
-    assert_eq!(s.sessions_take(9).await.unwrap(), expected);
+    assert_eq!(take_all(s.as_ref()).await, expected);
 }
 
 /// A server that was killed while it stopped has told it by rows alone.
@@ -78,7 +78,7 @@ pub async fn taken_with_what_rows_tell(bench: &mut Bench) {
         acked_up_to: Position(1),
         acked_above: Vec::new(),
     };
-    assert_eq!(s.sessions_take(9).await.unwrap(), [(saved, told)]);
+    assert_eq!(take_all(s.as_ref()).await, [(saved, told)]);
 }
 
 pub fn record(account: AccountId, resource: &str, directed: &[&str]) -> SessionRecord {
@@ -113,4 +113,12 @@ pub async fn records_are_as_last_written(bench: &mut Bench) {
         first[..1]
     );
     assert_eq!(s.session_records(Some(&first[0]), 9).await.unwrap(), []);
+}
+
+/// Takes all that are saved.
+pub async fn take_all(storage: &dyn eider_storage::Storage) -> Vec<(SavedSession, Watermark)> {
+    let saved = storage.sessions_saved().await.unwrap();
+    assert!(saved.iter().all(|(_, account)| account.contains('@')));
+    let ids: Vec<String> = saved.into_iter().map(|(id, _)| id).collect();
+    storage.sessions_take(&ids).await.unwrap()
 }

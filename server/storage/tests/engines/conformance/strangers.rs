@@ -541,7 +541,7 @@ pub async fn every_call(bench: &mut Bench) {
     table.cell("account_remove", s.account_remove(eve).await.unwrap());
     while s.sweep(Timestamp(0)).await.unwrap() > 0 {}
     assert_eq!(everything(s, alice).await, before);
-    let saved = s.sessions_take(9).await.unwrap();
+    let saved = super::sessions::take_all(s.as_ref()).await;
     let owners: Vec<_> = saved.iter().map(|(session, _)| session.account).collect();
     assert_eq!(owners, [alice]);
 

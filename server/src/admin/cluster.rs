@@ -1,0 +1,61 @@
+//! What a member tells the command line of its cluster.
+
+use serde::{Deserialize, Serialize};
+
+use super::about::About;
+
+/// A cluster, as one of its members sees it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterStatus {
+    /// Its UUID.
+    pub cluster: String,
+    /// The member that is asked.
+    pub member: String,
+    /// The keeper: it serves other servers, components and all slots that are not spread. `None`: nobody now.
+    pub home: Option<String>,
+    /// Who leads; `None`: nobody that is known.
+    pub leader: Option<String>,
+    /// So many more members that decide may end at once, and the cluster goes on.
+    pub deaths_borne: u32,
+    /// What the leader does next with the membership, and why; `None` where it cannot be asked.
+    pub next: Option<String>,
+    /// All members.
+    pub members: Vec<ClusterMember>,
+}
+
+/// Where an account or a room is served.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NameHome {
+    /// Its bare JID.
+    pub name: String,
+    /// Its slot.
+    pub slot: u32,
+    /// The id of its home; `None`: nobody now.
+    pub member: Option<String>,
+}
+
+/// One member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterMember {
+    /// Its id.
+    pub member: String,
+    /// Of how many slots it is the home.
+    #[serde(default)]
+    pub slots: u32,
+    /// Names whose home it is to be.
+    #[serde(default)]
+    pub pinned: Vec<String>,
+    /// Where others reach it.
+    pub address: String,
+    /// Where its machine stands.
+    pub zone: String,
+    /// `leader`, `voter`, `learner`, `joining`, `dead` or `removed`.
+    pub role: String,
+    /// Whether its run is up.
+    pub up: bool,
+    /// Entries that it has not written yet; `None` where the leader does not know, or cannot be asked.
+    pub behind: Option<u64>,
+    /// What it says of itself, its version first; `None` where it is down, or too old to say anything.
+    #[serde(flatten)]
+    pub about: Option<About>,
+}

@@ -1,0 +1,152 @@
+//! A session that may be resumed has a mirror at the heir of its slot, and writes to its client only what that knows: so whatever
+//! the client has counted, the mirror has counted too.
+
+use std::task::{Context, Poll};
+
+use futures_util::future::BoxFuture;
+
+use super::Session;
+use crate::c2s::saved::{self, Saved};
+use crate::peers::Parcel;
+use crate::peers::parcel::MirrorNews;
+use crate::slots::{NOBODY, Run, Slot};
+
+/// What a session's mirror has been told.
+pub(super) struct Mirrored {
+    slot: Slot,
+    /// Where it is; [`NOBODY`] while there is none.
+    run: Run,
+    /// Of the session's handle.
+    version: u32,
+    sent: u32,
+    acknowledged: u32,
+    handled: u32,
+    /// Whether it has said that it has all that.
+    is_confirmed: bool,
+    /// Its word, where the session waits for that.
+    awaited: Option<BoxFuture<'static, bool>>,
+}
+
+impl Session {
+    /// Has a mirror from now on, where it may be resumed and mirrors are wanted.
+    pub(super) fn begin_mirror(&mut self) {
+        let peers = &self.parts.sessions.peers;
+        let is_resumable = self.sm.as_ref().is_some_and(|sm| sm.id.is_some());
+        let is_wanted = peers.is_member() && self.parts.config.borrow().cluster.mirrors;
+        self.mirrored = (is_wanted && is_resumable && self.account().is_some()).then(|| {
+            Box::new(Mirrored {
+                slot: peers.slot(self.handle.bare.as_str()),
+                run: NOBODY,
+                version: 0,
+                sent: 0,
+                acknowledged: 0,
+                handled: 0,
+                is_confirmed: false,
+                awaited: None,
+            })
+        });
+    }
+
+    /// It needs none any more.
+    pub(super) fn end_mirror(&mut self) {
+        if let Some(mirrored) = self.mirrored.take() {
+            let end = Parcel::Unmirror(self.handle.key);
+            self.parts.sessions.peers.tell_run(mirrored.run, &end);
+        }
+    }
+
+    /// Waits for the mirror's word, where that is awaited; whether it has just come.
+    pub(super) fn poll_mirror(&mut self, cx: &mut Context<'_>) -> Poll<bool> {
+        let Some(mirrored) = self.mirrored.as_mut() else {
+            return Poll::Ready(false);
+        };
+        let Some(awaited) = mirrored.awaited.as_mut() else {
+            return Poll::Ready(false);
+        };
+        let is_confirmed = std::task::ready!(awaited.as_mut().poll(cx));
+        (mirrored.awaited, mirrored.is_confirmed) = (None, true);
+        if !is_confirmed {
+            // Its client does not wait for a member that hangs: it begins anew once that answers.
+            self.end_mirror();
+            self.begin_mirror();
+        }
+        Poll::Ready(true)
+    }
+
+    /// Tells the mirror what is new; whether the session has to wait for its word before it writes.
+    pub(super) fn tell_mirror(&mut self) -> bool {
+        let (Some(mirrored), Some(sm)) = (self.mirrored.as_mut(), self.sm.as_ref()) else {
+            return false;
+        };
+        let peers = &self.parts.sessions.peers;
+        let heir = peers.heir(mirrored.slot).unwrap_or(NOBODY);
+        let is_whole = heir != mirrored.run;
+        if is_whole {
+            let before = std::mem::replace(&mut mirrored.run, heir);
+            peers.tell_run(before, &Parcel::Unmirror(self.handle.key));
+        }
+        let writes = self.wire.as_ref().is_some_and(|wire| wire.unwritten() > 0);
+        let is_news = is_whole
+            || (mirrored.sent, mirrored.acknowledged) != (sm.sent, sm.acknowledged)
+            || mirrored.version != self.handle.version();
+        let is_due = writes && (!mirrored.is_confirmed || mirrored.handled != sm.handled);
+        if heir == NOBODY || !(is_news || is_due) {
+            return false;
+        }
+        let Some(news) = self.mirror_news(is_whole).map(Parcel::Mirror) else {
+            return false;
+        };
+        let peers = &self.parts.sessions.peers;
+        if !writes {
+            peers.tell_run(heir, &news);
+        } else if let Some(mirrored) = self.mirrored.as_mut() {
+            mirrored.awaited = Some(Box::pin(peers.ask_promptly(heir, &news)));
+        }
+        writes
+    }
+
+    fn mirror_news(&mut self, is_whole: bool) -> Option<MirrorNews> {
+        let (mirrored, sm, handle) = (self.mirrored.as_mut()?, self.sm.as_ref()?, &self.handle);
+        let queue = sm.unacknowledged();
+        let new = match is_whole {
+            true => queue.len(),
+            false => queue
+                .len()
+                .min(sm.sent.wrapping_sub(mirrored.sent) as usize),
+        };
+        let sent = queue.iter().skip(queue.len() - new).map(saved::delivery);
+        let mut heard = Vec::new();
+        // Under their lock: seats are told by their places in the state.
+        let version = handle.with_seats(|seats| {
+            for (seat, place) in seats.0.iter_mut().zip(0..) {
+                if !std::mem::replace(&mut seat.is_mirrored, true) {
+                    heard.push((place, seat.heard));
+                }
+            }
+            handle.version()
+        });
+        let mut state = None;
+        if is_whole || version != mirrored.version {
+            let saved = Saved::of(handle, sm, self.identity.mechanism.as_str());
+            let json = serde_json::to_string(&saved).ok()?;
+            state = Some((sm.id.clone()?, handle.account?.0, json));
+            heard.clear();
+        }
+        let sessions = &self.parts.sessions;
+        let paid = sessions.with(handle.bare.as_str(), |entry| Some(entry?.ledger.paid()));
+        let paid = paid.unwrap_or_default();
+        (mirrored.sent, mirrored.acknowledged) = (sm.sent, sm.acknowledged);
+        (mirrored.handled, mirrored.version) = (sm.handled, version);
+        mirrored.is_confirmed = false;
+        Some(MirrorNews {
+            key: handle.key,
+            state,
+            is_whole,
+            handled: sm.handled,
+            acknowledged: sm.acknowledged,
+            sent: sent.map(|one| (one.stanza, one.debt, one.copy)).collect(),
+            heard,
+            paid: (paid.up_to, paid.above),
+        })
+    }
+}

@@ -1,0 +1,195 @@
+//! Who has a slot, who should have it, and who takes it after a death: functions of what all members see alike.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::homes::Version;
+use super::table::{KEEPERS, Table};
+use crate::slots::{NOBODY, Run, Slot, View, mixed};
+
+/// What a member says of its part in the work.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Standing {
+    /// Nothing yet.
+    Unknown,
+    /// It is of a version that knows no slots.
+    Older,
+    /// It wants all slots at the keeper.
+    Together,
+    /// It takes its share later.
+    Waits,
+    /// It takes its share.
+    Takes,
+}
+
+/// A run that lives.
+#[derive(Debug, Clone)]
+pub struct Living {
+    pub member: u64,
+    pub standing: Standing,
+    pub version: Version,
+}
+
+/// What a member sees at one moment.
+#[derive(Debug, Clone)]
+pub struct Sight {
+    /// Of the newest change of the table or the keeper.
+    pub revision: u64,
+    pub table: Table,
+    /// [`NOBODY`] while none serves.
+    pub keeper: Run,
+    /// Runs that nobody has declared dead.
+    pub living: BTreeMap<Run, Living>,
+}
+
+impl Sight {
+    /// Whether slots are spread: all members can, and want it.
+    pub fn is_spread(&self) -> bool {
+        let is_against =
+            |one: &Living| matches!(one.standing, Standing::Older | Standing::Together);
+        !self.living.values().any(is_against)
+    }
+
+    fn has_older_keeper(&self) -> bool {
+        let keeper = self.living.get(&self.keeper);
+        keeper.is_some_and(|keeper| keeper.standing == Standing::Older)
+    }
+
+    /// Who serves a slot. A keeper that knows no slots serves those of the dead too.
+    pub fn home(&self, slot: Slot) -> Run {
+        match self.table.entry(slot) {
+            run if self.living.contains_key(&run) => run,
+            run if run == KEEPERS || self.has_older_keeper() => self.keeper,
+            _ => NOBODY,
+        }
+    }
+
+    /// Runs that may have a slot, the first choice first; `but` is none of them. Who takes its share comes before who waits,
+    /// and then the highest hash of slot and member: a new member takes its part from all, and nothing else moves.
+    pub fn order(&self, slot: Slot, but: Run) -> Vec<Run> {
+        let may = |(run, one): &(&Run, &Living)| {
+            let is_willing = matches!(one.standing, Standing::Waits | Standing::Takes);
+            is_willing && **run != but && !self.table.leaving.contains(run)
+        };
+        let pinned = self.table.pins.get(&slot).map(|(member, _)| *member);
+        let rank = |(run, one): (&Run, &Living)| {
+            let hash = mixed(one.member ^ mixed(slot.index() as u64 + 1));
+            let takes = one.standing == Standing::Takes;
+            (pinned == Some(one.member), takes, hash, *run)
+        };
+        let ranks: BTreeSet<_> = self.living.iter().filter(may).map(rank).collect();
+        ranks.into_iter().rev().map(|rank| rank.3).collect()
+    }
+
+    /// What the table should say of a slot whose home lives.
+    pub fn wanted(&self, slot: Slot) -> Run {
+        if !self.is_spread() {
+            return KEEPERS;
+        }
+        let (home, first) = (self.home(slot), self.order(slot, NOBODY).first().copied());
+        let is_pinned = self.table.pins.contains_key(&slot);
+        let takes = |run: &Run| self.living[run].standing == Standing::Takes;
+        let moves = |run: &Run| takes(run) || is_pinned || self.table.leaving.contains(&home);
+        first.filter(moves).unwrap_or(self.table.entry(slot))
+    }
+
+    /// Who takes a slot when its home dies.
+    fn heir(&self, slot: Slot, next_keeper: Run) -> Run {
+        let home = self.table.entry(slot);
+        match (home == KEEPERS, self.is_spread()) {
+            (true, _) => next_keeper,
+            (false, true) => self.order(slot, home).first().copied().unwrap_or(NOBODY),
+            (false, false) => self.keeper,
+        }
+    }
+
+    /// As the rest of the server needs it.
+    pub fn view(&self, own: Run) -> View {
+        let others = self.living.iter().filter(|(run, _)| **run != self.keeper);
+        // As `homes/order.rs` has it.
+        let next = others.max_by_key(|(run, one)| (&one.version, **run));
+        let next = next.map_or(NOBODY, |(run, _)| *run);
+        let knows = |one: &Living| !matches!(one.standing, Standing::Unknown | Standing::Older);
+        let runs = self.living.iter().filter(|(_, one)| knows(one));
+        View {
+            revision: self.revision,
+            homes: Slot::all().map(|slot| self.home(slot)).collect(),
+            heirs: Slot::all().map(|slot| self.heir(slot, next)).collect(),
+            runs: runs.map(|(run, _)| *run).chain([own]).collect(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::slots::SLOTS;
+
+    /// Runs 1, 2, … of which the first is the keeper, and each slot where it should be.
+    fn settled(standings: &[Standing]) -> Sight {
+        let living = standings.iter().zip(1..).map(|(standing, run)| {
+            let living = Living {
+                member: mixed(run),
+                standing: *standing,
+                version: Version::default(),
+            };
+            (run, living)
+        });
+        let mut sight = Sight {
+            revision: 1,
+            table: Table::default(),
+            keeper: 1,
+            living: living.collect(),
+        };
+        sight.table.homes = Slot::of_names().map(|slot| sight.wanted(slot)).collect();
+        sight
+    }
+
+    #[test]
+    fn shares_are_even_and_a_new_member_takes_from_all() {
+        for members in 2..=9 {
+            let before = settled(&vec![Standing::Takes; members - 1]);
+            let now = settled(&vec![Standing::Takes; members]);
+            for run in 1..=members as Run {
+                let share = now.table.homes.iter().filter(|home| **home == run).count();
+                let even = SLOTS / members;
+                assert!(share.abs_diff(even) * 100 <= even * 15, "{share} of {even}");
+            }
+            let stays = |slot| [before.home(slot), members as Run].contains(&now.home(slot));
+            assert!(Slot::of_names().all(stays));
+        }
+    }
+
+    #[test]
+    fn the_heir_is_who_should_have_the_slot_once_its_home_is_gone() {
+        let three = settled(&[Standing::Takes; 3]);
+        let (view, two) = (three.view(1), settled(&[Standing::Takes; 2]));
+        let of_third = Slot::of_names().filter(|slot| three.home(*slot) == 3);
+        assert!(
+            of_third
+                .into_iter()
+                .all(|slot| view.heir(slot) == two.home(slot))
+        );
+    }
+
+    #[test]
+    fn an_older_member_keeps_all_slots_at_the_keeper() {
+        let mut sight = settled(&[Standing::Takes; 3]);
+        let oldest = sight.living.get_mut(&1).expect("it lives");
+        oldest.standing = Standing::Older;
+        assert!(Slot::of_names().all(|slot| sight.wanted(slot) == KEEPERS));
+        sight.living.retain(|run, _| *run == 1);
+        assert!(Slot::all().all(|slot| sight.home(slot) == 1));
+    }
+
+    #[test]
+    fn who_waits_gets_only_what_is_pinned_or_left() {
+        let mut sight = settled(&[Standing::Takes, Standing::Waits]);
+        assert!(Slot::of_names().all(|slot| sight.home(slot) == 1));
+        let hot = Slot::of(1, "hot@example.org");
+        sight.table.pins.insert(hot, (mixed(2), String::new()));
+        let moved = Slot::of_names().filter(|slot| sight.wanted(*slot) == 2);
+        assert_eq!(moved.collect::<Vec<_>>(), [hot]);
+        sight.table.leaving.insert(1);
+        assert!(Slot::of_names().all(|slot| sight.wanted(slot) == 2));
+    }
+}

@@ -1,0 +1,432 @@
+//! Keeps the slots where they belong: opens those that have come here, takes those of the dead, and gives away what another
+//! member should have.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use parking_lot::Mutex;
+use raft_store::ids::{Incarnation, MemberId, Revision};
+use raft_store::watch::Event;
+use raft_store::{Expect, WriteOutcome};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::homes::{Home, Homes, PATIENCE, RETRY, TURN, needed};
+use super::place::{Place, State};
+use super::shares::{Living, Sight, Standing};
+use super::table::{KEEPERS, KEY, Table};
+use crate::slots::{NOBODY, Run, Slot, Slots, View};
+
+/// Slots that are given away together: their clients wait while all of them are saved and taken up.
+const AT_ONCE: usize = 256;
+/// Turns that an heir has before others take its part.
+const HEIRS_TURNS: usize = 3;
+
+/// What a member does as the home of some slots; the composition root builds it.
+#[async_trait]
+pub trait Serving: Home {
+    /// What a member says of its part in the work.
+    fn standing(&self, member: MemberId) -> Standing;
+
+    /// Gets ready to serve these slots, whose last homes cannot write any more. `runs`: those that live. False where it
+    /// ends instead.
+    async fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> bool;
+
+    /// Goes by this view from now on, and serves the slots that it got ready for.
+    async fn follow(self: Arc<Self>, view: View, opened: Slots);
+
+    /// Ends serving these slots: all is written, and nothing more will be. False where that took too long: they are opened again.
+    async fn close(self: Arc<Self>, slots: Slots) -> bool;
+}
+
+/// What only one looks at and changes at a time.
+#[derive(Default)]
+struct Own {
+    /// Served here, or being given away.
+    served: Slots,
+    view: View,
+}
+
+/// See the module's documentation.
+pub struct Spread {
+    homes: Arc<Homes>,
+    serving: Arc<dyn Serving>,
+    run: Run,
+    own: tokio::sync::Mutex<Own>,
+    /// Held while slots are given away.
+    giving: tokio::sync::Mutex<()>,
+    /// The last that was seen. Every keeper before it is fenced.
+    keepers: Mutex<Vec<Run>>,
+    /// Since when each dead run has been seen to have slots.
+    free: Mutex<BTreeMap<Run, Instant>>,
+    /// The heir of each slot when its home was last seen alive: that has the mirrors.
+    heirs: Mutex<Vec<Run>>,
+    /// For who follows the table, and for who gives away.
+    news: [Notify; 2],
+}
+
+impl Spread {
+    /// To be called, and to run, where the store does.
+    pub fn start(homes: Arc<Homes>, serving: Arc<dyn Serving>) -> Arc<Spread> {
+        let spread = Arc::new(Spread {
+            run: homes.own.0,
+            homes,
+            serving: serving.clone(),
+            own: tokio::sync::Mutex::default(),
+            giving: tokio::sync::Mutex::default(),
+            keepers: Mutex::default(),
+            free: Mutex::default(),
+            heirs: Mutex::new(View::default().heirs),
+            news: Default::default(),
+        });
+        let home: Arc<dyn Home> = serving;
+        needed(&home, spread.clone().follow());
+        needed(&home, spread.clone().inherit());
+        needed(&home, spread.clone().balance());
+        spread
+    }
+
+    /// What this member sees now, and the revision of the table in it; `None` where the store cannot say.
+    fn see(&self) -> Option<(Sight, Revision)> {
+        let store = &self.homes.store;
+        let (found, record, up) = loop {
+            let (found, at) = store.get(KEY).ok()?;
+            let (record, up) = (self.homes.record()?, self.homes.live()?);
+            if store.get(KEY).ok()?.1 == at {
+                break (found, record, up);
+            }
+        };
+        let (table, revision) = match found {
+            Some(found) => (Table::decode(&found.value)?, found.revision),
+            None => (Table::default(), Revision(0)),
+        };
+        let mut keepers = self.keepers.lock();
+        if let Some(now) = record.0.filter(|now| keepers.last() != Some(&now.run.0)) {
+            keepers.push(now.run.0);
+        }
+        let former = keepers.split_last().map_or(&[][..], |(_, former)| former);
+        let lives = |run: &Run| !table.fenced.contains(run) && !former.contains(run);
+        let living = up.into_iter().filter(|(_, run)| lives(&run.0));
+        let living: BTreeMap<_, _> = living.map(|one| self.living(one)).collect();
+        let keeper = record.0.filter(|record| record.state != State::Over);
+        let keeper = keeper.map(|record| record.run.0);
+        let sight = Sight {
+            revision: revision.0.max(record.1.0),
+            keeper: (keeper.filter(|run| living.contains_key(run))).unwrap_or(NOBODY),
+            table,
+            living,
+        };
+        Some((sight, revision))
+    }
+
+    fn living(&self, (member, run): (MemberId, Incarnation)) -> (Run, Living) {
+        let living = Living {
+            member: member.0,
+            standing: self.serving.standing(member),
+            version: self.serving.version(member),
+        };
+        (run.0, living)
+    }
+
+    /// What this member sees now.
+    pub fn sight(&self) -> Option<Sight> {
+        self.see().map(|(sight, _)| sight)
+    }
+
+    /// Writes a table in the place of the one at this revision; false where that is not sure.
+    async fn write(&self, mut sight: Sight, revision: Revision) -> bool {
+        if let Some(up) = self.homes.live() {
+            let is_up = |run: &Run| up.values().any(|up| up.0 == *run);
+            sight.table.fenced.retain(is_up);
+            sight.table.leaving.retain(is_up);
+        }
+        let expect = match revision {
+            Revision(0) => Expect::Absent,
+            revision => Expect::Revision(revision),
+        };
+        let (store, deadline) = (&self.homes.store, Instant::now() + PATIENCE);
+        let put = store.put_if(KEY, sight.table.encode(), expect, None, deadline);
+        let outcome = put.await;
+        // What is seen next is at least as new.
+        let _ = store.read_barrier(deadline).await;
+        if outcome.is_err() {
+            sleep(RETRY).await;
+        }
+        matches!(outcome, Ok(WriteOutcome::Written(_)))
+    }
+
+    /// Changes the table; false where that is not done in time.
+    pub async fn change(&self, patience: Duration, change: impl Fn(&mut Table)) -> bool {
+        let changing = async {
+            while let Some((mut sight, revision)) = self.see() {
+                change(&mut sight.table);
+                if self.write(sight, revision).await {
+                    return true;
+                }
+            }
+            false
+        };
+        timeout(patience, changing).await.unwrap_or(false)
+    }
+
+    /// Follows the table, the keeper and who lives.
+    async fn follow(self: Arc<Self>) {
+        let Ok(mut table) = self.homes.store.watch(KEY, None) else {
+            return;
+        };
+        let Ok(mut members) = self.homes.store.watch(b"m/", None) else {
+            return;
+        };
+        let (mut up, mut place) = (self.homes.up.subscribe(), self.homes.place.subscribe());
+        loop {
+            up.mark_unchanged();
+            place.mark_unchanged();
+            self.look().await;
+            self.news[1].notify_one();
+            let (event, watch) = tokio::select! {
+                biased;
+                event = table.next() => (event, &mut table),
+                event = members.next() => (event, &mut members),
+                () = self.news[0].notified() => continue,
+                _ = up.changed() => continue,
+                _ = place.changed() => continue,
+                () = sleep(TURN) => continue,
+            };
+            match event {
+                Some(Event::Resync { at }) => watch.resume(at),
+                Some(_) => {}
+                None => return,
+            }
+        }
+    }
+
+    async fn look(&self) {
+        let mut own = self.own.lock().await;
+        let Some(sight) = self.sight() else { return };
+        if !sight.living.contains_key(&self.run) {
+            if !own.served.is_empty() && !self.homes.is_leaving() {
+                let why = "others have taken it for dead, and serve its accounts";
+                self.serving.end(why);
+            }
+            return;
+        }
+        // A keeper has more to begin than its slots.
+        if sight.keeper == self.run && !matches!(*self.homes.place.borrow(), Place::Here) {
+            return;
+        }
+        let mut view = sight.view(self.run);
+        // What a member says of itself may be missing for a moment: only death ends a channel.
+        let known = own.view.runs.iter();
+        view.runs
+            .extend(known.filter(|run| sight.living.contains_key(run)));
+        for slot in Slot::all().filter(|slot| view.home(*slot) != NOBODY) {
+            self.heirs.lock()[slot.index()] = view.heir(slot);
+        }
+        let is_new = |slot: &Slot| view.home(*slot) == self.run && !own.served.contains(slot);
+        let mut opened: Slots = Slot::all().filter(is_new).collect();
+        if !opened.is_empty() {
+            let serving = self.serving.clone();
+            if !serving.open(opened.clone(), view.runs.clone()).await {
+                opened.clear();
+            }
+            own.served.extend(&opened);
+        }
+        if !opened.is_empty() || view != own.view {
+            self.serving.clone().follow(view.clone(), opened).await;
+            own.view = view;
+        }
+    }
+
+    /// Takes the slots of runs that have ended.
+    async fn inherit(self: Arc<Self>) {
+        let mut links = self.homes.links.subscribe();
+        loop {
+            links.mark_unchanged();
+            let mut pause = TURN;
+            if let Some(sight) = self.sight().filter(|_| !self.homes.is_leaving()) {
+                let homes: BTreeSet<Run> = sight.table.homes.iter().copied().collect();
+                self.free.lock().retain(|run, _| homes.contains(run));
+                for run in homes {
+                    let is_doubtful =
+                        ![KEEPERS, self.run].contains(&run) && self.doubt(&sight, run).await;
+                    pause = if is_doubtful { RETRY / 2 } else { pause };
+                }
+            }
+            let _ = timeout(pause, links.changed()).await;
+        }
+    }
+
+    /// Whether a run has ended, or serves nobody. `None`: it is well.
+    async fn has_ended(&self, sight: &Sight, run: Run) -> Option<bool> {
+        if !sight.living.contains_key(&run) {
+            return Some(true);
+        }
+        let run = Incarnation(run);
+        if self.homes.link(run.0).is_some() && !self.homes.is_cut_off(run).await {
+            return None;
+        }
+        Some(self.homes.has_ended(run).await)
+    }
+
+    /// Takes what is due of a home that has ended; false where it is well.
+    async fn doubt(&self, sight: &Sight, run: Run) -> bool {
+        let has_ended = self.has_ended(sight, run).await;
+        if has_ended != Some(true) {
+            self.free.lock().remove(&run);
+            return has_ended.is_some();
+        }
+        let since = *self.free.lock().entry(run).or_insert_with(Instant::now);
+        let turns = (since.elapsed().as_millis() / TURN.as_millis()) as usize;
+        if self.due(sight, run, turns).is_empty() {
+            return true;
+        }
+        // What is known here may be old: nobody is taken for dead who is not.
+        let barrier = self.homes.store.read_barrier(Instant::now() + PATIENCE);
+        if barrier.await.is_err() {
+            return true;
+        }
+        if let Err(error) = self.homes.fence(run).await {
+            tracing::warn!("the slots of a member that has ended cannot be taken yet: {error}");
+            return true;
+        }
+        while let Some((mut sight, revision)) = self.see() {
+            let slots = self.due(&sight, run, turns);
+            let entry = if sight.is_spread() { self.run } else { KEEPERS };
+            for slot in &slots {
+                sight.table.homes[slot.index()] = entry;
+            }
+            sight.table.fenced.insert(run);
+            if slots.is_empty() || self.write(sight, revision).await {
+                let slots = slots.len();
+                tracing::info!(slots, run, "this member takes slots of one that has ended");
+                break;
+            }
+        }
+        true
+    }
+
+    /// The slots of a dead run that this one may take after so many turns. Their heirs are first, also before the next run of
+    /// the same member, which may be back at once.
+    fn due(&self, sight: &Sight, run: Run, turns: usize) -> Slots {
+        let heirs = self.heirs.lock();
+        let has_survivors = (sight.table.homes.iter()).any(|home| sight.living.contains_key(home));
+        let is_due = |slot: &Slot| {
+            let (heir, order) = (heirs[slot.index()], sight.order(*slot, run));
+            let waits = if (heir == NOBODY && has_survivors) || order.contains(&heir) {
+                HEIRS_TURNS
+            } else {
+                0
+            };
+            let mut allowed = order.iter().take((turns + 1).saturating_sub(waits));
+            match sight.is_spread() {
+                true => heir == self.run || allowed.any(|one| *one == self.run),
+                false => sight.keeper == self.run,
+            }
+        };
+        let slots = Slot::of_names().filter(|slot| sight.table.entry(*slot) == run);
+        slots.filter(is_due).collect()
+    }
+
+    /// Gives away what others should have, whenever there is something.
+    async fn balance(self: Arc<Self>) {
+        while !self.homes.is_leaving() {
+            if self.give().await != Some(true) {
+                self.news[1].notified().await;
+            }
+        }
+    }
+
+    /// This run is about to end: it takes no slots any more, and gives away those that others can take.
+    pub async fn leave(&self, patience: Duration) {
+        let deadline = Instant::now() + patience;
+        self.homes.take_nothing();
+        let giving = async {
+            let sight = self.sight().filter(Sight::is_spread);
+            let leaves = |table: &mut Table| _ = table.leaving.insert(self.run);
+            if sight.is_some_and(|sight| sight.living.len() > 1) && self.change(TURN, leaves).await
+            {
+                while Instant::now() < deadline && self.give().await.is_some() {}
+            }
+            drop(self.giving.lock().await);
+        };
+        // Without a majority no write ends. Slots that are closed stay closed, so it is safe whether or not it lands.
+        if timeout(patience + TURN, giving).await.is_err() {
+            tracing::warn!(
+                "slots are not given away in time: others take them once this member has ended"
+            );
+        }
+    }
+
+    /// Gives some slots to who should have them; whether that went well. `None`: there are none.
+    async fn give(&self) -> Option<bool> {
+        let _giving = self.giving.lock().await;
+        let sight = self.sight()?;
+        let (stay, go) = self.misplaced(&sight, &self.own.lock().await.served);
+        if !stay.is_empty() {
+            // The keeper has them by name from now on, or no longer: nobody notices.
+            return Some(self.hand(&stay, false).await);
+        }
+        let go: Slots = go.into_iter().take(AT_ONCE).collect();
+        if go.is_empty() {
+            return None;
+        }
+        let began = Instant::now();
+        let is_closed = self.serving.clone().close(go.clone()).await;
+        let mut own = self.own.lock().await;
+        // Also where they stay: by the new revision their gates open again.
+        while !self.hand(&go, is_closed).await {}
+        own.served.retain(|slot| !go.contains(slot));
+        drop(own);
+        self.news[0].notify_one();
+        let (slots, ms) = (go.len(), began.elapsed().as_millis() as u64);
+        match is_closed {
+            true => tracing::info!(slots, ms, "slots are given away"),
+            false => {
+                tracing::warn!(slots, ms, "slots are too busy to be given away now");
+                sleep(TURN).await;
+            }
+        }
+        Some(is_closed)
+    }
+
+    /// Who should serve a slot, where that can be reached.
+    fn target(&self, sight: &Sight, slot: Slot) -> Option<Run> {
+        let target = match sight.wanted(slot) {
+            KEEPERS => sight.keeper,
+            run => run,
+        };
+        let is_older = sight.living.get(&target)?.standing == Standing::Older;
+        let is_reached = target == self.run || self.homes.link(target).is_some();
+        (is_reached && !is_older).then_some(target)
+    }
+
+    /// Slots served here of which the table should say something else: those that stay all the same, and those that go.
+    fn misplaced(&self, sight: &Sight, served: &Slots) -> (Slots, Slots) {
+        let own = Slot::of_names().filter(|slot| served.contains(slot));
+        let own = own.filter(|slot| sight.home(*slot) == self.run);
+        let wrong = own.filter(|slot| sight.wanted(*slot) != sight.table.entry(*slot));
+        let wrong = wrong.filter(|slot| self.target(sight, *slot).is_some());
+        wrong.partition(|slot| self.target(sight, *slot) == Some(self.run))
+    }
+
+    /// Writes where slots of this run should be; false where that is not sure. Only those that are closed get another home.
+    async fn hand(&self, slots: &Slots, is_closed: bool) -> bool {
+        let Some((mut sight, revision)) = self.see() else {
+            sleep(RETRY).await;
+            return false;
+        };
+        let may_go = |slot: &&Slot| {
+            let target = self.target(&sight, **slot);
+            let is_allowed = target.is_some_and(|target| is_closed || target == self.run);
+            sight.home(**slot) == self.run && is_allowed
+        };
+        let wanted = slots.iter().filter(may_go);
+        let wanted: Vec<_> = wanted.map(|slot| (*slot, sight.wanted(*slot))).collect();
+        for (slot, entry) in wanted {
+            sight.table.homes[slot.index()] = entry;
+        }
+        self.write(sight, revision).await
+    }
+}

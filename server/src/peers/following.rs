@@ -1,0 +1,191 @@
+//! Slots come and go, and runs with them.
+
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+
+use super::doors::State;
+use super::{Peer, Peers, Shared, parcel};
+use crate::slots::{NOBODY, Run, Slot, Slots, View};
+
+/// Between two looks at what waits for too long.
+const SWEEP: Duration = Duration::from_secs(1);
+/// Between two tries to reach a run.
+const RETRY: Duration = Duration::from_millis(50);
+/// Between two looks whether work has ended.
+const LOOK: Duration = Duration::from_millis(1);
+/// No parcel that is repeated was first sent longer before its slot came here, whatever clocks differ by.
+const REPEATED_SECONDS: u64 = 180;
+/// Room of the connection of a run with itself.
+const LOOP_BYTES: usize = 64 * 1024;
+
+/// Waits until something holds; false where it does not in time.
+async fn until(patience: Duration, holds: impl Fn() -> bool) -> bool {
+    let waiting = async {
+        while !holds() {
+            sleep(LOOK).await;
+        }
+    };
+    timeout(patience, waiting).await.is_ok()
+}
+
+impl Peers {
+    /// Goes by this view from now on, by which the slots `opened` have come here.
+    pub fn follow(&self, view: View, opened: &Slots) {
+        let Some(shared) = &self.0 else { return };
+        let before = shared.view.borrow().clone();
+        let dead: Vec<Run> = before.runs.difference(&view.runs).copied().collect();
+        let (homes, heirs) = shared.changes(&before, &view, opened);
+        let first = shared.taker().map(|one| one.moved(&homes, &heirs, &dead));
+        view.runs.iter().for_each(|run| drop(shared.peer(*run)));
+        for run in &dead {
+            shared.part(*run);
+        }
+        if !opened.is_empty() {
+            let since = crate::clock::timestamp().minus_seconds(REPEATED_SECONDS);
+            shared.repeated.store(since.0, Ordering::Relaxed);
+        }
+        let mut gates = shared.gates.lock();
+        let lost: Vec<_> = dead.iter().flat_map(|run| gates.dead(*run)).collect();
+        for (slot, parcel) in first.unwrap_or_default() {
+            let parcel = parcel::encode(&parcel).into();
+            gates.hold(slot, parcel, true, Box::new(drop));
+            shared.doors.of(slot).is_busy.store(true, Ordering::SeqCst);
+        }
+        for slot in opened {
+            shared.doors.of(*slot).open(view.revision);
+        }
+        let view = Arc::new(view);
+        shared.view.send_replace(view.clone());
+        gates.open_all(&view, &**shared);
+        drop(gates);
+        for waiter in lost {
+            waiter(parcel::Reply::Failed);
+        }
+    }
+
+    /// These slots take no new sessions.
+    pub fn leave(&self, slots: &Slots) {
+        self.set(slots, State::Leaving);
+    }
+
+    /// They take nothing any more. Done once nobody is at work in them; false where somebody still is.
+    pub async fn close(&self, slots: &Slots, patience: Duration) -> bool {
+        let Some(shared) = &self.0 else { return true };
+        self.set(slots, State::Closed);
+        let is_empty = |slot: &Slot| shared.doors.of(*slot).is_empty();
+        until(patience, || slots.iter().all(is_empty)).await
+    }
+
+    fn set(&self, slots: &Slots, state: State) {
+        if let Some(shared) = &self.0 {
+            for slot in slots {
+                shared.doors.of(*slot).set(state);
+            }
+        }
+    }
+
+    /// This run ends: what others send for its slots waits for their next homes.
+    pub fn end(&self) {
+        if let Some(shared) = &self.0 {
+            shared.ending.cancel();
+        }
+    }
+
+    /// Waits until others have taken what was sent to them so far, so that nothing of a next home passes it.
+    pub async fn flush(&self, patience: Duration) {
+        let Some(shared) = &self.0 else { return };
+        let mark = shared.gates.lock().mark();
+        let is_flushed = || {
+            let view = shared.view.borrow().clone();
+            let waits = |slot| [shared.own, NOBODY].contains(&view.home(slot));
+            let is_written =
+                |peer: &Arc<Peer>| peer.channel.is_written() || !peer.channel.is_prompt();
+            let are_written = shared.peers.read().values().flatten().all(is_written);
+            are_written && shared.gates.lock().are_taken(mark, waits)
+        };
+        until(patience, is_flushed).await;
+    }
+}
+
+impl Shared {
+    /// Slots that have a new home, and those that have a new heir.
+    fn changes(&self, before: &View, now: &View, opened: &Slots) -> (Slots, Slots) {
+        let homes = Slot::all().filter(|slot| {
+            let is_new = ![NOBODY, before.home(*slot)].contains(&now.home(*slot));
+            is_new || opened.contains(slot)
+        });
+        let heirs = Slot::all().filter(|slot| before.heir(*slot) != now.heir(*slot));
+        (
+            homes.collect(),
+            heirs.chain(opened.iter().copied()).collect(),
+        )
+    }
+
+    /// What there is between this run and another, unless that is dead.
+    pub(super) fn peer(self: &Arc<Self>, run: Run) -> Option<Arc<Peer>> {
+        let mut peers = self.peers.write();
+        let peer = peers.entry(run).or_insert_with(|| {
+            let peer = Arc::<Peer>::default();
+            tokio::spawn(carry(Arc::downgrade(self), run, peer.clone()));
+            Some(peer)
+        });
+        peer.clone()
+    }
+
+    /// Nothing of a dead run counts any more, and it never comes back.
+    fn part(&self, run: Run) {
+        if let Some(peer) = self.peers.write().insert(run, None).flatten() {
+            peer.channel.over.cancel();
+        }
+    }
+}
+
+/// Keeps the channel to a run connected until that is dead.
+async fn carry(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
+    let carrying = async {
+        while let Some(shared) = shared.upgrade() {
+            let pipe = match run == shared.own {
+                true => {
+                    let (here, there) = tokio::io::duplex(LOOP_BYTES);
+                    let reader = shared.clone();
+                    tokio::spawn(async move { reader.read(run, Box::new(there)).await });
+                    Some(Box::new(here) as _)
+                }
+                false => (shared.connect)(run),
+            };
+            let (metrics, is_own) = (shared.metrics.clone(), run == shared.own);
+            drop(shared);
+            if let Some(pipe) = pipe {
+                let count = |bytes| {
+                    if !is_own {
+                        metrics.between_homes_bytes.inc_by(bytes as u64);
+                    }
+                };
+                let _ = peer.channel.carry(pipe, count).await;
+            }
+            sleep(RETRY).await;
+        }
+    };
+    peer.channel.over.run_until_cancelled(carrying).await;
+}
+
+/// Tells who waits in vain, for as long as there are peers.
+pub(super) async fn sweep(shared: Weak<Shared>) {
+    loop {
+        sleep(SWEEP).await;
+        let Some(shared) = shared.upgrade() else {
+            return;
+        };
+        let late = shared.with_gates(|gates, view| gates.sweep(view, &*shared));
+        if !late.is_empty() {
+            let parcels = late.len();
+            tracing::warn!(parcels, "other homes have not answered in time");
+        }
+        for waiter in late {
+            waiter(parcel::Reply::Failed);
+        }
+    }
+}

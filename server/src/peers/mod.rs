@@ -1,0 +1,377 @@
+//! The other homes of a cluster: whether a name is served here, and the way to where it is.
+//!
+//! What is for a name elsewhere goes there as a [`Parcel`], by the gate of its slot and the channel to its home. A single server
+//! has no peers, and everything is here.
+
+mod channel;
+mod doors;
+mod following;
+mod frame;
+mod gates;
+mod lanes;
+pub mod parcel;
+mod receiving;
+#[cfg(test)]
+mod tests;
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_xmpp::jid::Jid;
+use foldhash::fast::RandomState;
+use futures_util::future::join_all;
+use parking_lot::{Mutex, RwLock};
+use tokio::sync::{oneshot, watch};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+pub use channel::Pipe;
+pub use doors::Stay;
+pub use parcel::{Parcel, Reply};
+pub use receiving::{Arrival, Push, Receipt, Taker};
+
+use crate::config::ConfigWatch;
+use crate::destination::Destination;
+use crate::metrics::Metrics;
+use crate::slots::{Run, Slot, View};
+use crate::spec::Component;
+use channel::Channel;
+use doors::{Doors, State};
+use frame::Frame;
+use gates::{Gates, Waiter, Ways};
+use lanes::Lanes;
+use receiving::Reading;
+
+/// Parcels that are not answered yet; more are refused.
+const PENDING_BYTES: usize = 64 * 1024 * 1024;
+/// From here on who sends many waits for each.
+const BUSY_BYTES: usize = 1024 * 1024;
+/// How long somebody waits for what arrives in its order all the same.
+const COURTESY: Duration = Duration::from_secs(1);
+/// How long all runs are given to answer.
+const ALL_PATIENCE: Duration = Duration::from_secs(5);
+
+/// Opens a connection to a run, where there is a way now.
+pub type Connect = Box<dyn Fn(Run) -> Option<Box<dyn Pipe>> + Send + Sync>;
+
+/// What there is between this run and another.
+#[derive(Default)]
+struct Peer {
+    channel: Arc<Channel>,
+    reading: tokio::sync::Mutex<Reading>,
+}
+
+struct Shared {
+    own: Run,
+    /// Of the slots.
+    key: u64,
+    config: ConfigWatch,
+    metrics: Arc<Metrics>,
+    connect: Connect,
+    /// Changed under the lock of the gates.
+    view: watch::Sender<Arc<View>>,
+    doors: Doors,
+    gates: Mutex<Gates>,
+    /// `None`: dead.
+    peers: RwLock<HashMap<Run, Option<Arc<Peer>>, RandomState>>,
+    lanes: Arc<Lanes>,
+    taker: OnceLock<Weak<dyn Taker>>,
+    /// See [`Arrival::repeated`].
+    repeated: AtomicI64,
+    ending: CancellationToken,
+}
+
+impl Shared {
+    fn taker(&self) -> Option<Arc<dyn Taker>> {
+        self.taker.get()?.upgrade()
+    }
+
+    fn channel(&self, run: Run) -> Option<Arc<Channel>> {
+        Some(self.peers.read().get(&run)?.as_ref()?.channel.clone())
+    }
+
+    fn with_gates<R>(&self, work: impl FnOnce(&mut Gates, &View) -> R) -> R {
+        let mut gates = self.gates.lock();
+        work(&mut gates, &self.view.borrow())
+    }
+}
+
+impl Ways for Shared {
+    fn send(&self, run: Run, frame: &Frame) {
+        if let Some(channel) = self.channel(run) {
+            channel.send(frame);
+        }
+    }
+
+    fn is_busy(&self, slot: Slot, is_busy: bool) {
+        self.doors.of(slot).is_busy.store(is_busy, Ordering::SeqCst);
+    }
+}
+
+/// An answer that is to come.
+pub struct Answer(oneshot::Receiver<Reply>);
+
+impl Answer {
+    fn new() -> (Waiter, Answer) {
+        let (told, answer) = oneshot::channel();
+        (Box::new(|reply| drop(told.send(reply))), Answer(answer))
+    }
+
+    /// Waits for it.
+    pub async fn get(self) -> Reply {
+        self.0.await.unwrap_or(Reply::Failed)
+    }
+}
+
+/// Waits until parcels are handled, so that what follows them elsewhere comes after them as on a single server. But not for a
+/// home that is away: they arrive all the same.
+pub async fn handled(answers: impl IntoIterator<Item = Answer>) {
+    let mut answers = answers.into_iter().peekable();
+    if answers.peek().is_some() {
+        let answers: Vec<Answer> = answers.collect();
+        let all = async {
+            for answer in answers {
+                answer.get().await;
+            }
+        };
+        let _ = timeout(COURTESY, all).await;
+    }
+}
+
+/// The way to the mailboxes of another run.
+pub struct Mailboxes(Arc<Channel>);
+
+impl Mailboxes {
+    /// Gives the session of this key a stanza; false where too much waits.
+    pub fn push(&self, key: u64, origin: u8, position: i64, stanza: &Bytes) -> bool {
+        self.0.push(key, origin, position, stanza)
+    }
+}
+
+/// See the module's documentation. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct Peers(Option<Arc<Shared>>);
+
+impl Peers {
+    /// Of the run `own`, which serves nothing yet. `key`: of the cluster's slots.
+    pub fn new(
+        own: Run,
+        key: u64,
+        config: ConfigWatch,
+        metrics: Arc<Metrics>,
+        connect: Connect,
+    ) -> Peers {
+        let shared = Arc::new(Shared {
+            own,
+            key,
+            config,
+            metrics,
+            connect,
+            view: watch::Sender::default(),
+            doors: Doors::default(),
+            gates: Mutex::default(),
+            peers: RwLock::default(),
+            lanes: Arc::default(),
+            taker: OnceLock::new(),
+            repeated: AtomicI64::new(0),
+            ending: CancellationToken::new(),
+        });
+        tokio::spawn(following::sweep(Arc::downgrade(&shared)));
+        Peers(Some(shared))
+    }
+
+    /// Says who takes what comes. Once, before any slot is here. It keeps nothing alive.
+    pub fn open(&self, taker: &Arc<dyn Taker>) {
+        if let Some(shared) = &self.0 {
+            assert!(shared.taker.set(Arc::downgrade(taker)).is_ok(), "set once");
+        }
+    }
+
+    /// Whether this server is a member of a cluster.
+    pub fn is_member(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Whether that run is this one.
+    pub fn is_own(&self, run: Run) -> bool {
+        self.0.as_ref().is_none_or(|shared| shared.own == run)
+    }
+
+    /// Who serves what, now and from now on.
+    pub fn views(&self) -> Option<watch::Receiver<Arc<View>>> {
+        Some(self.0.as_ref()?.view.subscribe())
+    }
+
+    /// The slot of an account or a room, by its bare JID.
+    pub fn slot(&self, name: &str) -> Slot {
+        let shared = self.0.as_ref();
+        shared.map_or(Slot::KEEPER, |shared| Slot::of(shared.key, name))
+    }
+
+    /// The slot whose home answers for an address of ours; `None` where any member does.
+    fn slot_at(&self, to: &Jid) -> Option<Slot> {
+        let shared = self.0.as_ref()?;
+        match Destination::of(&shared.config.borrow(), to) {
+            Destination::Component(Component::Pubsub, _) => Some(Slot::KEEPER),
+            Destination::Account(_) | Destination::Component(Component::Rooms, _) => {
+                to.localpart().map(|_| self.slot(to.bare_str()))
+            }
+            Destination::Server(_) | Destination::Component(..) | Destination::Elsewhere => None,
+        }
+    }
+
+    /// Keeps the slot of an address here while something is done for it.
+    ///
+    /// # Errors
+    /// The slot, where it has to go there as a parcel.
+    pub fn enter(&self, to: &Jid) -> Result<Stay, Slot> {
+        let slot = self.slot_at(to);
+        slot.map_or(Ok(Stay::default()), |slot| self.enter_slot(slot))
+    }
+
+    /// The same by its slot.
+    ///
+    /// # Errors
+    /// See [`Peers::enter`].
+    pub fn enter_slot(&self, slot: Slot) -> Result<Stay, Slot> {
+        let Some(shared) = &self.0 else {
+            return Ok(Stay::default());
+        };
+        let stay = shared.doors.enter(slot);
+        let is_busy = shared.doors.of(slot).is_busy.load(Ordering::SeqCst);
+        stay.filter(|_| !is_busy).ok_or(slot)
+    }
+
+    /// The slot of an address, where what is for it has to go there as a parcel.
+    pub fn apart(&self, to: &Jid) -> Option<Slot> {
+        self.enter(to).err()
+    }
+
+    fn is(&self, slot: Slot, state: State) -> bool {
+        let shared = self.0.as_ref();
+        shared.is_none_or(|shared| shared.doors.of(slot).is(state))
+    }
+
+    /// Whether a slot is served here.
+    pub fn serves(&self, slot: Slot) -> bool {
+        self.is(slot, State::Leaving)
+    }
+
+    /// Whether it is, and is not about to go.
+    pub fn admits(&self, slot: Slot) -> bool {
+        self.is(slot, State::Open)
+    }
+
+    /// Waits until something holds that depends on who serves what.
+    pub async fn until(&self, holds: impl Fn(&View) -> bool) {
+        if let Some(mut views) = self.views() {
+            let _ = views.wait_for(|view| holds(view)).await;
+        }
+    }
+
+    /// Sends a parcel to the home of a slot, behind all that were sent there before. `then` is told what became of it, in the
+    /// order of the answers, and must not wait.
+    pub fn send(&self, slot: Slot, parcel: &Parcel, then: impl FnOnce(Reply) + Send + 'static) {
+        let Some(shared) = &self.0 else {
+            return then(Reply::Failed);
+        };
+        let parcel = parcel::encode(parcel).into();
+        let mut gates = shared.gates.lock();
+        if gates.bytes > PENDING_BYTES {
+            drop(gates);
+            shared.metrics.refused("between_homes");
+            return then(Reply::Failed);
+        }
+        gates.hold(slot, parcel, false, Box::new(then));
+        gates.open(slot, &shared.view.borrow(), &**shared);
+    }
+
+    /// The same for who may wait.
+    pub fn ask(&self, slot: Slot, parcel: &Parcel) -> Answer {
+        let (waiter, answer) = Answer::new();
+        self.send(slot, parcel, waiter);
+        answer
+    }
+
+    /// Whether so much is under way that who sends many should wait for each.
+    pub fn is_busy(&self) -> bool {
+        let shared = self.0.as_ref();
+        shared.is_some_and(|shared| shared.gates.lock().bytes > BUSY_BYTES)
+    }
+
+    fn channel(&self, run: Run) -> Option<Arc<Channel>> {
+        let channel = self.0.as_ref()?.channel(run);
+        channel.filter(|channel| !channel.is_full())
+    }
+
+    /// Tells a run, if it lives and takes anything.
+    pub fn tell_run(&self, run: Run, parcel: &Parcel) {
+        if let Some(channel) = self.channel(run) {
+            channel.send(&Frame::Tell(0, parcel::encode(parcel).into()));
+        }
+    }
+
+    /// The same for who waits for an answer.
+    pub fn ask_run(&self, run: Run, parcel: &Parcel) -> Answer {
+        let (waiter, answer) = Answer::new();
+        if let Some((shared, channel)) = self.0.as_ref().zip(self.channel(run)) {
+            let number = shared.gates.lock().expect(run, waiter);
+            channel.send(&Frame::Tell(number, parcel::encode(parcel).into()));
+        }
+        answer
+    }
+
+    /// The same for who waits a moment at most: after that the run is not prompt until it has answered anything.
+    pub fn ask_promptly(&self, run: Run, parcel: &Parcel) -> impl Future<Output = bool> + use<> {
+        let (answer, channel) = (self.ask_run(run, parcel), self.channel(run));
+        async move {
+            let reply = timeout(COURTESY, answer.get()).await;
+            if let Some(channel) = channel.filter(|_| reply.is_err()) {
+                channel.is_slow.store(true, Ordering::Relaxed);
+            }
+            matches!(reply, Ok(Reply::Done))
+        }
+    }
+
+    /// Who takes a slot when this run dies, where that one answers promptly.
+    pub fn heir(&self, slot: Slot) -> Option<Run> {
+        let shared = self.0.as_ref()?;
+        let heir = shared.view.borrow().heir(slot);
+        let is_prompt = heir != shared.own && shared.channel(heir)?.is_prompt();
+        is_prompt.then_some(heir)
+    }
+
+    fn others(&self) -> Vec<Run> {
+        let Some(shared) = &self.0 else {
+            return Vec::new();
+        };
+        let view = shared.view.borrow();
+        let runs = view.runs.iter().copied();
+        runs.filter(|run| *run != shared.own).collect()
+    }
+
+    /// Tells all other runs.
+    pub fn tell_all(&self, parcel: impl FnOnce() -> Option<Parcel>) {
+        let others = self.others();
+        if let Some(parcel) = (!others.is_empty()).then(parcel).flatten() {
+            for run in others {
+                self.tell_run(run, &parcel);
+            }
+        }
+    }
+
+    /// What all other runs answer in time.
+    pub async fn ask_all(&self, parcel: &Parcel) -> Vec<Reply> {
+        let ask = |run| timeout(ALL_PATIENCE, self.ask_run(run, parcel).get());
+        let replies = join_all(self.others().into_iter().map(ask)).await;
+        replies.into_iter().flatten().collect()
+    }
+
+    /// The way to the mailboxes of a run that lives.
+    pub fn mailboxes(&self, run: Run) -> Option<Mailboxes> {
+        self.0.as_ref()?.channel(run).map(Mailboxes)
+    }
+}

@@ -1,0 +1,201 @@
+//! What comes by a channel. Its reader waits for nothing but this member's own view, so that answers always get through.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use eider_storage::Timestamp;
+use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+
+use super::channel::{Channel, Incoming, Pipe};
+use super::doors::Stay;
+use super::frame::{Address, Frame};
+use super::parcel::{self, Parcel, Reply};
+use super::{Peer, Peers, Shared};
+use crate::slots::{Run, Slot, Slots};
+
+/// Takes what other homes send.
+pub trait Taker: Send + Sync {
+    /// Takes a parcel. The next one of its sender waits for what is returned, which must wait for the database alone.
+    fn take(self: Arc<Self>, arrival: Arrival) -> BoxFuture<'static, ()>;
+
+    /// A stanza for a session here, which is a guest of that run. Must not wait.
+    fn pushed(&self, run: Run, key: u64, push: &Push);
+
+    /// These slots have another home, these others another heir, and these runs are dead. What the new homes have to know
+    /// before anything else. Must not wait.
+    fn moved(&self, homes: &Slots, heirs: &Slots, dead: &[Run]) -> Vec<(Slot, Parcel)>;
+}
+
+/// What a mailbox is given.
+pub struct Push {
+    pub stanza: Stanza,
+    pub origin: u8,
+    pub position: i64,
+}
+
+/// A parcel that has come.
+pub struct Arrival {
+    /// From where.
+    pub run: Run,
+    pub parcel: Parcel,
+    /// Where it went to a home before that has died: it was sent after this time.
+    pub repeated: Option<Timestamp>,
+    pub receipt: Receipt,
+}
+
+/// The answer that a parcel is owed. Dropped without one, it says that the parcel has failed.
+pub struct Receipt {
+    channel: Arc<Channel>,
+    /// 0 once nobody waits.
+    owed: Mutex<(u64, Stay)>,
+}
+
+impl std::fmt::Debug for Receipt {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Receipt({})", self.owed.lock().0)
+    }
+}
+
+impl Receipt {
+    /// Answers; only the first counts.
+    pub fn answer(&self, reply: &Reply) {
+        let number = std::mem::take(&mut self.owed.lock().0);
+        if number != 0 {
+            let reply = parcel::encode(reply).into();
+            self.channel.send(&Frame::Answer(number, reply));
+        }
+    }
+
+    /// The answer may take long, or wait for other members: no gate waits for it. The slot stays here while the result lives.
+    pub fn begun(&self) -> Stay {
+        let mut owed = self.owed.lock();
+        if owed.0 != 0 {
+            self.channel.send(&Frame::Begun(owed.0));
+        }
+        std::mem::take(&mut owed.1)
+    }
+}
+
+impl Drop for Receipt {
+    fn drop(&mut self) {
+        self.answer(&Reply::Failed);
+    }
+}
+
+/// What is known of one channel's frames.
+#[derive(Default)]
+pub(super) struct Reading {
+    incoming: Incoming,
+    pushed: Option<Push>,
+}
+
+impl Peers {
+    /// Reads a connection that carries the channel of another run, to its end.
+    pub async fn read(&self, run: Run, pipe: Box<dyn Pipe>) {
+        if let Some(shared) = &self.0 {
+            shared.read(run, pipe).await;
+        }
+    }
+}
+
+impl Shared {
+    pub(super) async fn read(self: &Arc<Self>, run: Run, mut pipe: Box<dyn Pipe>) {
+        let Some(peer) = self.peer(run) else { return };
+        let reading = async {
+            let mut reading = peer.reading.lock().await;
+            reading.incoming.begin(&mut *pipe).await?;
+            loop {
+                let frame = reading.incoming.next(&mut *pipe).await?;
+                self.arrived(run, &peer, &mut reading.pushed, frame).await;
+            }
+        };
+        let _: Option<std::io::Result<()>> = peer.channel.over.run_until_cancelled(reading).await;
+    }
+
+    async fn arrived(&self, run: Run, peer: &Peer, pushed: &mut Option<Push>, frame: Frame) {
+        let channel = &peer.channel;
+        let key = match frame {
+            Frame::Ask(number, address, parcel) => {
+                return match self.admit(address).await {
+                    Some(stay) => {
+                        let owed = (number, stay);
+                        self.take(run, channel, owed, &parcel, address.is_repeated);
+                    }
+                    None => channel.send(&Frame::NotHere(number)),
+                };
+            }
+            Frame::Tell(number, parcel) => {
+                return self.take(run, channel, (number, Stay::default()), &parcel, false);
+            }
+            Frame::Begun(number) => {
+                return self.with_gates(|gates, view| gates.begun(number, view, self));
+            }
+            Frame::NotHere(number) => {
+                return self.with_gates(|gates, view| gates.not_here(number, view, self));
+            }
+            Frame::Answer(number, reply) => {
+                channel.is_slow.store(false, Ordering::Relaxed);
+                if let Some(waiter) = self.with_gates(|gates, view| gates.end(number, view, self)) {
+                    waiter(parcel::decode(&reply).unwrap_or(Reply::Failed));
+                }
+                return;
+            }
+            Frame::Push(key, origin, position, stanza) => {
+                // With bytes of its own: a queue may hold it for long, and would hold all that came with it.
+                let stanza = Stanza::parse_stored(Bytes::copy_from_slice(&stanza)).ok();
+                *pushed = stanza.map(|stanza| Push {
+                    stanza,
+                    origin,
+                    position,
+                });
+                key
+            }
+            Frame::PushAgain(key) => key,
+        };
+        if let Some((taker, push)) = self.taker().zip(pushed.as_ref()) {
+            taker.pushed(run, key, push);
+        }
+    }
+
+    /// Keeps the slot of an ask here, where it is served.
+    async fn admit(&self, address: Address) -> Option<Stay> {
+        let mut stay = self.doors.enter(address.slot);
+        if stay.is_none() {
+            // The sender may have seen sooner that it is served here.
+            let mut view = self.view.subscribe();
+            let seen = view.wait_for(|view| view.revision >= address.revision);
+            self.ending.run_until_cancelled(seen).await?.ok()?;
+            stay = self.doors.enter(address.slot);
+        }
+        let door = self.doors.of(address.slot);
+        stay.filter(|_| door.is_open_since(address.revision) && !self.ending.is_cancelled())
+    }
+
+    fn take(
+        &self,
+        run: Run,
+        channel: &Arc<Channel>,
+        owed: (u64, Stay),
+        parcel: &[u8],
+        is_repeated: bool,
+    ) {
+        let receipt = Receipt {
+            channel: channel.clone(),
+            owed: Mutex::new(owed),
+        };
+        let (Some(taker), Some(parcel)) = (self.taker(), parcel::decode::<Parcel>(parcel)) else {
+            return;
+        };
+        let lane = parcel.sender().map(|sender| self.lanes.of(sender));
+        let arrival = Arrival {
+            run,
+            parcel,
+            repeated: is_repeated.then(|| Timestamp(self.repeated.load(Ordering::Relaxed))),
+            receipt,
+        };
+        self.lanes.run(lane, taker.take(arrival));
+    }
+}

@@ -1,0 +1,260 @@
+//! Stanzas whose addressee has another home: how they leave, and how they go on there.
+
+use std::sync::Arc;
+
+use eider_storage::{AccountId, Timestamp};
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use super::{After, Router, Step, Turn, answer, refuse};
+use crate::account::apart::{keep_own, kept, own_side};
+use crate::account::message::{Message, Outward};
+use crate::account::writer::NotStored;
+use crate::destination::Destination;
+use crate::peers::parcel::{Doubt, Kept};
+use crate::peers::{Parcel, Receipt, Reply};
+use crate::pipeline::{Ends, Next};
+use crate::sessions::SessionHandle;
+use crate::sessions::resends::arrival_key;
+use crate::sessions::resends::elsewhere::Seen;
+use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
+use crate::slots::Slot;
+
+/// What a client sends again it has sent within this time before its session began.
+const AGAIN_SECONDS: u64 = 7_200;
+/// What the clocks of two members may differ by.
+const SKEW_SECONDS: u64 = 60;
+
+/// Why a message may have come before: its sender says so, or it was repeated after the death of a home.
+pub fn doubt_of(
+    told: Option<Doubt>,
+    repeated: Option<Timestamp>,
+    stanza: &Stanza,
+) -> Option<Doubt> {
+    told.or_else(|| {
+        let (since, from) = (repeated?.0, stanza.from()?);
+        let failed = vec![(jid_digest(from.as_str()), since)];
+        Some(Doubt {
+            by: 0,
+            since,
+            failed,
+        })
+    })
+}
+
+fn lineage(doubt: &Doubt) -> Lineage {
+    let session = |&(jid, since): &(u64, i64)| Resumable {
+        jid,
+        since: Timestamp(since),
+    };
+    doubt.failed.iter().map(session).collect()
+}
+
+impl Router {
+    /// Where its client may have sent a message before: the sender's archive has it only where the recipient's has, but not the
+    /// other way round.
+    fn doubt(&self, from: &SessionHandle, own: &Message) -> Option<Doubt> {
+        let failed = self.said_before(from, own)?;
+        let began = Timestamp::from_system(from.since).minus_seconds(AGAIN_SECONDS);
+        let since = failed.iter().map(|session| session.since).min();
+        Some(Doubt {
+            by: from.key,
+            since: since.unwrap_or(began).minus_seconds(SKEW_SECONDS).0,
+            failed: failed.iter().map(|one| (one.jid, one.since.0)).collect(),
+        })
+    }
+
+    /// Whether its recipient may have a message that its sender's account has not, because their homes were two when it was
+    /// sent first. Then it takes that way again, though they are one now.
+    pub(super) fn may_be_half_done(
+        &self,
+        from: &SessionHandle,
+        stanza: &Stanza,
+        to: Destination<'_>,
+    ) -> bool {
+        let is_suspect = || {
+            let mut watch = from.resends.lock();
+            watch.forget_if_over(Instant::now());
+            watch.suspects(stanza).is_some()
+        };
+        let has_side = matches!(to, Destination::Account(_) | Destination::Elsewhere);
+        self.sessions.peers.is_member() && has_side && is_suspect()
+    }
+
+    /// The account among whose rows or keys a message is found when it comes again: its recipient's, or on the way to another
+    /// server its sender's. `None`: nothing of it is kept.
+    async fn known_by(&self, message: &mut Message) -> Option<AccountId> {
+        if message.outward.and_then(Outward::kept).is_none() {
+            return message.rows.first().map(|row| row.owner);
+        }
+        let sender = self.facts.load(&message.from.bare()).await.ok()??;
+        message.resend_key = arrival_key(sender.id, &message.stanza, crate::clock::timestamp());
+        Some(sender.id)
+    }
+
+    /// Sends a message to the home of its recipient; `own` is its sender's side.
+    pub(super) fn send_apart(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        (slot, own): (Slot, Message),
+        turn: Turn,
+    ) -> Step {
+        if let Some(step) = self.sent_before(from, stanza, &own) {
+            return step;
+        }
+        let parcel = Parcel::Message {
+            stanza: own.stanza.clone(),
+            weight: from.weight(),
+            is_behind: turn == Turn::AfterCommits,
+            doubt: self.doubt(from, &own),
+        };
+        let (done, handled) = oneshot::channel();
+        let (writer, from) = (self.writer.weak(), from.clone());
+        let then = move |reply| match (reply, writer.upgrade()) {
+            (Reply::Done, Some(writer)) => keep_own(&writer, own, from.weight(), done),
+            (Reply::Refused(reply), _) => {
+                answer(&from, reply);
+                let _ = done.send(Ok(0));
+            }
+            _ => drop(done.send(Err(NotStored::Unavailable))),
+        };
+        self.sessions.peers.send(slot, &parcel, then);
+        Step::Committing(handled)
+    }
+
+    /// The recipient's side of such a message. Done once the next one may begin.
+    pub async fn receive(
+        &self,
+        stanza: Stanza,
+        (weight, is_behind): (u32, bool),
+        doubt: Option<Doubt>,
+        receipt: Receipt,
+    ) {
+        let Some((from, to)) = stanza.from().zip(stanza.to()) else {
+            return;
+        };
+        let doubts = &self.resends.elsewhere;
+        doubts.tell(from, doubt.as_ref());
+        let mut message = match self.post.staged(&stanza, to, Ends::Recipient).await {
+            Ok(Next::Deliver(message) | Next::Commit(message)) => message,
+            Ok(Next::End(reply)) => return receipt.answer(&Reply::Refused(reply)),
+            Ok(_) | Err(_) => return,
+        };
+        let owner = self.known_by(&mut message).await;
+        if let Some(owner) = owner.filter(|_| doubt.is_some()) {
+            let look = || doubts.look(&message.stanza, (owner, true), |seen| seen);
+            let mut seen = look();
+            if seen == Seen::Unknown {
+                let is_read = self.writer.settled().await;
+                if !is_read || doubts.load(from, to, owner).await.is_err() {
+                    return;
+                }
+                seen = look();
+            }
+            if seen == Seen::Again {
+                self.metrics.resends_recognised.inc();
+                return receipt.answer(&Reply::Done);
+            }
+        }
+        if let Some(error) = self.over_bound(&message) {
+            return receipt.answer(&Reply::Refused(error_reply(&message.stanza, &error)));
+        }
+        message.receipt = Some(receipt);
+        match message.is_stored() || is_behind {
+            true => drop(self.writer.submit(message, weight)),
+            false => self.delivery.deliver(&message, &[]),
+        }
+    }
+
+    /// Sends a message to the home of its room.
+    pub(super) fn to_room_apart(
+        &self,
+        from: &Arc<SessionHandle>,
+        slot: Slot,
+        own: &Message,
+    ) -> Step {
+        let is_to_all = own.stanza.message_type() == MessageType::Groupchat;
+        let doubt = is_to_all.then(|| self.doubt(from, own)).flatten();
+        let who = self.sessions.who(from);
+        let parcel = Parcel::RoomMessage(who, own.stanza.clone(), kept(own), doubt);
+        let (done, handled) = oneshot::channel();
+        self.sessions.peers.send(slot, &parcel, move |reply| {
+            let _ = done.send(match reply {
+                Reply::Done => Ok(0),
+                _ => Err(NotStored::Unavailable),
+            });
+        });
+        Step::Committing(handled)
+    }
+
+    /// Gives it to the room there.
+    pub async fn receive_for_room(
+        &self,
+        from: &Arc<SessionHandle>,
+        (stanza, kept): (Stanza, Kept),
+        doubt: Option<Doubt>,
+        receipt: Receipt,
+    ) {
+        let is_to_all = stanza.message_type() == MessageType::Groupchat;
+        let failed = doubt.filter(|_| is_to_all).map(|doubt| lineage(&doubt));
+        let mut next = own_side(stanza, kept);
+        while let Some(message) = next.take() {
+            match self.rooms.message(from, message, failed.clone()) {
+                Ok(stored) => {
+                    return drop(tokio::spawn(async move {
+                        if let Ok(Ok(_)) = stored.await {
+                            receipt.answer(&Reply::Done);
+                        }
+                    }));
+                }
+                Err(message) if self.rooms.wait(&message.to.bare()).await => next = Some(*message),
+                Err(_) => {}
+            }
+        }
+    }
+
+    /// Has any other stanza answered at the home of its addressee.
+    pub(super) fn ask_apart(&self, from: &Arc<SessionHandle>, stanza: &Stanza, slot: Slot) -> Step {
+        let parcel = Parcel::Stanza(self.sessions.who(from), stanza.clone());
+        let answer = self.sessions.peers.ask(slot, &parcel);
+        let (from, stanza) = (from.clone(), stanza.clone());
+        Step::Run(Box::pin(async move {
+            if !matches!(answer.get().await, Reply::Done) {
+                let error = StanzaError::new(StanzaCondition::ResourceConstraint)
+                    .kind(ErrorType::Wait)
+                    .text("its home does not answer: whether it was done is not known");
+                refuse(&from, &stanza, &error);
+            }
+            After::Done
+        }))
+    }
+
+    /// Answers it there, beside whatever else its sender has sent: its session waits for it.
+    pub fn answer_guest(
+        self: &Arc<Self>,
+        from: Arc<SessionHandle>,
+        stanza: Stanza,
+        receipt: Receipt,
+    ) {
+        let (this, is_read) = (self.clone(), stanza.type_attr().as_deref() == Some("get"));
+        // What only reads may go on after its slot has gone, for as long as its client takes.
+        let stay = Some(receipt.begun()).filter(|_| !is_read);
+        tokio::spawn(async move {
+            let config = this.config.borrow().clone();
+            let to = stanza.to().cloned().unwrap_or_else(|| from.bare.to_jid());
+            let destination = Destination::of(&config, &to);
+            let route = || match stanza.kind() {
+                Kind::Iq => this.iq(&config, &from, &to, destination, &stanza),
+                _ => this.to_pubsub(&from, &stanza),
+            };
+            while let Step::Run(run) = route()
+                && run.await == After::Again
+            {}
+            receipt.answer(&Reply::Done);
+            drop(stay);
+        });
+    }
+}

@@ -1,0 +1,193 @@
+//! Where a client goes that has logged in to a member: to a session here, or by a wire to the home of its account.
+
+use std::collections::HashMap;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use eider_xmpp::jid::BareJid;
+use parking_lot::Mutex;
+use tokio::time::{timeout, timeout_at};
+
+use super::member::Member;
+use super::{about, asked};
+use crate::c2s::bind;
+use crate::cluster::{self, End, Link};
+use crate::slots::{NOBODY, Run, Slot, View};
+use crate::stream::{Authenticated, Home, Relayed, Transport};
+
+/// What a wire is for, in its first byte: a client that has logged in.
+pub(super) const CLIENT: u8 = b'c';
+/// The same, with the revision by which its account is served there.
+pub(super) const CLIENT_SINCE: u8 = b'C';
+/// Sockets that are cut in a second when a home has ended: their clients all come back at once.
+const CUTS_PER_SECOND: u32 = 2_000;
+/// How long clients of other members wait for a home that begins.
+const READY: Duration = Duration::from_secs(30);
+/// Between two looks for a way to a home.
+const LOOK: Duration = Duration::from_millis(50);
+/// An account that comes here again within this time after it was sent on is served: it may not be able to go there.
+const REDIRECTED: Duration = Duration::from_secs(600);
+/// Accounts of which that is remembered; beyond them none is sent on.
+const REDIRECTED_MAX: usize = 100_000;
+
+/// Accounts whose clients were sent on to their homes.
+#[derive(Default)]
+pub(super) struct Redirects(Mutex<HashMap<BareJid, Instant>>);
+
+impl Redirects {
+    /// Whether a client of this account may be sent on now.
+    fn once(&self, account: &BareJid) -> bool {
+        let (mut all, now) = (self.0.lock(), Instant::now());
+        if all.len() >= REDIRECTED_MAX {
+            all.retain(|_, at| now < *at + REDIRECTED);
+        }
+        let is_new = all.get(account).is_none_or(|at| now >= *at + REDIRECTED);
+        let may = is_new && all.len() < REDIRECTED_MAX;
+        if may {
+            all.insert(account.clone(), now);
+        }
+        may
+    }
+}
+
+type Session = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+enum Next {
+    Session(Session),
+    Relay(Transport, End),
+    Nowhere,
+}
+
+impl Member {
+    /// Serves a client here, or passes it on to its home. One whose home ends is cut off as it is, and comes back.
+    pub fn serve(self: Arc<Self>, authenticated: Authenticated) -> impl Future<Output = ()> + Send {
+        // Boxed, and gone before the client is served: an idle one's task has room for that alone.
+        let next = Box::pin(self.clone().next(authenticated));
+        self.go(next)
+    }
+
+    /// The same for a client of another member, which has seen this revision.
+    pub fn serve_relayed(
+        self: Arc<Self>,
+        said: Bytes,
+        since: u64,
+        socket: End,
+    ) -> impl Future<Output = ()> + Send {
+        let this = self.clone();
+        self.go(Box::pin(async move {
+            match this.handed_on(said, since, socket).await {
+                // On once more where its slot has gone meanwhile, or that member knows no slots.
+                Some(authenticated) => this.next(authenticated).await,
+                None => Next::Nowhere,
+            }
+        }))
+    }
+
+    async fn go(self: Arc<Self>, next: Pin<Box<impl Future<Output = Next>>>) {
+        match next.await {
+            Next::Session(session) => session.await,
+            Next::Relay(mut client, home) => {
+                let stop = self.begun.lifecycle.soft_stop().clone();
+                tokio::select! {
+                    () = cluster::relay(&mut client, home) => {}
+                    () = stop.cancelled() => {}
+                }
+                self.turn_to_be_cut().await;
+            }
+            Next::Nowhere => {}
+        }
+    }
+
+    async fn handed_on(&self, said: Bytes, since: u64, socket: End) -> Option<Authenticated> {
+        // That member may have heard of this home before it was ready.
+        let seen = timeout(READY, self.peers.until(|view| view.revision >= since));
+        let stop = self.begun.lifecycle.soft_stop();
+        stop.run_until_cancelled(seen).await?.ok()?;
+        let (parts, config) = (self.core()?.parts, self.begun.reloader.current());
+        let home = Home {
+            config: &config,
+            storage: &*self.storage,
+            policy: &parts.policy,
+            revocations: &parts.sessions.revocations,
+        };
+        Authenticated::handed_on(said, Transport::relayed(socket), &home).await
+    }
+
+    async fn next(self: Arc<Self>, authenticated: Authenticated) -> Next {
+        let slot = self.peers.slot(authenticated.identity.account.as_str());
+        let found = timeout_at(authenticated.deadline.into(), self.find(slot));
+        let stop = self.begun.lifecycle.soft_stop();
+        let Some(Ok(Some((view, link)))) = stop.run_until_cancelled(found).await else {
+            return Next::Nowhere;
+        };
+        let Some(link) = link else {
+            let serve = |core: super::core::Core| Box::pin(bind::serve(core.parts, authenticated));
+            return self
+                .core()
+                .map_or(Next::Nowhere, |core| Next::Session(serve(core)));
+        };
+        if let Some(address) = self.redirect(&authenticated, link.peer.0) {
+            return Next::Session(Box::pin(bind::send_on(authenticated, address)));
+        }
+        let (said, client) = authenticated.hand_on();
+        let purpose = match view.runs.contains(&link.peer.0) {
+            true => asked::purpose(
+                CLIENT_SINCE,
+                &[&view.revision.to_be_bytes()[..], &said].concat(),
+            ),
+            false => asked::purpose(CLIENT, &said),
+        };
+        Next::Relay(client, link.open(purpose))
+    }
+
+    /// Waits until a slot takes clients; the view by which it does, and the link to its home unless that is here.
+    async fn find(&self, slot: Slot) -> Option<(Arc<View>, Option<Arc<Link>>)> {
+        let (mut views, homes) = (self.peers.views()?, self.homes.get()?);
+        loop {
+            let view = views.borrow_and_update().clone();
+            if self.peers.admits(slot) {
+                return Some((view, None));
+            }
+            let home = Some(view.home(slot)).filter(|home| *home != NOBODY && !homes.ends(*home));
+            if let Some(link) = home.and_then(|home| homes.link(home)) {
+                return Some((view, Some(link)));
+            }
+            let _ = timeout(LOOK, views.changed()).await;
+        }
+    }
+
+    /// Where a client is sent instead of being passed on to this run.
+    fn redirect(&self, client: &Authenticated, home: Run) -> Option<String> {
+        if !self.begun.reloader.current().cluster.redirect || !client.transport.is_socket() {
+            return None;
+        }
+        let members = self.store.status().ok()?.members;
+        let is_home = |run: Option<(raft_store::ids::Incarnation, bool)>| {
+            run.is_some_and(|(run, _)| run.0 == home)
+        };
+        let member = members.iter().find(|one| is_home(one.run))?;
+        let address = about::of(&self.store, member.member)?
+            .part?
+            .client_address?;
+        let may = !client.identity.anonymous && self.redirects.once(&client.identity.account);
+        may.then_some(address)
+    }
+
+    async fn turn_to_be_cut(&self) {
+        let turn = {
+            let mut next = self.cuts.lock();
+            let turn = (*next).max(Instant::now());
+            *next = turn + Duration::from_secs(1) / CUTS_PER_SECOND;
+            turn
+        };
+        tokio::time::sleep_until(turn.into()).await;
+    }
+}
+
+impl Relayed for End {
+    fn relax(&self) {
+        End::relax(self);
+    }
+}

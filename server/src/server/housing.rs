@@ -1,0 +1,227 @@
+//! What a member does when it becomes the keeper, and when slots come and go.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::{Buf, Bytes};
+use raft_store::ids::MemberId;
+use tokio::sync::OnceCell;
+
+use super::clients::{CLIENT, CLIENT_SINCE};
+use super::core::Core;
+use super::member::{EXIT_FENCED, Member};
+use super::{Begun, about, asked, moving};
+use crate::cluster::{self, End, Homes, Serving, Standing, Version};
+use crate::peers::{Peers, Pipe};
+use crate::slots::{self, Run, Slot, Slots, View};
+
+/// What a wire is for, in its first byte: it carries the channel of another home.
+pub(super) const PARCELS: u8 = b'p';
+/// Between two tries to begin as a home.
+const RETRY: Duration = Duration::from_millis(500);
+
+/// The other homes, reached by wires.
+pub(super) fn peers(
+    begun: &Begun,
+    run: eider_storage::Run,
+    homes: &Arc<OnceCell<Arc<Homes>>>,
+) -> Peers {
+    let (homes, own) = (homes.clone(), run.incarnation);
+    let connect = move |to| {
+        let wire = homes
+            .get()?
+            .link(to)?
+            .open(asked::purpose(PARCELS, &own.to_be_bytes()));
+        // The channel counts what has arrived by itself.
+        wire.relax();
+        Some(Box::new(wire) as Box<dyn Pipe>)
+    };
+    let (config, metrics) = (begun.reloader.watch(), begun.metrics.clone());
+    Peers::new(
+        own,
+        slots::key(run.cluster),
+        config,
+        metrics,
+        Box::new(connect),
+    )
+}
+
+impl Member {
+    /// Does work for clients and waits for it. Not where the cluster's own work is done: that would hold up its heartbeats.
+    async fn with_clients<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> T {
+        match self.clients.spawn(work).await {
+            Ok(done) => done,
+            Err(error) if error.is_panic() => cluster::Home::end(self, "it cannot serve accounts"),
+            // The process ends.
+            Err(_) => std::future::pending().await,
+        }
+    }
+
+    /// Tries until the database lets it; `None` where the server is told to stop meanwhile. A run that was declared dead ends.
+    async fn persist<T, F>(&self, mut attempt: impl FnMut() -> F) -> Option<T>
+    where
+        F: Future<Output = Result<T, eider_storage::Error>>,
+    {
+        loop {
+            match attempt().await {
+                Ok(done) => return Some(done),
+                Err(error) => self.wait_after(&error).await?,
+            }
+        }
+    }
+
+    async fn wait_after(&self, error: &eider_storage::Error) -> Option<()> {
+        if *error == eider_storage::Error::Fenced {
+            cluster::Home::end(self, "others have declared it dead");
+        }
+        tracing::error!("cannot serve the accounts yet: {error}");
+        let stop = self.begun.lifecycle.soft_stop();
+        stop.run_until_cancelled(tokio::time::sleep(RETRY)).await
+    }
+
+    /// Has what the service has once from now on, as soon as the database lets it.
+    async fn become_keeper(&self) -> Option<()> {
+        let _begins = self.begins.lock().await;
+        let (core, begun) = (self.core()?, &self.begun);
+        let opened = self.persist(|| async {
+            self.storage.claim().await?;
+            core.open_ways().await
+        });
+        let stop = begun.lifecycle.soft_stop();
+        stop.run_until_cancelled(opened).await??;
+        super::keep_house(
+            &begun.reloader,
+            &core,
+            self.files.as_ref(),
+            &begun.lifecycle,
+        );
+        self.answer();
+        self.keeps.send_replace(true);
+        Some(())
+    }
+
+    /// Gets ready to serve these slots: nothing that memory says of them holds, and their sessions are here.
+    async fn take_slots(&self, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
+        let _begins = self.begins.lock().await;
+        let core = self.core()?;
+        let (parts, peers) = (&core.parts, &self.peers);
+        let is_new =
+            |name: &str| slots.contains(&peers.slot(name.split('/').next().unwrap_or(name)));
+        self.persist(|| self.storage.claim()).await?;
+        core.between.facts.forget_where(is_new);
+        core.extensions.avatars.forget_all();
+        parts.resends.suspect_all();
+        let mut mirrored = (core.between.mirrors).inherit(|run| !runs.contains(&run), is_new);
+        let (mirrors, mut taken) = (mirrored.len(), Vec::new());
+        while let Err(error) = moving::take(parts, is_new, &mut mirrored, &mut taken).await {
+            if self.wait_after(&error).await.is_none() {
+                break;
+            }
+        }
+        let sessions = moving::restore(parts, taken);
+        tracing::info!(
+            slots = slots.len(),
+            sessions,
+            mirrors,
+            "slots have come here"
+        );
+        let before = peers.views()?.borrow().clone();
+        if slots.iter().all(|slot| runs.contains(&before.home(*slot))) {
+            tokio::spawn(tell_of_left(core.clone(), slots.clone()));
+        } else {
+            // After a death now: the record of a client that comes anew takes the place of its last one.
+            core.tell_of_left(self.persist(|| parts.presence.left_records(is_new)).await?);
+        }
+        if slots.contains(&Slot::KEEPER) {
+            parts.router.pubsub().start();
+        }
+        Some(())
+    }
+}
+
+/// The last home of these slots may have been waiting for sessions that had died before.
+async fn tell_of_left(core: Core, slots: Slots) {
+    let (presence, peers) = (&core.parts.presence, &core.parts.sessions.peers);
+    let left = presence.left_records(|name| slots.contains(&peers.slot(name)));
+    match left.await {
+        Ok(left) => core.tell_of_left(left),
+        Err(error) => tracing::warn!(%error, "contacts may go on seeing sessions that have died"),
+    }
+}
+
+#[async_trait]
+impl cluster::Home for Member {
+    fn version(&self, member: MemberId) -> Version {
+        let about = about::of(&self.store, member).unwrap_or_default();
+        Version::parse(&about.version)
+    }
+
+    fn end(&self, why: &str) -> ! {
+        tracing::error!("this member ends: {why}");
+        std::process::exit(EXIT_FENCED);
+    }
+
+    async fn begin(self: Arc<Self>) {
+        let this = self.clone();
+        self.with_clients(async move { this.become_keeper().await })
+            .await;
+    }
+
+    fn opened(self: Arc<Self>, mut purpose: Bytes, end: End) {
+        let Ok(kind) = purpose.try_get_u8() else {
+            return;
+        };
+        let (tasks, clients) = (self.begun.lifecycle.tasks().clone(), self.clients.clone());
+        if kind == CLIENT || kind == CLIENT_SINCE {
+            let since = (kind == CLIENT_SINCE).then(|| purpose.try_get_u64().ok());
+            let since = since.flatten().unwrap_or_default();
+            tasks.spawn_on(self.serve_relayed(purpose, since, end), &clients);
+        } else {
+            // No drain waits for it: whoever traces an account does so as long as the server lives.
+            let stop = self.begun.lifecycle.hard_stop().clone();
+            let asked = async move { self.asked(kind, purpose, end).await };
+            clients.spawn(stop.run_until_cancelled_owned(asked));
+        }
+    }
+}
+
+#[async_trait]
+impl Serving for Member {
+    fn standing(&self, member: MemberId) -> Standing {
+        let Some(about) = about::of(&self.store, member) else {
+            return Standing::Unknown;
+        };
+        match about.part {
+            None => Standing::Older,
+            Some(part) if !part.spreads => Standing::Together,
+            // Homes that do not hear each other cannot serve people who talk.
+            Some(part) if part.takes && about.unheard.is_empty() => Standing::Takes,
+            Some(_) => Standing::Waits,
+        }
+    }
+
+    async fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> bool {
+        let this = self.clone();
+        let taken = async move { this.take_slots(&slots, &runs).await };
+        self.with_clients(taken).await.is_some()
+    }
+
+    async fn follow(self: Arc<Self>, view: View, opened: Slots) {
+        let peers = self.peers.clone();
+        self.with_clients(async move { peers.follow(view, &opened) })
+            .await;
+    }
+
+    async fn close(self: Arc<Self>, slots: Slots) -> bool {
+        let Some(parts) = self.core().map(|core| core.parts) else {
+            return false;
+        };
+        self.with_clients(async move { moving::give_away(&parts, &slots).await })
+            .await
+    }
+}

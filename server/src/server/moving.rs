@@ -1,0 +1,179 @@
+//! How sessions leave a core and come into one: with their slots, after a drain, and from mirrors after a death.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use eider_storage::{AccountId, Error, SavedSession, Watermark};
+use futures_util::future::join_all;
+use smallvec::smallvec;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout};
+
+use crate::c2s::bind;
+use crate::c2s::saved::{self, Restored};
+use crate::c2s::session::{Session, SessionParts};
+use crate::clock;
+use crate::sessions::SessionHandle;
+use crate::sessions::control::Control;
+use crate::sessions::ledger::Acknowledged;
+use crate::slots::Slots;
+
+/// Saved sessions read or written at once.
+const PAGE: usize = 256;
+/// How long each step of giving slots away may take before they stay.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+/// Sessions that are taken out of the database, and have to be served from here.
+pub(super) type Taken = Vec<(SavedSession, Watermark)>;
+
+/// Takes the saved sessions of the accounts that are wanted. `mirrored`: more of them; what a drain has saved is newer. What is
+/// done stays done where storage fails.
+pub(super) async fn take(
+    parts: &SessionParts,
+    is_wanted: impl Fn(&str) -> bool,
+    mirrored: &mut Vec<SavedSession>,
+    taken: &mut Taken,
+) -> Result<(), Error> {
+    let storage = &parts.storage;
+    let saved = storage.sessions_saved().await?.into_iter();
+    let saved = saved.filter(|(_, account)| is_wanted(account));
+    let mut ids: HashSet<String> = saved.map(|(id, _)| id).collect();
+    mirrored.retain(|session| !ids.contains(&session.id));
+    // By way of the database, which knows who has an account still, and what that has acknowledged.
+    while !mirrored.is_empty() {
+        let rest = mirrored.len().saturating_sub(PAGE);
+        storage.sessions_save(&mirrored[rest..]).await?;
+        ids.extend(mirrored.drain(rest..).map(|session| session.id));
+    }
+    for page in ids.into_iter().collect::<Vec<_>>().chunks(PAGE) {
+        taken.extend(storage.sessions_take(page).await?);
+    }
+    Ok(())
+}
+
+/// Serves them, so that their clients find them (XEP-0198 §5); how many wait for theirs.
+pub(super) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
+    let now = clock::timestamp();
+    let limit = parts.config.borrow().limits.session_queue_bytes as usize;
+    let waiting = taken.iter().filter(|one| one.0.expires_at > now).count();
+    // Whoever is taken up has seen the others. They end as any session does whose client does not come back, so that who logs
+    // in again is seen after that.
+    if waiting == 0 && !parts.sessions.peers.is_member() {
+        return 0;
+    }
+    let (mut all, mut paid) = (Vec::new(), HashMap::<AccountId, Acknowledged>::new());
+    for (saved, watermark) in taken {
+        let Some(mut restored) = saved::restore(&saved, limit) else {
+            tracing::error!("a saved session cannot be read; its client will log in anew");
+            continue;
+        };
+        if saved.expires_at <= now {
+            restored.sm.resume = Duration::ZERO;
+        }
+        let known = paid.entry(saved.account).or_default();
+        known.add(bind::acknowledged(&watermark));
+        known.add(restored.mirrored.clone().unwrap_or_default());
+        all.push((saved, restored));
+    }
+    // All before any: each catches up from what its account's sessions hold together.
+    all.retain(|(saved, restored)| enter(parts, saved, restored, &paid[&saved.account]));
+    for (_, restored) in all {
+        let session = Session::restored(parts.clone(), restored);
+        tokio::spawn(bind::run(parts.clone(), session));
+    }
+    waiting
+}
+
+/// Puts a session in its place; false where another has that.
+fn enter(
+    parts: &SessionParts,
+    saved: &SavedSession,
+    restored: &Restored,
+    paid: &Acknowledged,
+) -> bool {
+    let (handle, sessions) = (&restored.handle, &parts.sessions);
+    let (lineage, now) = (parts.resumables.read(&saved.id), clock::timestamp());
+    *handle.resends.lock() = match restored.mirrored {
+        // Its client sends again what the last home had stored and not acknowledged.
+        Some(_) => (parts.resends).watch(saved.account, lineage, Instant::now(), now),
+        None => (parts.resends).watch_saved(saved.account, &lineage, Instant::now(), now),
+    };
+    if sessions.insert(handle, paid.clone(), usize::MAX).is_err() {
+        return false;
+    }
+    sessions.with(handle.bare.as_str(), |entry| {
+        if let Some(entry) = entry {
+            let debts = restored.debts.iter();
+            debts.for_each(|position| entry.ledger.add(*position, smallvec![handle.key]));
+            entry.ledger.leave_again(&restored.left, handle.key);
+        }
+    });
+    if restored.mirrored.is_some() {
+        parts.writer.paid(saved.account, paid.clone());
+    }
+    parts.resumables.restore(saved.id.clone(), handle);
+    parts.presence.taken_up(handle);
+    parts.metrics.sessions.inc();
+    parts.metrics.sessions_waiting.inc();
+    tracing::info!(jid = %handle.full, "session restored");
+    true
+}
+
+/// Whether a session is saved when its home ends.
+pub(super) fn is_saved(handle: &SessionHandle) -> bool {
+    handle.about.resumable.load(Ordering::Relaxed) && handle.account.is_some()
+}
+
+/// Has sessions end because their home does.
+pub(super) async fn ended_all(sessions: &[Arc<SessionHandle>]) {
+    for handle in sessions {
+        let _ = handle.mailbox.control(Control::Drain);
+    }
+    for handle in sessions {
+        handle.ended().cancelled().await;
+    }
+}
+
+/// Has sessions read no more; done once they have handled what they had read.
+async fn held(sessions: &[Arc<SessionHandle>]) {
+    let hold = |handle: &Arc<SessionHandle>| {
+        let (done, held) = oneshot::channel();
+        let _ = handle.mailbox.control(Control::Hold(done));
+        held
+    };
+    join_all(sessions.iter().map(hold)).await;
+}
+
+/// Ends serving these slots, and saves their sessions for the next home. False where work in them does not end in time: then
+/// those that are not saved go on.
+pub(super) async fn give_away(parts: &SessionParts, slots: &Slots) -> bool {
+    let peers = &parts.sessions.peers;
+    let is_leaving = |name: &str| slots.contains(&peers.slot(name));
+    let leaving = || {
+        let mut all = parts.sessions.all();
+        all.retain(|handle| is_leaving(handle.bare.as_str()));
+        all
+    };
+    peers.leave(slots);
+    // While the slots are open: what these sessions still do may be for each other.
+    let (saved, ended): (Vec<_>, Vec<_>) = leaving().into_iter().partition(|one| is_saved(one));
+    let quiet = async { tokio::join!(ended_all(&ended), held(&saved)) };
+    let mut is_done = timeout(PATIENCE, quiet).await.is_ok();
+    peers.flush(PATIENCE).await;
+    is_done = peers.close(slots, PATIENCE).await && is_done && parts.writer.settled().await;
+    if !is_done {
+        for handle in saved {
+            let _ = handle.mailbox.control(Control::GoOn);
+        }
+        return false;
+    }
+    parts.router.rooms().close_slots(slots).await;
+    ended_all(&leaving()).await;
+    parts.sessions.forget_left(is_leaving);
+    // Nothing of these slots may be written once they have another home.
+    while !parts.writer.settled().await {}
+    peers.flush(PATIENCE).await;
+    true
+}

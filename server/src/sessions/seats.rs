@@ -1,0 +1,76 @@
+//! The rooms that a session of a cluster is in, and how far it has heard each: when the room or the session has a new home, the
+//! room goes on from there.
+
+use eider_xmpp::jid::Jid;
+use serde::{Deserialize, Serialize};
+
+/// One room.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Seat {
+    /// The room's address with the nick.
+    pub address: Jid,
+    /// Where the room's archive ended when it was let in: what lies before may still be in its mailbox.
+    pub since: i64,
+    /// The last message that is on its way to the client.
+    pub heard: i64,
+    /// Whether its mirror knows that.
+    #[serde(skip)]
+    pub is_mirrored: bool,
+}
+
+impl Seat {
+    /// From where the room has to go on.
+    pub fn position(&self) -> i64 {
+        self.since.max(self.heard)
+    }
+}
+
+/// See the module's documentation.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Seats(pub Vec<Seat>);
+
+impl Seats {
+    fn of(&mut self, room: &str) -> Option<&mut Seat> {
+        let mut seats = self.0.iter_mut();
+        seats.find(|seat| seat.address.bare_str() == room)
+    }
+
+    /// Whether it is in this room.
+    pub fn has(&mut self, room: &str) -> bool {
+        self.of(room).is_some()
+    }
+
+    /// A room has let it in; whether that is news.
+    pub fn take(&mut self, address: &Jid, since: i64) -> bool {
+        if let Some(seat) = self.of(address.bare_str()) {
+            return std::mem::replace(&mut seat.address, address.clone()) != *address;
+        }
+        self.0.reserve_exact(1);
+        self.0.push(Seat {
+            address: address.clone(),
+            since,
+            heard: 0,
+            is_mirrored: false,
+        });
+        true
+    }
+
+    /// It is not inside by this address any more.
+    pub fn leave(&mut self, address: &Jid) {
+        let is_left =
+            |seat: &Seat| seat.address == *address || seat.address.bare_str() == address.as_str();
+        self.0.retain(|seat| !is_left(seat));
+    }
+
+    /// Notes a message of a room; false where it was heard before: two homes of the room have told it.
+    pub fn hear(&mut self, room: &str, position: i64) -> bool {
+        let Some(seat) = self.of(room) else {
+            return true;
+        };
+        let is_new = position > seat.heard;
+        if is_new {
+            (seat.heard, seat.is_mirrored) = (position, false);
+        }
+        is_new
+    }
+}

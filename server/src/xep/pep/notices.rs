@@ -1,0 +1,68 @@
+//! XEP-0163 §4.3: notices on their way to sessions, wherever those are.
+
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::Stanza;
+
+use super::Pep;
+use super::audience::resources_here;
+use crate::account::facts::Facts;
+use crate::peers::{Parcel, handled};
+use crate::pubsub::Notice;
+use crate::sessions::mailbox::Delivery;
+
+impl Pep {
+    /// Delivers notices.
+    pub(super) async fn send(&self, notices: Vec<Notice>) {
+        let (peers, mut told) = (&self.parts.sessions.peers, Vec::new());
+        for notice in notices {
+            let stanza = Stanza::from_element(&notice.message);
+            for to in notice.to {
+                match peers.apart(&to) {
+                    Some(slot) => {
+                        told.push(peers.ask(slot, &Parcel::Notice(to, stanza.clone(), true)))
+                    }
+                    None => self.notify_here(&to, &stanza).await,
+                }
+                if peers.is_busy() {
+                    handled(told.drain(..)).await;
+                }
+            }
+        }
+        handled(told).await;
+    }
+
+    /// See [`Parcel::Resources`].
+    pub fn resources(&self, account: &BareJid, node: &str) -> Vec<(Jid, bool)> {
+        resources_here(&self.parts.sessions, &self.parts.outside, account, node)
+    }
+
+    /// Whether an account of ours must not hear of `service`, or is none.
+    pub(super) async fn blocks(&self, account: &BareJid, service: &BareJid) -> bool {
+        // What accounts elsewhere block, their servers know.
+        if self.parts.outside.has(&account.to_jid()) {
+            return false;
+        }
+        let known = self.parts.facts.load(account).await;
+        let is_free = |facts: &Facts| account == service || !facts.blocks(&service.to_jid());
+        !known.is_ok_and(|facts| facts.is_some_and(|facts| is_free(&facts)))
+    }
+
+    /// Tells one address, at its home. Nobody hears of whom it blocks.
+    pub async fn notify_here(&self, to: &Jid, stanza: &Stanza) {
+        let Some(service) = stanza.from().map(Jid::bare) else {
+            return;
+        };
+        if self.blocks(&to.bare(), &service).await {
+            return;
+        }
+        let addressed = stanza.rewrite().to(to.clone()).build();
+        if self.parts.outside.has(to) {
+            return self.parts.outside.tell(addressed);
+        }
+        for session in self.parts.sessions.of(to.bare_str()) {
+            if session.full == *to || (to.is_bare() && session.takes_messages()) {
+                let _ = session.mailbox.push(Delivery::copy(addressed.clone()));
+            }
+        }
+    }
+}

@@ -1,0 +1,297 @@
+//! What it costs that accounts and rooms have their homes at different members, and what more members carry. Every client has
+//! its socket at its home: `hop` measures the rest.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use futures_util::future::try_join_all;
+use tokio::task::JoinSet;
+
+use super::chat::{Chat, Pace};
+use super::idle::pump;
+use super::{Run, failed, fanout, presence, room};
+use crate::load::client::Wishes;
+use crate::load::connection::Connection;
+use crate::load::measure::{Meter, Subject, Workers, stretch};
+use crate::load::report::Row;
+use crate::load::server::{Archive, Members, Plan, ROOMS, Rosters};
+use crate::load::shares::Shares;
+
+/// Who the baseline's clients are.
+pub const ONE_HOME: &str = "one home";
+/// The row of what the mirror of an idle session takes.
+pub const MIRROR: &str = "memory per mirror of an idle session";
+/// Members that are limited, and how many times the messages of one they should carry: of anybody, and within homes.
+pub const CARRY: [(u8, f64, f64); 2] = [(3, 1.7, 2.7), (6, 3.0, 5.0)];
+/// Of one core, for each of them.
+const SHARE: f64 = 0.08;
+/// Messages that a pair of theirs has under way.
+const WINDOW: u32 = 8;
+/// Occupants of the room.
+const OCCUPANTS: usize = 200;
+/// Contacts of who changes its status.
+const CONTACTS: u32 = 300;
+/// How long logins may take.
+const PATIENCE: Duration = Duration::from_secs(300);
+
+/// The name of a row.
+pub fn name(what: &str, mirrors: bool) -> String {
+    format!(
+        "{what} between homes, {}",
+        if mirrors { "mirrors" } else { "no mirrors" }
+    )
+}
+
+/// The name of the row of so many limited members.
+pub fn carried(members: u8, within_homes: bool) -> String {
+    let who = if within_homes {
+        "within homes"
+    } else {
+        "of anybody"
+    };
+    format!("archived chat {who}, {members} members with {SHARE} of a core each")
+}
+
+/// Without mirrors and with them; then members that are limited.
+pub async fn measure(run: &mut Run<'_>) -> Result<()> {
+    let mut idle = Vec::new();
+    for mirrors in [false, true] {
+        match costs(run, mirrors).await {
+            Ok(kib) => idle.push(kib),
+            Err(error) => failed("homes", "eider", &error),
+        }
+    }
+    if let [without, with] = idle[..] {
+        let row = Row::new(MIRROR, "eider").value(with - without, "KiB");
+        run.report
+            .add(row.note(format!("a session without one: {without:.1}")));
+    }
+    for members in [1, CARRY[0].0, CARRY[1].0] {
+        if let Err(error) = carry(run, members).await {
+            failed("limited members", "eider", &error);
+        }
+    }
+    Ok(())
+}
+
+/// Members with accounts that nobody has used yet.
+struct Homes {
+    members: Members,
+    /// By member.
+    fresh: Vec<Vec<u32>>,
+}
+
+impl Homes {
+    async fn start(run: &Run<'_>, plan: &Plan, count: u8, mirrors: bool) -> Result<Homes> {
+        let members = Members::spread(run.site, plan, count, mirrors).await?;
+        let names: Vec<_> = (0..plan.accounts)
+            .map(|one| members.clients_at(0).jid(one))
+            .collect();
+        let mut fresh = vec![Vec::new(); count.into()];
+        for (account, home) in (0..plan.accounts).zip(members.homes_of(&names).await?) {
+            fresh[home].push(account);
+        }
+        Ok(Homes { members, fresh })
+    }
+
+    /// Logs in an account at each of these homes, the last ones first; with their JIDs.
+    async fn log_in(
+        &mut self,
+        homes: impl Iterator<Item = usize>,
+    ) -> Result<Vec<(String, Connection)>> {
+        let mut wanted = Vec::new();
+        for home in homes {
+            let home = home % self.fresh.len();
+            wanted.push((home, self.fresh[home].pop().context("too few accounts")?));
+        }
+        self.log_in_all(&wanted).await
+    }
+
+    async fn log_in_all(&self, wanted: &[(usize, u32)]) -> Result<Vec<(String, Connection)>> {
+        let mut all = Vec::new();
+        for some in wanted.chunks(16) {
+            let log_in = |&(home, account): &(usize, u32)| async move {
+                let clients = self.members.clients_at(home);
+                anyhow::Ok((
+                    clients.jid(account),
+                    clients.login(account, Wishes::ALL).await?,
+                ))
+            };
+            all.extend(
+                tokio::time::timeout(PATIENCE, try_join_all(some.iter().map(log_in))).await??,
+            );
+        }
+        Ok(all)
+    }
+
+    /// Pairs at these homes chat.
+    async fn chat(
+        &mut self,
+        run: &Run<'_>,
+        homes: impl Iterator<Item = usize>,
+        pace: Pace,
+        row: Row,
+    ) -> Result<Row> {
+        let mut chat = Chat::between(self.log_in(homes).await?, pace)?;
+        let (mut subject, (warm_up, time)) =
+            (Subject::Members(&self.members), run.options.timing());
+        chat.stretch(&mut subject, warm_up, Row::new("", ""))
+            .await?;
+        let before = self.members.bytes_between_homes().await?;
+        let row = chat.stretch(&mut subject, time, row).await?;
+        self.with_bytes(row, before, time).await
+    }
+
+    /// The first of these talks to all others.
+    async fn talk(
+        &self,
+        run: &Run<'_>,
+        clients: Vec<Connection>,
+        talk: fanout::Talk,
+        row: Row,
+    ) -> Result<Row> {
+        let (meter, mut workers) = (Arc::<Meter>::default(), Workers::new());
+        fanout::begin(&mut workers, &meter, clients, talk)?;
+        let (mut subject, (warm_up, time)) =
+            (Subject::Members(&self.members), run.options.timing());
+        stretch(
+            &mut subject,
+            warm_up,
+            &meter,
+            &mut workers,
+            Row::new("", ""),
+        )
+        .await?;
+        let before = self.members.bytes_between_homes().await?;
+        let row = stretch(&mut subject, time, &meter, &mut workers, row).await?;
+        self.with_bytes(row, before, time).await
+    }
+
+    async fn with_bytes(&self, row: Row, before: f64, time: Duration) -> Result<Row> {
+        let bytes = self.members.bytes_between_homes().await? - before;
+        let done = row.per_second.unwrap_or_default() * time.as_secs_f64();
+        let note = format!(
+            "{} {:.0} bytes between homes",
+            row.note,
+            bytes / done.max(1.0)
+        );
+        Ok(row.note(note.trim()))
+    }
+}
+
+fn connections(clients: Vec<(String, Connection)>) -> Vec<Connection> {
+    clients
+        .into_iter()
+        .map(|(_, connection)| connection)
+        .collect()
+}
+
+/// Adds the rows of messages, a room and presence; what an idle session takes, in KiB.
+async fn costs(run: &mut Run<'_>, mirrors: bool) -> Result<f64> {
+    let (people, idle) = (2 * run.options.pairs as usize, run.options.idle_clients);
+    let plan = Plan {
+        archive: Archive::On,
+        ..Plan::accounts(idle * 5 / 4 + 8 * people as u32 + 8 * OCCUPANTS as u32)
+    };
+    let mut homes = Homes::start(run, &plan, 3, mirrors).await?;
+    let kib = idle_kib(run, &mut homes).await?;
+    for pace in [Pace::Closed(run.options.window), Pace::Rate(1_000)] {
+        let what = name(&format!("archived chat, {},", pace.name()), mirrors);
+        for (who, together) in [(ONE_HOME, 2), ("eider", 1)] {
+            let (at, row) = ((0..people).map(|one| one / together), Row::new(&what, who));
+            let row = homes.chat(run, at, pace, row).await?;
+            run.report.add(row);
+        }
+    }
+    let row = in_room(run, homes, (ONE_HOME, 0), mirrors).await?;
+    run.report.add(row);
+    let plan = Plan {
+        accounts: 4 * OCCUPANTS as u32,
+        ..plan
+    };
+    let row = in_room(
+        run,
+        Homes::start(run, &plan, 3, mirrors).await?,
+        ("eider", 1),
+        mirrors,
+    )
+    .await?;
+    run.report.add(row);
+    let row = status(run, mirrors).await?;
+    run.report.add(row);
+    Ok(kib)
+}
+
+/// A delivery in a room; `step`: how far the home of each occupant is from that of the one before, beginning with the room's.
+async fn in_room(
+    run: &Run<'_>,
+    mut homes: Homes,
+    (who, step): (&str, usize),
+    mirrors: bool,
+) -> Result<Row> {
+    let home = homes.members.homes_of(&[format!("r0@{ROOMS}")]).await?[0];
+    let clients = homes
+        .log_in((0..OCCUPANTS).map(|one| home + one * step))
+        .await?;
+    let (clients, _) = room::enter(connections(clients), 0, &room::ROLES, OCCUPANTS as u32).await?;
+    let row = Row::new(name("delivery in a room of 200", mirrors), who);
+    homes.talk(run, clients, room::TALK, row).await
+}
+
+async fn idle_kib(run: &Run<'_>, homes: &mut Homes) -> Result<f64> {
+    let (mut pumps, count) = (JoinSet::new(), run.options.idle_clients as usize / 2);
+    let mut taken = Vec::new();
+    // The first half brings what is made once.
+    for _ in 0..2 {
+        for (_, connection) in homes.log_in(0..count).await? {
+            pumps.spawn(pump(connection));
+        }
+        tokio::time::sleep(Duration::from_secs(run.options.idle_seconds.into())).await;
+        taken.push(homes.members.resident_kib() as f64);
+    }
+    Ok((taken[1] - taken[0]) / count as f64)
+}
+
+/// One account tells its contacts, wherever they are.
+async fn status(run: &Run<'_>, mirrors: bool) -> Result<Row> {
+    let plan = Plan {
+        rosters: Rosters::Star,
+        ..Plan::accounts(CONTACTS + 1)
+    };
+    let homes = Homes::start(run, &plan, 3, mirrors).await?;
+    let all = homes.fresh.iter().enumerate();
+    let mut all: Vec<_> = all
+        .flat_map(|(home, all)| all.iter().map(move |one| (home, *one)))
+        .collect();
+    all.sort_by_key(|(_, account)| *account);
+    let clients = connections(homes.log_in_all(&all).await?);
+    let row = Row::new(name("presence delivery", mirrors), "eider");
+    homes.talk(run, clients, presence::TALK, row).await
+}
+
+/// What so many members carry, each with a share of this machine.
+async fn carry(run: &mut Run<'_>, count: u8) -> Result<()> {
+    let (members, people) = (usize::from(count), 2 * 36);
+    let plan = Plan {
+        archive: Archive::On,
+        ..Plan::accounts(600)
+    };
+    let mut homes = Homes::start(run, &plan, count, false).await?;
+    let _shares = Shares::limit(homes.members.processes(), SHARE)?;
+    // Each home writes to each equally often, to itself too.
+    let anybody = move |one: usize| {
+        if one.is_multiple_of(2) {
+            one / 2
+        } else {
+            one / 2 / members
+        }
+    };
+    for within_homes in [true, false] {
+        let at = (0..people).map(|one| if within_homes { one / 2 } else { anybody(one) });
+        let row = Row::new(carried(count, within_homes), "eider");
+        let row = homes.chat(run, at, Pace::Closed(WINDOW), row).await?;
+        run.report.add(row);
+    }
+    Ok(())
+}
