@@ -328,7 +328,10 @@ impl Elsewhere for Outside {
 
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            if let Some(way) = self.way(domain) {
+            if !self.peers.serves(Slot::KEEPER) {
+                let asked = Parcel::HalfEmpty(domain.to_owned());
+                self.peers.ask(Slot::KEEPER, &asked).get().await;
+            } else if let Some(way) = self.way(domain) {
                 way.half_empty(domain).await;
             }
         })

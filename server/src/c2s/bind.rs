@@ -25,7 +25,7 @@ use crate::sessions::resumable::Lineage;
 use crate::sessions::{NoPlace, SessionHandle, Sessions};
 use crate::stream::Kick;
 use crate::stream::wire::{Read, Wire};
-use crate::stream::{Authenticated, Grounds, Identity};
+use crate::stream::{Authenticated, GoesOn, Grounds, Identity};
 
 /// A client that is told its stream has ended gets this long to take the last bytes.
 const CLOSE_TIME: Duration = Duration::from_secs(2);
@@ -65,15 +65,17 @@ async fn bound(
     };
     match negotiated {
         Ok(Outcome::Bound(handle)) => {
-            if binding.is_late() {
-                let _ = handle.mailbox.control(Control::Drain);
-            }
+            let is_late = binding.is_late();
             // Whoever ended the account's sessions while it was on its way here did not find it.
             if let Some(kick) = binding.revoked().await {
                 let _ = handle.mailbox.control(Control::Kick(kick));
             }
             let Binding { wire, identity, .. } = *binding;
-            Some(Session::new(parts, handle, identity, wire?))
+            let mut session = Session::new(parts, handle, identity, wire?);
+            if is_late {
+                session.drain();
+            }
+            Some(session)
         }
         Ok(Outcome::Unfinished) => {
             if let Some(wire) = binding.wire {
@@ -186,8 +188,10 @@ pub async fn superseded(mut wire: Wire) {
 }
 
 /// The session to resume ended before the new stream got to it.
-pub async fn resume_failed(mut wire: Wire) {
-    wire.send(failed(StanzaCondition::ItemNotFound).to_xml().as_bytes());
+pub async fn resume_failed((mut wire, resume): (Wire, Resume)) {
+    if matches!(resume, Resume::Asked { .. }) {
+        wire.send(failed(StanzaCondition::ItemNotFound).to_xml().as_bytes());
+    }
     // The client would bind now; it does so on a new connection, after this one's orderly end.
     wire.end(None);
     flush_and_close(wire).await;
@@ -215,6 +219,7 @@ struct Binding {
     tls: (ProtocolVersion, &'static str),
     failed: Lineage,
     wire: Option<Wire>,
+    goes_on: Option<Box<GoesOn>>,
 }
 
 impl Binding {
@@ -228,8 +233,10 @@ impl Binding {
             .unwrap_or_default();
         let tls = (authenticated.tls.version, authenticated.tls.suite);
         let grounds = std::mem::take(&mut authenticated.grounds);
+        let goes_on = authenticated.goes_on.take();
         let wire = Some(wire(authenticated));
         Binding {
+            goes_on,
             tls,
             failed: Lineage::new(),
             parts,
@@ -258,6 +265,13 @@ impl Binding {
     }
 
     async fn negotiate(&mut self) -> Outcome {
+        if let Some(how) = self.goes_on.take() {
+            let id = how.session.clone();
+            // Where its session has not come here, the client does what it does when its network fails.
+            return self
+                .hand_over(&id, Resume::Carried(*how))
+                .unwrap_or(Outcome::Unfinished);
+        }
         loop {
             let frame = match self.next_frame().await {
                 Ok(Some(frame)) => frame,
@@ -413,8 +427,7 @@ impl Binding {
                 .watch(account, failed, Instant::now(), time);
             *handle.resends.lock() = watch;
         }
-        *handle.about.mechanism.lock() = self.identity.mechanism.as_str();
-        *handle.about.tls.lock() = Some(self.tls);
+        self.describe(&handle);
         self.parts.metrics.sessions.inc();
         self.parts.metrics.sessions_started.inc();
         tracing::info!(
@@ -426,30 +439,41 @@ impl Binding {
         Ok(handle)
     }
 
-    /// XEP-0198 §5: the session's own task goes on with this stream.
+    /// Notes how the client of a session is connected.
+    fn describe(&self, handle: &SessionHandle) {
+        *handle.about.mechanism.lock() = self.identity.mechanism.as_str();
+        *handle.about.tls.lock() = Some(self.tls);
+    }
+
+    /// The task of the session with this id goes on with the stream; `None` where there is no such session.
+    fn hand_over(&mut self, id: &str, resume: Resume) -> Option<Outcome> {
+        let account = self.identity.account.as_str();
+        let handle = self.parts.resumables.find(id, account)?;
+        self.describe(&handle);
+        let resume = Control::Resume(Box::new((self.wire.take()?, resume)));
+        match handle.mailbox.control(resume) {
+            Ok(()) => Some(Outcome::HandedOver),
+            Err(Control::Resume(refused)) => {
+                self.wire = Some(refused.0);
+                None
+            }
+            Err(_) => Some(Outcome::Ended(None)),
+        }
+    }
+
+    /// XEP-0198 §5.
     fn on_resume(&mut self, element: &Element) -> Option<Outcome> {
         let h = element.attr("h").and_then(|h| h.parse().ok());
         let (Some(previd), Some(h)) = (element.attr("previd"), h) else {
             self.send(failed(StanzaCondition::BadRequest).to_xml().as_bytes());
             return None;
         };
-        let account = self.identity.account.as_str();
-        let found = self.parts.resumables.find(previd, account);
-        let resume = Resume {
+        let resume = Resume::Asked {
             previd: previd.to_owned(),
             h,
         };
-        if let Some(handle) = found
-            && let Some(wire) = self.wire.take()
-        {
-            match handle
-                .mailbox
-                .control(Control::Resume(Box::new((wire, resume))))
-            {
-                Ok(()) => return Some(Outcome::HandedOver),
-                Err(Control::Resume(refused)) => self.wire = Some(refused.0),
-                Err(_) => return Some(Outcome::Ended(None)),
-            }
+        if let Some(outcome) = self.hand_over(previd, resume) {
+            return Some(outcome);
         }
         if self.is_late() {
             // Saved already: the next run has it.

@@ -8,11 +8,13 @@ use parking_lot::Mutex;
 
 use super::saved::{Saved, SavedDelivery};
 use crate::peers::parcel::MirrorNews;
-use crate::slots::Run;
+use crate::slots::{Run, Slot, Slots};
 
 /// One session, as its client knows it.
 #[derive(Default)]
 struct Mirror {
+    slot: Option<Slot>,
+    is_inactive: bool,
     id: Box<str>,
     account: i64,
     /// See [`MirrorNews::state`].
@@ -26,7 +28,8 @@ struct Mirror {
 
 impl Mirror {
     fn take(&mut self, news: MirrorNews) {
-        if let Some((id, account, state)) = news.state {
+        if let Some((slot, id, account, state)) = news.state {
+            self.slot = Some(slot);
             (self.id, self.account, self.state) = (id.into(), account, state.into());
             self.heard = Vec::new();
         }
@@ -45,25 +48,29 @@ impl Mirror {
             }
         }
         (self.handled, self.acknowledged, self.paid) = (news.handled, news.acknowledged, news.paid);
+        self.is_inactive = news.is_inactive;
     }
 
     /// As a drain would have saved it.
-    fn saved(&self) -> Option<(String, SavedSession)> {
+    fn saved(self) -> Option<SavedSession> {
         let mut saved: Saved = serde_json::from_str(&self.state).ok()?;
         (saved.handled, saved.acknowledged) = (self.handled, self.acknowledged);
-        saved.queue = self.queue.iter().cloned().collect();
+        saved.queue = self.queue.into();
         for (seat, position) in &self.heard {
             saved.seats.0.get_mut(*seat as usize)?.heard = *position;
         }
-        saved.mirrored = Some(self.paid.clone());
-        let session = saved.stored(self.id.to_string(), AccountId(self.account))?;
-        Some((saved.jid, session))
+        saved.mirrored = Some(self.paid);
+        (saved.is_unsure, saved.has_missed) = (true, saved.has_missed || self.is_inactive);
+        saved.stored(self.id.into(), AccountId(self.account))
     }
 }
 
+/// Those of one run, by the keys of their sessions.
+type OfRun = HashMap<u64, Box<Mirror>, RandomState>;
+
 /// See the module's documentation.
 #[derive(Default)]
-pub struct Mirrors(Mutex<HashMap<Run, HashMap<u64, Box<Mirror>, RandomState>>>);
+pub struct Mirrors(Mutex<HashMap<Run, OfRun>>);
 
 impl Mirrors {
     /// Takes news of a session of that run; false where they are for a mirror that is not here.
@@ -89,20 +96,20 @@ impl Mirrors {
         self.0.lock().remove(&run);
     }
 
-    /// Takes out the sessions of dead runs whose full JIDs are wanted.
+    /// Takes out the sessions that dead runs had in these slots.
     pub fn inherit(
         &self,
         is_dead: impl Fn(Run) -> bool,
-        is_wanted: impl Fn(&str) -> bool,
-    ) -> Vec<SavedSession> {
-        let (mut all, mut sessions) = (self.0.lock(), Vec::new());
+        slots: &Slots,
+    ) -> impl Iterator<Item = SavedSession> {
+        let (mut all, mut taken) = (self.0.lock(), Vec::new());
+        let is_wanted =
+            |_: &u64, one: &mut Box<Mirror>| one.slot.is_some_and(|slot| slots.contains(&slot));
         for (_, mirrors) in all.iter_mut().filter(|(run, _)| is_dead(**run)) {
-            mirrors.retain(|_, mirror| {
-                let saved = mirror.saved().filter(|(jid, _)| is_wanted(jid));
-                saved.map(|(_, saved)| sessions.push(saved)).is_none()
-            });
+            taken.extend(mirrors.extract_if(is_wanted));
         }
-        sessions
+        // Not under the lock: living sessions wait for their mirrors.
+        taken.into_iter().filter_map(|(_, mirror)| mirror.saved())
     }
 
     /// How many there are.

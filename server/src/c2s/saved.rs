@@ -48,6 +48,12 @@ pub struct Saved {
     /// Where its home has died and this is its mirror: what its account had acknowledged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) mirrored: Option<(i64, Vec<(i64, i64)>)>,
+    /// A home has died with it lately: its client may send again what that had stored and not counted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_unsure: bool,
+    /// That home held presence back for its sleeping client.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_missed: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -80,6 +86,17 @@ pub struct Restored {
     pub left: Vec<(i64, bool)>,
     /// What its account had acknowledged, where it comes from its mirror.
     pub mirrored: Option<Acknowledged>,
+    /// Where a home has died with it lately.
+    pub orphaned: Option<Orphaned>,
+}
+
+/// What a session has to see to when its client is back after the death of its home.
+#[derive(Debug, Clone, Copy)]
+pub struct Orphaned {
+    /// The client cannot have had more stanzas, unless that home went on without its mirror.
+    pub sent: u32,
+    /// That home held presence back for it.
+    pub has_missed: bool,
 }
 
 /// Writes a session down, with the bytes and stanzas its client has `sent` and the debts it has `left`; `None` where it has
@@ -90,8 +107,11 @@ pub fn save(
     mechanism: &str,
     sent: (u64, u64),
     left: Vec<(i64, bool)>,
+    orphaned: Option<Orphaned>,
 ) -> Option<SavedSession> {
     let saved = Saved {
+        is_unsure: orphaned.is_some(),
+        has_missed: orphaned.is_some_and(|orphaned| orphaned.has_missed),
         sent,
         left,
         queue: sm.unacknowledged().iter().map(delivery).collect(),
@@ -125,6 +145,8 @@ impl Saved {
             queue: Vec::new(),
             seats: handle.with_seats(|seats| seats.clone()),
             mirrored: None,
+            is_unsure: false,
+            has_missed: false,
         }
     }
 
@@ -158,7 +180,9 @@ pub fn restore(saved: &SavedSession, limit_bytes: usize) -> Option<Restored> {
     let id = saved.id.clone();
     let sm = StreamManagement::restored(id, resume, state.handled, state.acknowledged, queue);
     let mechanism = Mechanism::from_name(&state.mechanism)?;
+    let (sent, has_missed) = (sm.sent, state.has_missed);
     Some(Restored {
+        orphaned: state.is_unsure.then_some(Orphaned { sent, has_missed }),
         handle,
         sm,
         mechanism,

@@ -3,6 +3,7 @@
 //! The task outlives its stream under stream management. Everything it waits for is polled in
 //! one place, `Session::poll`, so that nothing it does for one side keeps the other waiting.
 
+mod carried;
 mod deliver;
 mod end;
 mod frames;
@@ -21,7 +22,6 @@ use std::task::{Context, Poll};
 
 use eider_storage::{AccountId, Storage};
 use eider_xmpp::error::StreamError;
-use tokio::sync::oneshot;
 use tokio::time::{Instant, Sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -33,13 +33,12 @@ use crate::account::writer::Writer;
 use crate::c2s::bind;
 use crate::c2s::catch_up::CatchUp;
 use crate::c2s::inbox::Inbox;
-use crate::c2s::saved::Restored;
+use crate::c2s::saved::{Orphaned, Restored};
 use crate::c2s::saver::Saver;
 use crate::config::{Config, ConfigWatch, Feature};
 use crate::metrics::Metrics;
 use crate::router::Router;
-use crate::sessions::control::Control;
-use crate::sessions::control::Resume;
+use crate::sessions::control::{Control, Hold, Resume};
 use crate::sessions::mailbox::Queued;
 use crate::sessions::resends::Resends;
 use crate::sessions::resumable::Resumables;
@@ -105,9 +104,11 @@ pub struct Session {
     /// An `<a/>` is in the write buffer.
     acknowledging: bool,
     draining: bool,
-    /// Its slot is about to go: nothing is read. With who is told once all that was read is handled.
-    held: Option<Option<oneshot::Sender<()>>>,
+    /// Its slot is about to go: nothing is read.
+    held: Option<Box<Hold>>,
     mirrored: Option<Box<mirror::Mirrored>>,
+    /// Until its client is back after the death of its home.
+    orphaned: Option<Orphaned>,
     detached_at: Option<Instant>,
     /// The client sends more than its traffic class allows: nothing is read until then.
     paused_until: Option<Instant>,
@@ -175,6 +176,7 @@ impl Session {
         let mut session = Session::without_stream(parts, restored.handle, identity);
         session.took_messages = session.handle.takes_messages();
         session.sm = Some(Box::new(restored.sm));
+        session.orphaned = restored.orphaned;
         let mut meter = Meter::new(session.traffic_class(None), std::time::Instant::now());
         meter.add_totals(restored.sent);
         session.meter = Some(Box::new(meter));
@@ -239,6 +241,7 @@ impl Session {
             draining: false,
             held: None,
             mirrored: None,
+            orphaned: None,
             detached_at: Some(now),
             paused_until: None,
             request_at: None,
@@ -259,6 +262,11 @@ impl Session {
         let end = std::future::poll_fn(|cx| self.poll(cx)).await;
         // Apart, so that a running session does not hold room for its end.
         Box::pin(self.finish(end)).await;
+    }
+
+    /// It reads nothing, and ends: it has come too late to be served here.
+    pub fn drain(&mut self) {
+        self.draining = true;
     }
 
     /// What others reach it by.
@@ -396,7 +404,7 @@ impl Session {
             Control::Reconfigured => self.follow_config(),
             Control::CatchUp => self.catch_up_anew(),
             Control::Drain => self.draining = true,
-            Control::Hold(done) => self.held = Some(Some(done)),
+            Control::Hold(hold) => self.held = Some(hold),
             Control::GoOn => self.held = None,
         }
         Move::Some

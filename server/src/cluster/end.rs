@@ -33,6 +33,8 @@ pub enum Ending {
 struct State {
     /// Copied: a frame as it came keeps alive what came beside it, however small it is.
     arrived: BytesMut,
+    /// So many of these bytes came before the peer gave the client back.
+    back: Option<usize>,
     /// The peer sends nothing behind what has arrived.
     closed: bool,
     /// The peer's end is gone: nobody takes what is sent.
@@ -107,16 +109,23 @@ impl Wire {
     pub fn relaxed(&self, relaxed: bool) {
         let mut state = self.state.lock();
         state.peer_relaxed = relaxed;
-        self.give_back(&mut state);
+        self.return_credit(&mut state);
     }
 
     /// Gives credit back: at once, or where the peer does not wait for it, half a window in one frame.
-    fn give_back(&self, state: &mut State) {
+    fn return_credit(&self, state: &mut State) {
         let least = if state.peer_relaxed { PART_BYTES } else { 1 };
         if state.owed >= least {
             let owed = std::mem::take(&mut state.owed);
             self.outbox.send(Frame::Credit(self.name, owed as u32));
         }
+    }
+
+    /// The peer gives the client back.
+    pub fn given_back(&self) {
+        let mut state = self.state.lock();
+        state.back = Some(state.arrived.len());
+        wake(&mut state.reader);
     }
 
     /// The other end has ended.
@@ -141,6 +150,8 @@ fn wake(waker: &mut Option<Waker>) {
 pub enum Taken {
     /// Bytes; to be given back by [`End::passed_on`].
     Bytes(BytesMut),
+    /// What follows is not for the client: see [`End::give_back`].
+    Back,
     /// The end, behind all bytes.
     End(Ending),
 }
@@ -163,6 +174,14 @@ impl End {
     /// All bytes that have come.
     pub fn poll_take(&self, cx: &mut Context<'_>) -> Poll<Taken> {
         let mut state = self.0.state.lock();
+        match state.back.take() {
+            Some(0) => return Poll::Ready(Taken::Back),
+            Some(before) => {
+                state.back = Some(0);
+                return Poll::Ready(Taken::Bytes(state.arrived.split_to(before)));
+            }
+            None => {}
+        }
         if !state.arrived.is_empty() {
             return Poll::Ready(Taken::Bytes(std::mem::take(&mut state.arrived)));
         }
@@ -183,7 +202,7 @@ impl End {
     pub fn passed_on(&self, bytes: usize) {
         let mut state = self.0.state.lock();
         state.owed += bytes;
-        self.0.give_back(&mut state);
+        self.0.return_credit(&mut state);
     }
 
     /// Flushes need not wait any more until all is passed on: the client acknowledges what it has taken.
@@ -192,6 +211,12 @@ impl End {
         if !std::mem::replace(&mut state.relaxed, true) {
             self.0.outbox.send(Frame::Relax(self.0.name));
         }
+    }
+
+    /// Gives the client back to the member that has its socket: that closes its direction, and what is sent from now on is for
+    /// that member.
+    pub fn give_back(&self) {
+        self.0.outbox.send(Frame::Back(self.0.name));
     }
 
     /// How many bytes may be sent now; waits while there are none.
@@ -253,7 +278,7 @@ impl AsyncRead for End {
             state.arrived = BytesMut::new();
         }
         state.owed += taken;
-        self.0.give_back(&mut state);
+        self.0.return_credit(&mut state);
         Poll::Ready(Ok(()))
     }
 }

@@ -28,6 +28,18 @@ pub enum Frame {
     Relax(Name),
     /// From now on it has to hear of each.
     Hurry(Name),
+    /// Its sender gives the client back: what follows says where that goes on.
+    Back(Name),
+}
+
+/// What members say about the link itself. Older ones leave it out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Word {
+    /// The first on each connection: the sender's number for its end of the link, the number of the other end or 0 where
+    /// the link is new, and how many frames the sender has had.
+    Hello { own: u64, peer: u64, had: u64 },
+    /// Its sender has had so many frames.
+    Had(u64),
 }
 
 const OPEN: u8 = 0;
@@ -37,6 +49,9 @@ const CLOSE: u8 = 3;
 const BREAK: u8 = 4;
 const RELAX: u8 = 5;
 const HURRY: u8 = 6;
+const BACK: u8 = 7;
+const HELLO: u8 = 8;
+const HAD: u8 = 9;
 /// Set where the sender of the frame has opened the wire.
 const OPENER: u8 = 0x80;
 
@@ -50,7 +65,8 @@ impl Frame {
             | Frame::Close(name)
             | Frame::Break(name)
             | Frame::Relax(name)
-            | Frame::Hurry(name) => *name,
+            | Frame::Hurry(name)
+            | Frame::Back(name) => *name,
         }
     }
 
@@ -65,6 +81,7 @@ impl Frame {
             Frame::Break(_) => BREAK,
             Frame::Relax(_) => RELAX,
             Frame::Hurry(_) => HURRY,
+            Frame::Back(_) => BACK,
         };
         let name = self.name();
         to.put_u8(if name.ours { kind | OPENER } else { kind });
@@ -72,7 +89,7 @@ impl Frame {
         match self {
             Frame::Open(_, bytes) | Frame::Bytes(_, bytes) => to.put_slice(bytes),
             Frame::Credit(_, bytes) => to.put_u32(*bytes),
-            Frame::Close(_) | Frame::Break(_) | Frame::Relax(_) | Frame::Hurry(_) => {}
+            _ => {}
         }
     }
 
@@ -94,6 +111,34 @@ impl Frame {
             BREAK => Some(Frame::Break(name)),
             RELAX => Some(Frame::Relax(name)),
             HURRY => Some(Frame::Hurry(name)),
+            BACK => Some(Frame::Back(name)),
+            _ => None,
+        }
+    }
+}
+
+impl Word {
+    /// As it is sent.
+    pub fn encode(self) -> Vec<u8> {
+        let (kind, numbers) = match self {
+            Word::Hello { own, peer, had } => (HELLO, vec![own, peer, had]),
+            Word::Had(had) => (HAD, vec![had]),
+        };
+        let numbers = numbers.into_iter().flat_map(u64::to_be_bytes);
+        [kind].into_iter().chain(numbers).collect()
+    }
+
+    /// Reads one; `None`: it is a frame.
+    pub fn decode(mut from: &[u8]) -> Option<Word> {
+        let kind = from.try_get_u8().ok()?;
+        let mut number = || from.try_get_u64().ok();
+        match kind {
+            HELLO => Some(Word::Hello {
+                own: number()?,
+                peer: number()?,
+                had: number()?,
+            }),
+            HAD => number().map(Word::Had),
             _ => None,
         }
     }
@@ -116,7 +161,7 @@ mod tests {
             },
         );
         let text = Bytes::from_static(b"x");
-        let written: [(Frame, &[u8]); 7] = [
+        let written: [(Frame, &[u8]); 8] = [
             (Frame::Open(ours, text.clone()), b"\x80\x01\x02\x03\x04x"),
             (Frame::Bytes(theirs, text), b"\x01\x01\x02\x03\x04x"),
             (Frame::Credit(theirs, 5), b"\x02\x01\x02\x03\x04\0\0\0\x05"),
@@ -124,6 +169,7 @@ mod tests {
             (Frame::Break(theirs), b"\x04\x01\x02\x03\x04"),
             (Frame::Relax(ours), b"\x85\x01\x02\x03\x04"),
             (Frame::Hurry(theirs), b"\x06\x01\x02\x03\x04"),
+            (Frame::Back(theirs), b"\x07\x01\x02\x03\x04"),
         ];
         let mut bytes = BytesMut::new();
         for (frame, expected) in written {
@@ -152,6 +198,7 @@ mod tests {
                 Frame::Break(name),
                 Frame::Relax(name),
                 Frame::Hurry(name),
+                Frame::Back(name),
             ]
         };
         let mut bytes = BytesMut::new();
@@ -159,7 +206,7 @@ mod tests {
             written.encode(&mut bytes);
             assert_eq!(Frame::decode(bytes.clone().freeze()), Some(read));
         }
-        assert_eq!(Frame::decode(Bytes::from_static(b"\x07\0\0\0\0")), None);
+        assert_eq!(Frame::decode(Bytes::from_static(b"\x7f\0\0\0\0")), None);
         assert_eq!(Frame::decode(Bytes::from_static(b"\x02\0")), None);
     }
 }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use raft_store::gate::Tasks;
 use raft_store::ids::{Incarnation, MemberId, Revision};
 use raft_store::watch::Event;
-use raft_store::{Expect, Peer, Role, Store};
+use raft_store::{Expect, Store};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -20,6 +20,7 @@ use super::end::End;
 use super::link::Link;
 use super::place::{KEY, Place, Record, State};
 
+mod linking;
 mod order;
 mod takeover;
 
@@ -32,8 +33,6 @@ pub(super) const TURN: Duration = Duration::from_secs(1);
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 /// Between two tries at what has failed.
 pub(super) const RETRY: Duration = Duration::from_millis(200);
-/// The channel of a link.
-const CHANNEL: &str = "wires";
 
 /// What a member does as the home; the composition root builds it.
 #[async_trait]
@@ -201,99 +200,6 @@ impl Homes {
             tracing::error!("a newer version says where accounts are: update this member");
         }
         record.map(|record| (Some(record), found.revision))
-    }
-
-    /// Keeps a link to every other run.
-    async fn know_peers(self: Arc<Self>, home: Arc<dyn Home>) {
-        let mut peers = self.store.peers();
-        while let Some(peer) = peers.next().await {
-            match peer {
-                Peer::Up {
-                    member,
-                    incarnation,
-                    addresses,
-                } => {
-                    tracing::info!(%member, run = %incarnation, ?addresses, "a member is up");
-                    self.up.send_modify(|up| {
-                        up.insert(member, incarnation);
-                    });
-                    let linked = self.clone().keep_linked(member, incarnation, home.clone());
-                    needed(&home, linked);
-                }
-                Peer::Gone {
-                    member,
-                    incarnation,
-                } => {
-                    let why = self.why_gone(member, incarnation);
-                    tracing::warn!(%member, run = %incarnation, "a member is gone: {why}");
-                    self.up.send_modify(|up| {
-                        if up.get(&member) == Some(&incarnation) {
-                            up.remove(&member);
-                        }
-                    });
-                }
-            }
-        }
-    }
-
-    /// What a person can look for.
-    fn why_gone(&self, member: MemberId, run: Incarnation) -> &'static str {
-        let members = self.store.status().map(|status| status.members);
-        let mut members = members.into_iter().flatten();
-        match members.find(|known| known.member == member) {
-            None => "it was removed",
-            Some(known) if known.role == Role::Removed => "it was removed",
-            Some(known) if known.run.is_some_and(|(now, _)| now != run) => "it was started again",
-            _ if self.links.borrow().contains_key(&member) => "its lease is over, and it hangs",
-            _ => "its lease is over, and it has ended or cannot be reached",
-        }
-    }
-
-    async fn keep_linked(self: Arc<Self>, member: MemberId, run: Incarnation, home: Arc<dyn Home>) {
-        let is_up = move |up: &BTreeMap<MemberId, Incarnation>| up.get(&member) == Some(&run);
-        let mut up = self.up.subscribe();
-        while is_up(&up.borrow_and_update()) {
-            let channel = self
-                .store
-                .channel(CHANNEL, member, Instant::now() + PATIENCE);
-            let channel = match channel.await {
-                Ok(channel) => channel,
-                Err(error) => {
-                    tracing::debug!(%member, "no link yet: {error}");
-                    sleep(RETRY).await;
-                    continue;
-                }
-            };
-            let mut news = up.clone();
-            let mut over = Box::pin(async move { drop(news.wait_for(|up| !is_up(up)).await) });
-            // Its next run may be there before that is known here: what that sends is for the next link.
-            let is_it = tokio::select! {
-                peer = channel.sender.run() => peer == Ok(run),
-                () = &mut over => break,
-            };
-            if !is_it {
-                drop(channel);
-                let _ = timeout(RETRY, over).await;
-                continue;
-            }
-            let home = home.clone();
-            let opened = move |purpose, end| home.clone().opened(purpose, end);
-            let (link, running) = Link::new(run, channel, opened, over);
-            self.linked.lock().insert(run);
-            self.links
-                .send_modify(|links| drop(links.insert(member, link.clone())));
-            running.await;
-            self.links.send_modify(|links| {
-                if links
-                    .get(&member)
-                    .is_some_and(|known| Arc::ptr_eq(known, &link))
-                {
-                    links.remove(&member);
-                }
-            });
-        }
-        self.linked.lock().remove(&run);
-        self.unheard.lock().remove(&run);
     }
 
     /// Follows the record, and takes the accounts where nobody has them.

@@ -1,21 +1,24 @@
 //! A link: all wires between this run and another one.
 //!
-//! The reader of a link never waits: each wire has room for all that its peer may send. A link ends with the connection;
-//! whoever has a wire on it finds that broken, as a client whose network is gone.
+//! The reader of a link never waits: each wire has room for all that its peer may send. A link outlives its connection
+//! ([`Carrier`]); when it ends, whoever has a wire on it finds that broken, as a client whose network is gone.
+
+mod carrier;
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 use raft_store::ids::Incarnation;
-use raft_store::{Channel, ChannelReceiver, ChannelSender, SendError};
 use tokio::sync::mpsc;
 
 use super::end::{End, Ending, Wire};
 use super::frame::{Frame, Name};
+
+pub use carrier::Carrier;
 
 /// Wires that a peer may have open at once.
 const WIRES_MAX: usize = 200_000;
@@ -66,33 +69,18 @@ pub struct Link {
 }
 
 impl Link {
-    /// A link over `channel`, and what has to run to its end for it: until the connection ends, or `over` does. `opened` is
-    /// told of each wire that the peer opens, with what it is for; it must not wait.
-    pub fn new(
-        peer: Incarnation,
-        channel: Channel,
-        opened: impl Fn(Bytes, End) + Send + 'static,
-        over: impl Future<Output = ()> + Send,
-    ) -> (Arc<Link>, impl Future<Output = ()> + Send) {
+    /// A link without wires, and the frames that it has to send.
+    fn new(peer: Incarnation) -> (Link, mpsc::UnboundedReceiver<Frame>) {
         let (frames, waiting) = mpsc::unbounded_channel();
-        let outbox = Outbox {
-            frames,
-            wires: Arc::default(),
-        };
-        let link = Arc::new(Link {
+        let link = Link {
             peer,
-            outbox: outbox.clone(),
+            outbox: Outbox {
+                frames,
+                wires: Arc::default(),
+            },
             last_number: AtomicU32::new(0),
-        });
-        let running = async move {
-            tokio::select! {
-                () = write(channel.sender, waiting, &outbox) => {}
-                () = read(channel.receiver, &outbox, opened) => {}
-                () = over => {}
-            }
-            outbox.lose_all();
         };
-        (link, running)
+        (link, waiting)
     }
 
     /// Opens a wire for what `purpose` says.
@@ -111,32 +99,7 @@ impl Link {
     }
 }
 
-/// Sends what has gathered. Before it waits for more, other tasks run, which may add to it.
-async fn write(to: ChannelSender, mut waiting: mpsc::UnboundedReceiver<Frame>, outbox: &Outbox) {
-    let mut bytes = BytesMut::new();
-    while let Some(frame) = waiting.recv().await {
-        frame.encode(&mut bytes);
-        match to.send(&bytes).await {
-            Ok(()) => {}
-            // What one client has caused ends its wire, and no other.
-            Err(SendError::TooLarge { .. }) => {
-                tracing::error!("a frame to a member is too large: its wire is cut");
-                outbox.lose(frame.name());
-            }
-            Err(_) => return,
-        }
-    }
-}
-
-async fn read(mut from: ChannelReceiver, outbox: &Outbox, opened: impl Fn(Bytes, End)) {
-    while let Ok(bytes) = from.receive().await {
-        if let Some(frame) = Frame::decode(bytes) {
-            arrived(frame, outbox, &opened);
-        }
-    }
-}
-
-fn arrived(frame: Frame, outbox: &Outbox, opened: &impl Fn(Bytes, End)) {
+fn arrived(frame: Frame, outbox: &Outbox, opened: &dyn Fn(Bytes, End)) {
     let find = |name: &Name| outbox.wires.lock().get(name).cloned();
     match frame {
         Frame::Open(name, purpose) => {
@@ -168,6 +131,11 @@ fn arrived(frame: Frame, outbox: &Outbox, opened: &impl Fn(Bytes, End)) {
         Frame::Close(name) => {
             if let Some(wire) = find(&name) {
                 wire.ended(Ending::Closed);
+            }
+        }
+        Frame::Back(name) => {
+            if let Some(wire) = find(&name) {
+                wire.given_back();
             }
         }
         Frame::Break(name) => outbox.lose(name),

@@ -5,8 +5,8 @@ use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use bytes::{Buf, BytesMut};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use bytes::{Buf, Bytes, BytesMut};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 
 use super::end::{End, Ending, Taken, WINDOW_BYTES};
 
@@ -16,8 +16,8 @@ thread_local! {
 }
 
 /// Passes everything on, both ways, until both are done or either breaks. What the home has not finished is cut off as it
-/// is: a client takes that for a lost connection and comes back.
-pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: End) {
+/// is: a client takes that for a lost connection and comes back. Where the home gives the client back: what it says of that.
+pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: End) -> Option<Bytes> {
     // What a client sends is acknowledged by its session.
     home.relax();
     let mut relay = Relay {
@@ -27,9 +27,18 @@ pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: End) {
         unflushed: 0,
         client_ended: false,
         home_ended: false,
+        is_back: false,
     };
     // Whoever is cut finds out by the end of its connection.
-    let _ = std::future::poll_fn(|cx| relay.poll(cx)).await;
+    std::future::poll_fn(|cx| relay.poll(cx)).await.ok()?;
+    if !relay.is_back {
+        return None;
+    }
+    std::future::poll_fn(|cx| relay.poll_flush(cx)).await.ok()?;
+    relay.home.close();
+    let mut said = Vec::new();
+    relay.home.read_to_end(&mut said).await.ok()?;
+    Some(said.into())
 }
 
 struct Relay<T> {
@@ -41,11 +50,15 @@ struct Relay<T> {
     unflushed: usize,
     client_ended: bool,
     home_ended: bool,
+    is_back: bool,
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let to_client = self.poll_to_client(cx)?;
+        if self.is_back {
+            return Poll::Ready(Ok(()));
+        }
         let to_home = self.poll_to_home(cx)?;
         if to_client.is_ready() && to_home.is_ready() {
             return Poll::Ready(Ok(()));
@@ -55,7 +68,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
     }
 
     fn poll_to_client(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while !self.home_ended {
+        while !self.home_ended && !self.is_back {
             if !self.waiting.is_empty() {
                 let client = Pin::new(&mut self.client);
                 let written = ready!(client.poll_write(cx, &self.waiting))?;
@@ -71,6 +84,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
             }
             match self.home.poll_take(cx) {
                 Poll::Ready(Taken::Bytes(bytes)) => self.waiting = bytes,
+                Poll::Ready(Taken::Back) => self.is_back = true,
                 Poll::Ready(Taken::End(Ending::Broken)) => {
                     return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
                 }

@@ -21,6 +21,8 @@ use crate::slots::{NOBODY, Run, Slot, Slots, View};
 
 /// Slots that are given away together: their clients wait while all of them are saved and taken up.
 const AT_ONCE: usize = 256;
+/// How long clients whose slots go wait for the busiest among them: at first, and after tries in which none could go.
+const REST: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(8)];
 /// Turns that an heir has before others take its part.
 const HEIRS_TURNS: usize = 3;
 
@@ -37,8 +39,9 @@ pub trait Serving: Home {
     /// Goes by this view from now on, and serves the slots that it got ready for.
     async fn follow(self: Arc<Self>, view: View, opened: Slots);
 
-    /// Ends serving these slots: all is written, and nothing more will be. False where that took too long: they are opened again.
-    async fn close(self: Arc<Self>, slots: Slots) -> bool;
+    /// Ends serving these slots: all is written, and nothing more will be. Which that is done for: those that did not come
+    /// to rest with `patience` are opened again.
+    async fn close(self: Arc<Self>, slots: Slots, patience: Duration) -> Slots;
 }
 
 /// What only one looks at and changes at a time.
@@ -55,8 +58,8 @@ pub struct Spread {
     serving: Arc<dyn Serving>,
     run: Run,
     own: tokio::sync::Mutex<Own>,
-    /// Held while slots are given away.
-    giving: tokio::sync::Mutex<()>,
+    /// Held while slots are given away: how long the next ones may take to come to rest.
+    giving: tokio::sync::Mutex<Duration>,
     /// The last that was seen. Every keeper before it is fenced.
     keepers: Mutex<Vec<Run>>,
     /// Since when each dead run has been seen to have slots.
@@ -75,7 +78,7 @@ impl Spread {
             homes,
             serving: serving.clone(),
             own: tokio::sync::Mutex::default(),
-            giving: tokio::sync::Mutex::default(),
+            giving: tokio::sync::Mutex::new(REST[0]),
             keepers: Mutex::default(),
             free: Mutex::default(),
             heirs: Mutex::new(View::default().heirs),
@@ -284,11 +287,18 @@ impl Spread {
         }
         // What is known here may be old: nobody is taken for dead who is not.
         let barrier = self.homes.store.read_barrier(Instant::now() + PATIENCE);
-        if barrier.await.is_err() {
-            return true;
-        }
-        if let Err(error) = self.homes.fence(run).await {
+        let fenced = match barrier.await {
+            Ok(_) => self
+                .homes
+                .fence(run)
+                .await
+                .map_err(|error| error.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
+        if let Err(error) = fenced {
             tracing::warn!("the slots of a member that has ended cannot be taken yet: {error}");
+            // Nor could their heirs, whose turn is still to come.
+            self.free.lock().remove(&run);
             return true;
         }
         while let Some((mut sight, revision)) = self.see() {
@@ -361,34 +371,36 @@ impl Spread {
 
     /// Gives some slots to who should have them; whether that went well. `None`: there are none.
     async fn give(&self) -> Option<bool> {
-        let _giving = self.giving.lock().await;
+        let mut patience = self.giving.lock().await;
         let sight = self.sight()?;
         let (stay, go) = self.misplaced(&sight, &self.own.lock().await.served);
         if !stay.is_empty() {
             // The keeper has them by name from now on, or no longer: nobody notices.
-            return Some(self.hand(&stay, false).await);
+            return Some(self.hand(&stay, &Slots::new()).await);
         }
         let go: Slots = go.into_iter().take(AT_ONCE).collect();
         if go.is_empty() {
             return None;
         }
         let began = Instant::now();
-        let is_closed = self.serving.clone().close(go.clone()).await;
+        let closed = self.serving.clone().close(go.clone(), *patience).await;
         let mut own = self.own.lock().await;
         // Also where they stay: by the new revision their gates open again.
-        while !self.hand(&go, is_closed).await {}
+        while !self.hand(&go, &closed).await {}
         own.served.retain(|slot| !go.contains(slot));
         drop(own);
         self.news[0].notify_one();
-        let (slots, ms) = (go.len(), began.elapsed().as_millis() as u64);
-        match is_closed {
-            true => tracing::info!(slots, ms, "slots are given away"),
-            false => {
-                tracing::warn!(slots, ms, "slots are too busy to be given away now");
-                sleep(TURN).await;
-            }
+        let (slots, busy) = (closed.len(), go.len() - closed.len());
+        let ms = began.elapsed().as_millis() as u64;
+        if closed.is_empty() {
+            tracing::warn!(busy, ms, "slots are too busy to be given away now");
+            *patience = REST[1].min(*patience * 2);
+            sleep(TURN).await;
+        } else {
+            tracing::info!(slots, busy, ms, "slots are given away");
+            *patience = REST[0];
         }
-        Some(is_closed)
+        Some(!closed.is_empty())
     }
 
     /// Who should serve a slot, where that can be reached.
@@ -412,14 +424,15 @@ impl Spread {
     }
 
     /// Writes where slots of this run should be; false where that is not sure. Only those that are closed get another home.
-    async fn hand(&self, slots: &Slots, is_closed: bool) -> bool {
+    async fn hand(&self, slots: &Slots, closed: &Slots) -> bool {
         let Some((mut sight, revision)) = self.see() else {
             sleep(RETRY).await;
             return false;
         };
         let may_go = |slot: &&Slot| {
             let target = self.target(&sight, **slot);
-            let is_allowed = target.is_some_and(|target| is_closed || target == self.run);
+            let is_allowed =
+                target.is_some_and(|target| closed.contains(slot) || target == self.run);
             sight.home(**slot) == self.run && is_allowed
         };
         let wanted = slots.iter().filter(may_go);

@@ -18,6 +18,7 @@ use crate::destination::Destination;
 use crate::errors::storage_error;
 use crate::peers::{Parcel, Peers, Reply, Stay};
 use crate::pipeline::{Ends, Next, Pipeline};
+use crate::router::doubt_of;
 use crate::slots::Slot;
 
 /// See the module's documentation.
@@ -50,7 +51,16 @@ impl Post {
     pub async fn send(&self, stanza: &Stanza, to: &Jid) -> Result<(), StanzaError> {
         let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
         let config = self.config.borrow().clone();
-        let refusal = match self.enter(to, Destination::of(&config, to)) {
+        let destination = Destination::of(&config, to);
+        // The last home of its room may have sent it before it died: then it takes the way on which that is found out.
+        let doubt = doubt_of(None, self.peers.inherited(), stanza);
+        let here = match doubt {
+            Some(_) if matches!(destination, Destination::Account(_)) => {
+                Err(self.slot(to, destination))
+            }
+            _ => self.enter(to, destination),
+        };
+        let refusal = match here {
             Ok(_stay) => match self.staged(stanza, to, Ends::Both).await? {
                 Next::Deliver(message) => {
                     self.delivery.deliver(&message, &[]);
@@ -65,7 +75,7 @@ impl Post {
                     stanza: stanza.rewrite().to(to.clone()).build(),
                     weight: SERVICE_WEIGHT,
                     is_behind: false,
-                    doubt: None,
+                    doubt,
                 };
                 match self.peers.ask(slot, &parcel).get().await {
                     Reply::Done => return Ok(()),

@@ -15,8 +15,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::frame::Frame;
 
-/// What waits for one run; beyond it only answers are taken.
+/// What waits for one run; beyond it no stanza is taken that can be told later.
 const BACKLOG_BYTES: usize = 32 * 1024 * 1024;
+/// And beyond this not even one that its client has asked for.
+const ASKED_BYTES: usize = 8 * BACKLOG_BYTES;
 /// The receiver says how far it is after so many bytes.
 const COUNT_AFTER_BYTES: u64 = 64 * 1024;
 /// Room for one read.
@@ -41,8 +43,8 @@ struct Outgoing {
 }
 
 impl Outgoing {
-    fn is_full(&self) -> bool {
-        self.fresh.len() + self.written_bytes > BACKLOG_BYTES
+    fn bytes(&self) -> usize {
+        self.fresh.len() + self.written_bytes
     }
 
     fn has_arrived(&mut self, count: u64) {
@@ -128,11 +130,6 @@ impl Channel {
         frame.encode(&mut out.fresh);
     }
 
-    /// Whether too much waits.
-    pub fn is_full(&self) -> bool {
-        self.out.lock().is_full()
-    }
-
     /// Whether all is written.
     pub fn is_written(&self) -> bool {
         self.out.lock().fresh.is_empty()
@@ -140,13 +137,22 @@ impl Channel {
 
     /// Whether an answer would come soon.
     pub fn is_prompt(&self) -> bool {
-        self.is_connected.load(Ordering::Relaxed) && !self.is_slow.load(Ordering::Relaxed)
+        let is_slow = self.is_slow.load(Ordering::Relaxed);
+        self.is_connected.load(Ordering::Relaxed)
+            && !is_slow
+            && self.out.lock().bytes() <= BACKLOG_BYTES
     }
 
     /// Sends a stanza for a session there; false where too much waits.
-    pub fn push(&self, key: u64, origin: u8, position: i64, stanza: &Bytes) -> bool {
+    pub fn push(
+        &self,
+        key: u64,
+        (origin, is_asked): (u8, bool),
+        position: i64,
+        stanza: &Bytes,
+    ) -> bool {
         let mut out = self.out.lock();
-        if out.is_full() {
+        if out.bytes() > if is_asked { ASKED_BYTES } else { BACKLOG_BYTES } {
             return false;
         }
         let is_last = out.pushed.as_ref().is_some_and(|last| {

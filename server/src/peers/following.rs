@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::doors::State;
 use super::{Peer, Peers, Shared, parcel};
@@ -38,7 +38,7 @@ impl Peers {
         let before = shared.view.borrow().clone();
         let dead: Vec<Run> = before.runs.difference(&view.runs).copied().collect();
         let (homes, heirs) = shared.changes(&before, &view, opened);
-        let first = shared.taker().map(|one| one.moved(&homes, &heirs, &dead));
+        let first = shared.taker().map(|one| one.moved(&homes, &dead));
         view.runs.iter().for_each(|run| drop(shared.peer(*run)));
         for run in &dead {
             shared.part(*run);
@@ -46,6 +46,12 @@ impl Peers {
         if !opened.is_empty() {
             let since = crate::clock::timestamp().minus_seconds(REPEATED_SECONDS);
             shared.repeated.store(since.0, Ordering::Relaxed);
+            if opened
+                .iter()
+                .any(|slot| !view.runs.contains(&before.home(*slot)))
+            {
+                *shared.inherited.lock() = Some((Instant::now(), since));
+            }
         }
         let mut gates = shared.gates.lock();
         let lost: Vec<_> = dead.iter().flat_map(|run| gates.dead(*run)).collect();
@@ -64,6 +70,15 @@ impl Peers {
         for waiter in lost {
             waiter(parcel::Reply::Failed);
         }
+        if let Some(taker) = shared.taker().filter(|_| !heirs.is_empty()) {
+            taker.have_heirs(&heirs);
+        }
+        // Nobody else can see that these were closed.
+        let stayed = opened
+            .iter()
+            .filter(|slot| before.home(**slot) == shared.own);
+        let stayed: Slots = stayed.copied().collect();
+        self.tell_all(|| (!stayed.is_empty()).then_some(parcel::Parcel::Reopened(stayed)));
     }
 
     /// These slots take no new sessions.

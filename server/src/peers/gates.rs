@@ -16,7 +16,7 @@ use crate::slots::{NOBODY, Run, Slot, View};
 /// For so long a parcel waits for its slot to have a home.
 const HELD_MAX: Duration = Duration::from_secs(15);
 /// And for so long for its answer, once a home may have taken it.
-const SENT_MAX: Duration = Duration::from_secs(60);
+pub const SENT_MAX: Duration = Duration::from_secs(60);
 /// Numbers below it go before all others of their slot.
 const ORDINARY: u64 = 1 << 62;
 

@@ -14,18 +14,19 @@ mod receiving;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use eider_storage::Timestamp;
 use eider_xmpp::jid::Jid;
 use foldhash::fast::RandomState;
 use futures_util::future::join_all;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{oneshot, watch};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 pub use channel::Pipe;
@@ -36,14 +37,14 @@ pub use receiving::{Arrival, Push, Receipt, Taker};
 use crate::config::ConfigWatch;
 use crate::destination::Destination;
 use crate::metrics::Metrics;
-use crate::slots::{Run, Slot, View};
+use crate::slots::{NOBODY, Run, Slot, View};
 use crate::spec::Component;
 use channel::Channel;
 use doors::{Doors, State};
 use frame::Frame;
 use gates::{Gates, Waiter, Ways};
 use lanes::Lanes;
-use receiving::Reading;
+use receiving::{Ask, Reading};
 
 /// Parcels that are not answered yet; more are refused.
 const PENDING_BYTES: usize = 64 * 1024 * 1024;
@@ -62,6 +63,8 @@ pub type Connect = Box<dyn Fn(Run) -> Option<Box<dyn Pipe>> + Send + Sync>;
 struct Peer {
     channel: Arc<Channel>,
     reading: tokio::sync::Mutex<Reading>,
+    /// Its asks for slots that it has seen come here sooner than this run has.
+    early: Mutex<HashMap<Slot, VecDeque<Ask>, RandomState>>,
 }
 
 struct Shared {
@@ -81,6 +84,8 @@ struct Shared {
     taker: OnceLock<Weak<dyn Taker>>,
     /// See [`Arrival::repeated`].
     repeated: AtomicI64,
+    /// See [`Peers::inherited`].
+    inherited: Mutex<Option<(Instant, Timestamp)>>,
     ending: CancellationToken,
 }
 
@@ -145,8 +150,8 @@ pub async fn handled(answers: impl IntoIterator<Item = Answer>) {
 pub struct Mailboxes(Arc<Channel>);
 
 impl Mailboxes {
-    /// Gives the session of this key a stanza; false where too much waits.
-    pub fn push(&self, key: u64, origin: u8, position: i64, stanza: &Bytes) -> bool {
+    /// Gives the session of this key a stanza, with how it came and whether it has asked for it; false where too much waits.
+    pub fn push(&self, key: u64, origin: (u8, bool), position: i64, stanza: &Bytes) -> bool {
         self.0.push(key, origin, position, stanza)
     }
 }
@@ -177,6 +182,7 @@ impl Peers {
             lanes: Arc::default(),
             taker: OnceLock::new(),
             repeated: AtomicI64::new(0),
+            inherited: Mutex::default(),
             ending: CancellationToken::new(),
         });
         tokio::spawn(following::sweep(Arc::downgrade(&shared)));
@@ -303,11 +309,10 @@ impl Peers {
     }
 
     fn channel(&self, run: Run) -> Option<Arc<Channel>> {
-        let channel = self.0.as_ref()?.channel(run);
-        channel.filter(|channel| !channel.is_full())
+        self.0.as_ref()?.channel(run)
     }
 
-    /// Tells a run, if it lives and takes anything.
+    /// Tells a run, if it lives.
     pub fn tell_run(&self, run: Run, parcel: &Parcel) {
         if let Some(channel) = self.channel(run) {
             channel.send(&Frame::Tell(0, parcel::encode(parcel).into()));
@@ -336,12 +341,19 @@ impl Peers {
         }
     }
 
-    /// Who takes a slot when this run dies, where that one answers promptly.
-    pub fn heir(&self, slot: Slot) -> Option<Run> {
+    /// Who takes a slot when this run dies, and whether that one answers promptly.
+    pub fn heir(&self, slot: Slot) -> Option<(Run, bool)> {
         let shared = self.0.as_ref()?;
         let heir = shared.view.borrow().heir(slot);
-        let is_prompt = heir != shared.own && shared.channel(heir)?.is_prompt();
-        is_prompt.then_some(heir)
+        let is_prompt = || shared.channel(heir).is_some_and(|way| way.is_prompt());
+        (heir != shared.own && heir != NOBODY).then(|| (heir, is_prompt()))
+    }
+
+    /// Where slots of a dead run have come here so lately that parcels for them are still repeated: since when that run may have
+    /// done what these ask for.
+    pub fn inherited(&self) -> Option<Timestamp> {
+        let (at, since) = (*self.0.as_ref()?.inherited.lock())?;
+        (at.elapsed() < gates::SENT_MAX).then_some(since)
     }
 
     fn others(&self) -> Vec<Run> {

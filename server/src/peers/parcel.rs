@@ -9,6 +9,8 @@ use eider_xmpp::stanza::Stanza;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::slots::{Slot, Slots};
+
 /// A session, as other homes know it: there it is a guest.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Who {
@@ -45,10 +47,12 @@ pub struct Kept {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct MirrorNews {
     pub key: u64,
-    /// All that seldom changes, where it has: id, account, and the session as it is saved but for its queue.
-    pub state: Option<(String, i64, String)>,
+    /// All that seldom changes, where it has: slot, id, account, and the session as it is saved but for its queue.
+    pub state: Option<(Slot, String, i64, String)>,
     /// Whether what the mirror had is void.
     pub is_whole: bool,
+    /// XEP-0352.
+    pub is_inactive: bool,
     pub handled: u32,
     pub acknowledged: u32,
     /// Stanzas sent to the client since, each with its debt and whether it is a copy.
@@ -144,6 +148,12 @@ pub enum Parcel {
     Mirror(MirrorNews),
     /// The session needs this mirror no more.
     Unmirror(u64),
+    /// These slots were closed, and stay where they were.
+    Reopened(Slots),
+    /// What a room has told this client of another server or a component did not get there.
+    Missed(BareJid, Jid),
+    /// Answered once the way to this domain is half empty.
+    HalfEmpty(String),
 }
 
 impl Parcel {

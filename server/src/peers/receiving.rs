@@ -1,5 +1,6 @@
-//! What comes by a channel. Its reader waits for nothing but this member's own view, so that answers always get through.
+//! What comes by a channel. Its reader waits for nothing, so that answers always get through.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -24,9 +25,12 @@ pub trait Taker: Send + Sync {
     /// A stanza for a session here, which is a guest of that run. Must not wait.
     fn pushed(&self, run: Run, key: u64, push: &Push);
 
-    /// These slots have another home, these others another heir, and these runs are dead. What the new homes have to know
-    /// before anything else. Must not wait.
-    fn moved(&self, homes: &Slots, heirs: &Slots, dead: &[Run]) -> Vec<(Slot, Parcel)>;
+    /// These slots get another home, and these runs are dead. What the new homes have to know before anything else. Must not
+    /// wait.
+    fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, Parcel)>;
+
+    /// These slots have another heir by now. Must not wait.
+    fn have_heirs(&self, slots: &Slots);
 }
 
 /// What a mailbox is given.
@@ -85,6 +89,9 @@ impl Drop for Receipt {
     }
 }
 
+/// A parcel for a slot, with its number.
+pub(super) type Ask = (u64, Address, Bytes);
+
 /// What is known of one channel's frames.
 #[derive(Default)]
 pub(super) struct Reading {
@@ -109,36 +116,38 @@ impl Shared {
             reading.incoming.begin(&mut *pipe).await?;
             loop {
                 let frame = reading.incoming.next(&mut *pipe).await?;
-                self.arrived(run, &peer, &mut reading.pushed, frame).await;
+                self.arrived(run, &peer, &mut reading.pushed, frame);
             }
         };
         let _: Option<std::io::Result<()>> = peer.channel.over.run_until_cancelled(reading).await;
     }
 
-    async fn arrived(&self, run: Run, peer: &Peer, pushed: &mut Option<Push>, frame: Frame) {
+    fn arrived(
+        self: &Arc<Self>,
+        run: Run,
+        peer: &Arc<Peer>,
+        pushed: &mut Option<Push>,
+        frame: Frame,
+    ) {
         let channel = &peer.channel;
         let key = match frame {
             Frame::Ask(number, address, parcel) => {
-                return match self.admit(address).await {
-                    Some(stay) => {
-                        let owed = (number, stay);
-                        self.take(run, channel, owed, &parcel, address.is_repeated);
-                    }
-                    None => channel.send(&Frame::NotHere(number)),
-                };
+                return self.asked(run, peer, (number, address, parcel));
             }
             Frame::Tell(number, parcel) => {
                 return self.take(run, channel, (number, Stay::default()), &parcel, false);
             }
             Frame::Begun(number) => {
-                return self.with_gates(|gates, view| gates.begun(number, view, self));
+                return self.with_gates(|gates, view| gates.begun(number, view, &**self));
             }
             Frame::NotHere(number) => {
-                return self.with_gates(|gates, view| gates.not_here(number, view, self));
+                return self.with_gates(|gates, view| gates.not_here(number, view, &**self));
             }
             Frame::Answer(number, reply) => {
                 channel.is_slow.store(false, Ordering::Relaxed);
-                if let Some(waiter) = self.with_gates(|gates, view| gates.end(number, view, self)) {
+                if let Some(waiter) =
+                    self.with_gates(|gates, view| gates.end(number, view, &**self))
+                {
                     waiter(parcel::decode(&reply).unwrap_or(Reply::Failed));
                 }
                 return;
@@ -160,18 +169,57 @@ impl Shared {
         }
     }
 
-    /// Keeps the slot of an ask here, where it is served.
-    async fn admit(&self, address: Address) -> Option<Stay> {
-        let mut stay = self.doors.enter(address.slot);
-        if stay.is_none() {
-            // The sender may have seen sooner that it is served here.
-            let mut view = self.view.subscribe();
-            let seen = view.wait_for(|view| view.revision >= address.revision);
-            self.ending.run_until_cancelled(seen).await?.ok()?;
-            stay = self.doors.enter(address.slot);
+    /// Takes an ask, behind those of its slot that wait for this run's view.
+    fn asked(self: &Arc<Self>, run: Run, peer: &Arc<Peer>, ask: Ask) {
+        let (slot, mut early) = (ask.1.slot, peer.early.lock());
+        if let Some(waiting) = early.get_mut(&slot) {
+            waiting.push_back(ask);
+        } else if let Some(ask) = self.admit(run, peer, ask) {
+            early.insert(slot, VecDeque::from([ask]));
+            let waiting = self.clone().admit_early(run, peer.clone(), slot);
+            tokio::spawn(peer.channel.over.clone().run_until_cancelled_owned(waiting));
         }
-        let door = self.doors.of(address.slot);
-        stay.filter(|_| door.is_open_since(address.revision) && !self.ending.is_cancelled())
+    }
+
+    /// Opening slots may take seconds, and holds up no other.
+    async fn admit_early(self: Arc<Self>, run: Run, peer: Arc<Peer>, slot: Slot) {
+        let mut view = self.view.subscribe();
+        loop {
+            {
+                let mut early = peer.early.lock();
+                let mut waiting = early.remove(&slot).unwrap_or_default();
+                let mut asks = std::iter::from_fn(|| waiting.pop_front());
+                let Some(first) = asks.find_map(|ask| self.admit(run, &peer, ask)) else {
+                    return;
+                };
+                waiting.push_front(first);
+                early.insert(slot, waiting);
+            }
+            self.ending.run_until_cancelled(view.changed()).await;
+        }
+    }
+
+    /// Takes an ask where its slot is served, and refuses it where not. Gives it back where its sender has seen more.
+    fn admit(&self, run: Run, peer: &Peer, ask: Ask) -> Option<Ask> {
+        let ((number, address, parcel), ends) = (&ask, self.ending.is_cancelled());
+        // First: doors open before the view shows it.
+        let has_seen = self.view.borrow().revision >= address.revision;
+        let stay = self.doors.enter(address.slot);
+        if stay.is_none() && !has_seen && !ends {
+            return Some(ask);
+        }
+        let is_open = self.doors.of(address.slot).is_open_since(address.revision);
+        match stay.filter(|_| is_open && !ends) {
+            Some(stay) => self.take(
+                run,
+                &peer.channel,
+                (*number, stay),
+                parcel,
+                address.is_repeated,
+            ),
+            None => peer.channel.send(&Frame::NotHere(*number)),
+        }
+        None
     }
 
     fn take(

@@ -238,9 +238,11 @@ impl Taker for Home {
 
     fn pushed(&self, _: Run, _: u64, _: &Push) {}
 
-    fn moved(&self, _: &Slots, _: &Slots, _: &[Run]) -> Vec<(Slot, Parcel)> {
+    fn moved(&self, _: &Slots, _: &[Run]) -> Vec<(Slot, Parcel)> {
         Vec::new()
     }
+
+    fn have_heirs(&self, _: &Slots) {}
 }
 
 /// One run; how many parcels were taken twice.

@@ -20,7 +20,7 @@ use crate::sessions::SessionHandle;
 use crate::sessions::resends::arrival_key;
 use crate::sessions::resends::elsewhere::Seen;
 use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
-use crate::slots::Slot;
+use crate::slots::{Run, Slot};
 
 /// What a client sends again it has sent within this time before its session began.
 const AGAIN_SECONDS: u64 = 7_200;
@@ -125,26 +125,26 @@ impl Router {
         Step::Committing(handled)
     }
 
-    /// The recipient's side of such a message. Done once the next one may begin.
+    /// The recipient's side of such a message, which that run has sent. Done once the next one may begin.
     pub async fn receive(
         &self,
         stanza: Stanza,
         (weight, is_behind): (u32, bool),
-        doubt: Option<Doubt>,
+        (run, doubt): (Run, Option<Doubt>),
         receipt: Receipt,
     ) {
         let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return;
         };
         let doubts = &self.resends.elsewhere;
-        doubts.tell(from, doubt.as_ref());
+        let is_doubtful = doubts.tell(from, run, doubt.as_ref());
         let mut message = match self.post.staged(&stanza, to, Ends::Recipient).await {
             Ok(Next::Deliver(message) | Next::Commit(message)) => message,
             Ok(Next::End(reply)) => return receipt.answer(&Reply::Refused(reply)),
             Ok(_) | Err(_) => return,
         };
         let owner = self.known_by(&mut message).await;
-        if let Some(owner) = owner.filter(|_| doubt.is_some()) {
+        if let Some(owner) = owner.filter(|_| is_doubtful) {
             let look = || doubts.look(&message.stanza, (owner, true), |seen| seen);
             let mut seen = look();
             if seen == Seen::Unknown {

@@ -20,6 +20,7 @@ use crate::peers::parcel::Doubt;
 use crate::peers::{Parcel, Reply};
 use crate::sessions::SessionHandle;
 use crate::sessions::elsewhere::{Arrivals, Outbound, StreamNews};
+use crate::slots::Run;
 use crate::xep::request_kind;
 
 impl Arrivals for Router {
@@ -100,9 +101,9 @@ impl Arrivals for Router {
 
 impl Router {
     /// A stanza that the keeper has passed on to the home of its addressee.
-    pub async fn arrive_apart(&self, stanza: Stanza, doubt: Option<Doubt>) {
+    pub async fn arrive_apart(&self, stanza: Stanza, keeper: Run, doubt: Option<Doubt>) {
         if let Some(from) = stanza.from().filter(|_| stanza.kind() == Kind::Message) {
-            self.resends.elsewhere.tell(from, doubt.as_ref());
+            self.resends.elsewhere.tell(from, keeper, doubt.as_ref());
         }
         self.arrive_here(stanza).await;
     }

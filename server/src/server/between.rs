@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_storage::AccountId;
-use eider_xmpp::stanza::{Kind, PresenceType};
+use eider_xmpp::stanza::{Kind, PresenceType, Stanza, error_reply};
 use futures_util::future::BoxFuture;
 
 use crate::account::apart::own_side;
@@ -21,7 +21,7 @@ use crate::component::muc::is_farewell;
 use crate::peers::{Arrival, Parcel, Push, Receipt, Reply, Taker};
 use crate::router::doubt_of;
 use crate::sessions::control::Control;
-use crate::sessions::elsewhere::Outbound;
+use crate::sessions::elsewhere::{Elsewhere as _, Outbound};
 use crate::sessions::guests::origin;
 use crate::sessions::mailbox::Origin;
 use crate::slots::{Run, Slot, Slots};
@@ -67,7 +67,7 @@ impl Taker for Between {
             } => Box::pin(async move {
                 let (router, doubt) = (&self.parts.router, doubt_of(doubt, repeated, &stanza));
                 let sent = (weight, is_behind);
-                router.receive(stanza, sent, doubt, receipt).await;
+                router.receive(stanza, sent, (run, doubt), receipt).await;
             }),
             Parcel::RoomMessage(who, stanza, kept, doubt) => Box::pin(async move {
                 let (router, doubt) = (&self.parts.router, doubt_of(doubt, repeated, &stanza));
@@ -84,7 +84,7 @@ impl Taker for Between {
                 let doubt = doubt_of(doubt, repeated, &stanza);
                 // Its stream waits for it; what is repeated is compared.
                 tokio::spawn(async move {
-                    self.parts.router.arrive_apart(stanza, doubt).await;
+                    self.parts.router.arrive_apart(stanza, run, doubt).await;
                     receipt.answer(&Reply::Done);
                 });
                 Box::pin(std::future::ready(()))
@@ -105,7 +105,7 @@ impl Taker for Between {
         }
     }
 
-    fn moved(&self, homes: &Slots, heirs: &Slots, dead: &[Run]) -> Vec<(Slot, Parcel)> {
+    fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, Parcel)> {
         let sessions = &self.parts.sessions;
         if !dead.is_empty() {
             sessions.guests.are_dead(dead);
@@ -121,30 +121,76 @@ impl Taker for Between {
                 dead.into_iter().for_each(|run| mirrors.forget(run));
             });
         }
+        let before = sessions
+            .peers
+            .views()
+            .map(|view| view.borrow().home(Slot::KEEPER));
+        if before.is_some_and(|keeper| dead.contains(&keeper)) {
+            self.parts.router.rooms().visitors_have_missed();
+        }
+        if homes.is_empty() {
+            return Vec::new();
+        }
+        // Who has them now has taken what it could: later they would come back as ghosts.
+        let is_dead = |run| dead.contains(&run) || sessions.peers.mailboxes(run).is_none();
+        drop(self.mirrors.inherit(is_dead, homes));
         if homes.contains(&Slot::KEEPER) {
             // Streams with other servers have ended with the last one.
             self.parts.presence.gap_everywhere();
         }
-        let mut first = Vec::new();
-        let is_news = !homes.is_empty() || !heirs.is_empty();
-        for session in is_news.then(|| sessions.all()).unwrap_or_default() {
-            let slot = sessions.peers.slot(session.bare.as_str());
-            if heirs.contains(&slot) {
+        self.seats(|room, own| homes.contains(&room) || homes.contains(&own))
+    }
+
+    fn have_heirs(&self, slots: &Slots) {
+        let sessions = &self.parts.sessions;
+        for session in sessions.all() {
+            if slots.contains(&sessions.peers.slot(session.bare.as_str())) {
                 let _ = session.mailbox.control(Control::Reconfigured);
             }
-            for seat in session.with_seats(|seats| seats.0.clone()) {
-                let room = sessions.peers.slot(seat.address.bare_str());
-                if homes.contains(&room) || homes.contains(&slot) {
-                    let (who, position) = (sessions.who(&session), seat.position());
-                    first.push((room, Parcel::Back(who, seat.address, position)));
-                }
-            }
         }
-        first
     }
 }
 
 impl Between {
+    /// What rooms are told of sessions here that sit in them, where that is wanted for the slots of room and session.
+    fn seats(&self, is_wanted: impl Fn(Slot, Slot) -> bool) -> Vec<(Slot, Parcel)> {
+        let (sessions, mut all) = (&self.parts.sessions, Vec::new());
+        for session in sessions.all() {
+            let own = sessions.peers.slot(session.bare.as_str());
+            for seat in session.with_seats(|seats| seats.0.clone()) {
+                let room = sessions.peers.slot(seat.address.bare_str());
+                if is_wanted(room, own) {
+                    let (who, position) = (sessions.who(&session), seat.position());
+                    all.push((room, Parcel::Back(who, seat.address, position)));
+                }
+            }
+        }
+        all
+    }
+
+    /// Passes a stanza of another home on to another server or a component. Whoever waits for it learns where that fails.
+    fn send_outward(&self, stanza: &Stanza) {
+        let Err(error) = self
+            .outside
+            .deliver_here(Outbound::fleeting(stanza.clone()))
+        else {
+            return;
+        };
+        let (peers, Some((from, to))) =
+            (&self.parts.sessions.peers, stanza.from().zip(stanza.to()))
+        else {
+            return;
+        };
+        if stanza.kind() != Kind::Iq && self.parts.presence.is_room(from) {
+            let missed = Parcel::Missed(from.bare(), to.clone());
+            peers.send(peers.slot(from.bare_str()), &missed, drop);
+        } else if stanza.kind() == Kind::Iq && from.is_domain() {
+            peers.tell_all(|| error_reply(stanza, &error).map(Parcel::Answer));
+        } else {
+            self.parts.router.bounce(stanza, &error);
+        }
+    }
+
     /// What sessions of other homes want.
     async fn of_sessions(self: Arc<Self>, run: Run, parcel: Parcel, receipt: Receipt) {
         let (router, presence) = (&self.parts.router, &self.parts.presence);
@@ -211,13 +257,13 @@ impl Between {
             Parcel::Notice(to, notice, false) => router.pubsub().notify_here(&to, &notice).await,
             Parcel::LastItems(viewer, account) => self.pep.show_last_items(&viewer, &account),
             Parcel::Outward(stanza, true) => return self.outside.keep_here(stanza, receipt),
-            Parcel::Outward(stanza, false) => {
-                if let Err(error) = self
-                    .outside
-                    .deliver_here(Outbound::fleeting(stanza.clone()))
-                {
-                    router.bounce(&stanza, &error);
-                }
+            Parcel::Outward(stanza, false) => self.send_outward(&stanza),
+            Parcel::Missed(room, visitor) => router.rooms().has_missed(&room, visitor).await,
+            Parcel::HalfEmpty(domain) => {
+                return aside(receipt, async move {
+                    self.outside.half_empty(&domain).await;
+                    Reply::Done
+                });
             }
             Parcel::Returned(reply) => {
                 return receipt.answer(&Reply::saying(&router.keep_here(&reply).await));
@@ -246,7 +292,16 @@ impl Between {
     async fn of_runs(&self, parcel: Parcel, run: Run, receipt: Receipt) {
         let (parts, guests) = (&self.parts, &self.parts.sessions.guests);
         match parcel {
-            Parcel::Answer(reply) => drop(parts.router.is_awaited(&reply)),
+            Parcel::Answer(reply) => {
+                if let Some(from) = reply.from().filter(|_| !parts.router.is_awaited(&reply)) {
+                    self.pep.answered(&self.outside.visitor(from), &reply);
+                }
+            }
+            Parcel::Reopened(slots) => {
+                for (room, back) in self.seats(|room, _| slots.contains(&room)) {
+                    parts.sessions.peers.send(room, &back, drop);
+                }
+            }
             Parcel::Gap(domain) => parts.presence.gap(&domain),
             Parcel::Met(domain) => parts.presence.met(&domain),
             Parcel::FactsChanged(account) => {

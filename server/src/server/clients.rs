@@ -1,25 +1,31 @@
-//! Where a client goes that has logged in to a member: to a session here, or by a wire to the home of its account.
+//! Where a client goes that has logged in to a member: to a session here, or by a wire to the home of its account; and
+//! where it goes when that home gives its slot away.
 
 use std::collections::HashMap;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use eider_xmpp::jid::BareJid;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{timeout, timeout_at};
 
 use super::member::Member;
 use super::{about, asked};
 use crate::c2s::bind;
 use crate::cluster::{self, End, Link};
+use crate::sessions::control::Onward;
 use crate::slots::{NOBODY, Run, Slot, View};
+use crate::stream::wire::Wire;
 use crate::stream::{Authenticated, Home, Relayed, Transport};
 
 /// What a wire is for, in its first byte: a client that has logged in.
 pub(super) const CLIENT: u8 = b'c';
-/// The same, with the revision by which its account is served there.
+/// The same, with the revision by which its account is served there, from a member that takes its clients back.
 pub(super) const CLIENT_SINCE: u8 = b'C';
 /// Sockets that are cut in a second when a home has ended: their clients all come back at once.
 const CUTS_PER_SECOND: u32 = 2_000;
@@ -73,34 +79,41 @@ impl Member {
         self: Arc<Self>,
         said: Bytes,
         since: u64,
-        socket: End,
+        socket: Transport,
     ) -> impl Future<Output = ()> + Send {
-        let this = self.clone();
-        self.go(Box::pin(async move {
-            match this.handed_on(said, since, socket).await {
-                // On once more where its slot has gone meanwhile, or that member knows no slots.
-                Some(authenticated) => this.next(authenticated).await,
-                None => Next::Nowhere,
-            }
-        }))
+        self.clone().go(Box::pin(self.next_of(said, since, socket)))
     }
 
-    async fn go(self: Arc<Self>, next: Pin<Box<impl Future<Output = Next>>>) {
-        match next.await {
-            Next::Session(session) => session.await,
-            Next::Relay(mut client, home) => {
-                let stop = self.begun.lifecycle.soft_stop().clone();
-                tokio::select! {
-                    () = cluster::relay(&mut client, home) => {}
-                    () = stop.cancelled() => {}
-                }
-                self.turn_to_be_cut().await;
-            }
-            Next::Nowhere => {}
+    async fn go(self: Arc<Self>, mut next: BoxFuture<'static, Next>) {
+        loop {
+            let (mut client, home) = match next.await {
+                Next::Session(session) => return session.await,
+                Next::Relay(client, home) => (client, home),
+                Next::Nowhere => return,
+            };
+            let stop = self.begun.lifecycle.soft_stop().clone();
+            let back = tokio::select! {
+                back = cluster::relay(&mut client, home) => back,
+                () = stop.cancelled() => None,
+            };
+            let back = back.and_then(|mut said| Some((said.try_get_u64().ok()?, said)));
+            let Some((since, said)) = back else {
+                return self.turn_to_be_cut().await;
+            };
+            next = Box::pin(self.clone().next_of(said, since, client));
         }
     }
 
-    async fn handed_on(&self, said: Bytes, since: u64, socket: End) -> Option<Authenticated> {
+    /// Where a client goes of which another member has said this.
+    async fn next_of(self: Arc<Self>, said: Bytes, since: u64, socket: Transport) -> Next {
+        match self.handed_on(said, since, socket).await {
+            // Back or on where its slot has gone meanwhile, or that member knows no slots.
+            Some(authenticated) => self.next(authenticated).await,
+            None => Next::Nowhere,
+        }
+    }
+
+    async fn handed_on(&self, said: Bytes, since: u64, socket: Transport) -> Option<Authenticated> {
         // That member may have heard of this home before it was ready.
         let seen = timeout(READY, self.peers.until(|view| view.revision >= since));
         let stop = self.begun.lifecycle.soft_stop();
@@ -112,13 +125,18 @@ impl Member {
             policy: &parts.policy,
             revocations: &parts.sessions.revocations,
         };
-        Authenticated::handed_on(said, Transport::relayed(socket), &home).await
+        Authenticated::handed_on(said, socket, &home).await
     }
 
     async fn next(self: Arc<Self>, authenticated: Authenticated) -> Next {
         let slot = self.peers.slot(authenticated.identity.account.as_str());
         let found = timeout_at(authenticated.deadline.into(), self.find(slot));
-        let stop = self.begun.lifecycle.soft_stop();
+        // A member that stops still gives clients back: their sockets do not end with it.
+        let (lifecycle, goes_back) = (&self.begun.lifecycle, authenticated.transport.goes_back());
+        let stop = match goes_back && authenticated.goes_on.is_some() {
+            true => lifecycle.hard_stop(),
+            false => lifecycle.soft_stop(),
+        };
         let Some(Ok(Some((view, link)))) = stop.run_until_cancelled(found).await else {
             return Next::Nowhere;
         };
@@ -132,11 +150,13 @@ impl Member {
             return Next::Session(Box::pin(bind::send_on(authenticated, address)));
         }
         let (said, client) = authenticated.hand_on();
+        let since = || [&view.revision.to_be_bytes()[..], &said].concat();
+        if goes_back {
+            let given = timeout(READY, give_back(since(), client));
+            return Next::Session(Box::pin(given.map(drop)));
+        }
         let purpose = match view.runs.contains(&link.peer.0) {
-            true => asked::purpose(
-                CLIENT_SINCE,
-                &[&view.revision.to_be_bytes()[..], &said].concat(),
-            ),
+            true => asked::purpose(CLIENT_SINCE, &since()),
             false => asked::purpose(CLIENT, &said),
         };
         Next::Relay(client, link.open(purpose))
@@ -160,7 +180,8 @@ impl Member {
 
     /// Where a client is sent instead of being passed on to this run.
     fn redirect(&self, client: &Authenticated, home: Run) -> Option<String> {
-        if !self.begun.reloader.current().cluster.redirect || !client.transport.is_socket() {
+        let is_new = client.transport.is_socket() && client.goes_on.is_none();
+        if !self.begun.reloader.current().cluster.redirect || !is_new {
             return None;
         }
         let members = self.store.status().ok()?.members;
@@ -186,8 +207,38 @@ impl Member {
     }
 }
 
+/// Tells the member that has a client's socket all that is known of the client, and then what that has passed on meanwhile.
+async fn give_back(said: Vec<u8>, mut client: Transport) -> std::io::Result<()> {
+    client.give_back();
+    client.write_all(&said).await?;
+    let mut unread = Vec::new();
+    client.read_to_end(&mut unread).await?;
+    client.write_all(&unread).await?;
+    client.shutdown().await
+}
+
+impl Onward for Member {
+    fn can_carry(&self, wire: &Wire) -> bool {
+        wire.goes_back() || !self.begun.lifecycle.soft_stop().is_cancelled()
+    }
+
+    fn carry(self: Arc<Self>, stream: BoxFuture<'static, Option<Authenticated>>) {
+        let tasks = self.begun.lifecycle.tasks().clone();
+        tasks.spawn(self.clone().go(Box::pin(async move {
+            match stream.await {
+                Some(stream) => self.next(stream).await,
+                None => Next::Nowhere,
+            }
+        })));
+    }
+}
+
 impl Relayed for End {
     fn relax(&self) {
         End::relax(self);
+    }
+
+    fn give_back(&self) {
+        End::give_back(self);
     }
 }

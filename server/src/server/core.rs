@@ -195,7 +195,7 @@ impl Core {
     }
 
     /// Whoever saw these sessions is told of those that do not come back.
-    pub(super) fn tell_of_left(&self, left: Vec<SessionRecord>) {
+    fn tell_of_left(&self, left: Vec<SessionRecord>) {
         let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
         let telling = async move { presence.tell_of_left(left).await };
         tokio::spawn(draining.run_until_cancelled_owned(telling));

@@ -10,12 +10,12 @@ use raft_store::ids::MemberId;
 use tokio::sync::OnceCell;
 
 use super::clients::{CLIENT, CLIENT_SINCE};
-use super::core::Core;
 use super::member::{EXIT_FENCED, Member};
 use super::{Begun, about, asked, moving};
 use crate::cluster::{self, End, Homes, Serving, Standing, Version};
 use crate::peers::{Peers, Pipe};
 use crate::slots::{self, Run, Slot, Slots, View};
+use crate::stream::Transport;
 
 /// What a wire is for, in its first byte: it carries the channel of another home.
 pub(super) const PARCELS: u8 = b'p';
@@ -114,9 +114,11 @@ impl Member {
             |name: &str| slots.contains(&peers.slot(name.split('/').next().unwrap_or(name)));
         self.persist(|| self.storage.claim()).await?;
         core.between.facts.forget_where(is_new);
+        core.between.rosters.forget_all();
         core.extensions.avatars.forget_all();
         parts.resends.suspect_all();
-        let mut mirrored = (core.between.mirrors).inherit(|run| !runs.contains(&run), is_new);
+        let mirrored = (core.between.mirrors).inherit(|run| !runs.contains(&run), slots);
+        let mut mirrored: Vec<_> = mirrored.collect();
         let (mirrors, mut taken) = (mirrored.len(), Vec::new());
         while let Err(error) = moving::take(parts, is_new, &mut mirrored, &mut taken).await {
             if self.wait_after(&error).await.is_none() {
@@ -131,26 +133,13 @@ impl Member {
             "slots have come here"
         );
         let before = peers.views()?.borrow().clone();
-        if slots.iter().all(|slot| runs.contains(&before.home(*slot))) {
-            tokio::spawn(tell_of_left(core.clone(), slots.clone()));
-        } else {
-            // After a death now: the record of a client that comes anew takes the place of its last one.
-            core.tell_of_left(self.persist(|| parts.presence.left_records(is_new)).await?);
-        }
+        let is_given = slots.iter().all(|slot| runs.contains(&before.home(*slot)));
+        let telling = parts.presence.look_for_left(slots, is_given);
+        tokio::spawn(parts.draining.clone().run_until_cancelled_owned(telling));
         if slots.contains(&Slot::KEEPER) {
             parts.router.pubsub().start();
         }
         Some(())
-    }
-}
-
-/// The last home of these slots may have been waiting for sessions that had died before.
-async fn tell_of_left(core: Core, slots: Slots) {
-    let (presence, peers) = (&core.parts.presence, &core.parts.sessions.peers);
-    let left = presence.left_records(|name| slots.contains(&peers.slot(name)));
-    match left.await {
-        Ok(left) => core.tell_of_left(left),
-        Err(error) => tracing::warn!(%error, "contacts may go on seeing sessions that have died"),
     }
 }
 
@@ -179,8 +168,10 @@ impl cluster::Home for Member {
         let (tasks, clients) = (self.begun.lifecycle.tasks().clone(), self.clients.clone());
         if kind == CLIENT || kind == CLIENT_SINCE {
             let since = (kind == CLIENT_SINCE).then(|| purpose.try_get_u64().ok());
-            let since = since.flatten().unwrap_or_default();
-            tasks.spawn_on(self.serve_relayed(purpose, since, end), &clients);
+            let since = since.flatten();
+            let socket = Transport::relayed(end, since.is_some());
+            let serving = self.serve_relayed(purpose, since.unwrap_or_default(), socket);
+            tasks.spawn_on(serving, &clients);
         } else {
             // No drain waits for it: whoever traces an account does so as long as the server lives.
             let stop = self.begun.lifecycle.hard_stop().clone();
@@ -212,16 +203,26 @@ impl Serving for Member {
     }
 
     async fn follow(self: Arc<Self>, view: View, opened: Slots) {
-        let peers = self.peers.clone();
-        self.with_clients(async move { peers.follow(view, &opened) })
-            .await;
+        let (peers, storage) = (self.peers.clone(), self.storage.clone());
+        self.with_clients(async move {
+            let serves = |view: &View| view.homes.iter().any(|home| peers.is_own(*home));
+            let had_slots = peers.views().is_some_and(|before| serves(&before.borrow()));
+            let is_idle = had_slots && !serves(&view);
+            peers.follow(view, &opened);
+            // A member of an older version can become the keeper only with the archives to itself.
+            if is_idle && let Err(error) = storage.release().await {
+                tracing::warn!(%error, "this member has no slots, and still holds the archives");
+            }
+        })
+        .await;
     }
 
-    async fn close(self: Arc<Self>, slots: Slots) -> bool {
+    async fn close(self: Arc<Self>, slots: Slots, patience: Duration) -> Slots {
         let Some(parts) = self.core().map(|core| core.parts) else {
-            return false;
+            return Slots::new();
         };
-        self.with_clients(async move { moving::give_away(&parts, &slots).await })
-            .await
+        let onward = self.clone();
+        let giving = async move { moving::give_away(&parts, slots, patience, onward).await };
+        self.with_clients(giving).await
     }
 }

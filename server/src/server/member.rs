@@ -166,12 +166,8 @@ async fn compose(
     )
     .await?;
     core.look_after().await;
-    let operating = operating(
-        &begun,
-        joined,
-        (&homes, &peers),
-        core.between.mirrors.clone(),
-    );
+    let mirrors = core.between.mirrors.clone();
+    let operating = operating(&begun, joined, (&homes, &peers), mirrors);
     let core = Arc::new(Mutex::new(Some(core)));
     let here = core.clone();
     let registrations = Arc::new(Registrations {
@@ -182,16 +178,10 @@ async fn compose(
     });
     let decoys = decoys(storage.as_ref()).await?;
     let held = cluster::Held::new(joined.store.lease());
-    let streams = Arc::new(StreamParts {
-        may_speak: Some(Arc::new(move || held.is_held())),
-        ..begun.streams(
-            (tls, policy),
-            storage.clone(),
-            revocations,
-            decoys,
-            registrations,
-        )
-    });
+    let shown = (tls, policy);
+    let mut streams = begun.streams(shown, storage.clone(), revocations, decoys, registrations);
+    streams.may_speak = Some(Arc::new(move || held.is_held()));
+    let streams = Arc::new(streams);
     let member = Arc::new(Member {
         storage,
         files,

@@ -16,13 +16,13 @@ use crate::c2s::saved::{self, Restored};
 use crate::c2s::session::{Session, SessionParts};
 use crate::clock;
 use crate::sessions::SessionHandle;
-use crate::sessions::control::Control;
+use crate::sessions::control::{Control, Hold, Onward};
 use crate::sessions::ledger::Acknowledged;
 use crate::slots::Slots;
 
 /// Saved sessions read or written at once.
 const PAGE: usize = 256;
-/// How long each step of giving slots away may take before they stay.
+/// How long the steps of giving slots away may take that no single session holds up.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Sessions that are taken out of the database, and have to be served from here.
@@ -77,6 +77,8 @@ pub(super) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
         known.add(restored.mirrored.clone().unwrap_or_default());
         all.push((saved, restored));
     }
+    // Where two have one name, the mirror is the older.
+    all.sort_by_key(|(_, restored)| restored.mirrored.is_some());
     // All before any: each catches up from what its account's sessions hold together.
     all.retain(|(saved, restored)| enter(parts, saved, restored, &paid[&saved.account]));
     for (_, restored) in all {
@@ -95,11 +97,8 @@ fn enter(
 ) -> bool {
     let (handle, sessions) = (&restored.handle, &parts.sessions);
     let (lineage, now) = (parts.resumables.read(&saved.id), clock::timestamp());
-    *handle.resends.lock() = match restored.mirrored {
-        // Its client sends again what the last home had stored and not acknowledged.
-        Some(_) => (parts.resends).watch(saved.account, lineage, Instant::now(), now),
-        None => (parts.resends).watch_saved(saved.account, &lineage, Instant::now(), now),
-    };
+    *handle.resends.lock() =
+        (parts.resends).watch_saved(saved.account, &lineage, Instant::now(), now);
     if sessions.insert(handle, paid.clone(), usize::MAX).is_err() {
         return false;
     }
@@ -136,44 +135,61 @@ pub(super) async fn ended_all(sessions: &[Arc<SessionHandle>]) {
     }
 }
 
-/// Has sessions read no more; done once they have handled what they had read.
-async fn held(sessions: &[Arc<SessionHandle>]) {
-    let hold = |handle: &Arc<SessionHandle>| {
-        let (done, held) = oneshot::channel();
-        let _ = handle.mailbox.control(Control::Hold(done));
-        held
-    };
-    join_all(sessions.iter().map(hold)).await;
+/// Has a session read no more, and end where it cannot move; done once it has handled what it had read.
+async fn held(handle: &Arc<SessionHandle>, onward: Arc<dyn Onward>) {
+    let (done, can_move) = oneshot::channel();
+    let done = Some(done);
+    let _ = (handle.mailbox).control(Control::Hold(Box::new(Hold { done, onward })));
+    if can_move.await != Ok(true) {
+        ended_all(std::slice::from_ref(handle)).await;
+    }
 }
 
-/// Ends serving these slots, and saves their sessions for the next home. False where work in them does not end in time: then
-/// those that are not saved go on.
-pub(super) async fn give_away(parts: &SessionParts, slots: &Slots) -> bool {
+/// Ends serving these slots, and saves their sessions for the next home; which that is done for. The others have sessions or
+/// work that did not come to rest with `patience`, and go on.
+pub(super) async fn give_away(
+    parts: &SessionParts,
+    mut slots: Slots,
+    patience: Duration,
+    onward: Arc<dyn Onward>,
+) -> Slots {
     let peers = &parts.sessions.peers;
-    let is_leaving = |name: &str| slots.contains(&peers.slot(name));
-    let leaving = || {
+    let slot = |handle: &SessionHandle| peers.slot(handle.bare.as_str());
+    let sessions_of = |slots: &Slots| {
         let mut all = parts.sessions.all();
-        all.retain(|handle| is_leaving(handle.bare.as_str()));
+        all.retain(|handle| slots.contains(&slot(handle)));
         all
     };
-    peers.leave(slots);
+    peers.leave(&slots);
     // While the slots are open: what these sessions still do may be for each other.
-    let (saved, ended): (Vec<_>, Vec<_>) = leaving().into_iter().partition(|one| is_saved(one));
-    let quiet = async { tokio::join!(ended_all(&ended), held(&saved)) };
-    let mut is_done = timeout(PATIENCE, quiet).await.is_ok();
-    peers.flush(PATIENCE).await;
-    is_done = peers.close(slots, PATIENCE).await && is_done && parts.writer.settled().await;
-    if !is_done {
-        for handle in saved {
+    let sessions = sessions_of(&slots);
+    let quiet = sessions
+        .iter()
+        .map(|one| timeout(patience, held(one, onward.clone())));
+    for (handle, quiet) in sessions.iter().zip(join_all(quiet).await) {
+        if quiet.is_err() {
+            slots.remove(&slot(handle));
+        }
+    }
+    let go_on_but = |slots: &Slots| {
+        for handle in sessions.iter().filter(|one| !slots.contains(&slot(one))) {
             let _ = handle.mailbox.control(Control::GoOn);
         }
-        return false;
+    };
+    go_on_but(&slots);
+    peers.flush(patience).await;
+    if !(peers.close(&slots, PATIENCE).await && parts.writer.settled().await) {
+        slots.clear();
+        go_on_but(&slots);
+        return slots;
     }
-    parts.router.rooms().close_slots(slots).await;
-    ended_all(&leaving()).await;
-    parts.sessions.forget_left(is_leaving);
+    parts.router.rooms().close_slots(&slots).await;
+    ended_all(&sessions_of(&slots)).await;
+    parts
+        .sessions
+        .forget_left(|name| slots.contains(&peers.slot(name)));
     // Nothing of these slots may be written once they have another home.
     while !parts.writer.settled().await {}
     peers.flush(PATIENCE).await;
-    true
+    slots
 }

@@ -1,9 +1,12 @@
 //! Orders to a session from outside its stream.
 
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
-use crate::stream::Kick;
 use crate::stream::wire::Wire;
+use crate::stream::{Authenticated, GoesOn, Kick};
 
 /// What a session can be told to do.
 pub enum Control {
@@ -19,8 +22,8 @@ pub enum Control {
     Resume(Box<(Wire, Resume)>),
     /// The server stops: end resumable, or with `system-shutdown`.
     Drain,
-    /// Its slot is about to go: read no more, and say when all that was read is handled.
-    Hold(oneshot::Sender<()>),
+    /// Its slot is about to go: read no more.
+    Hold(Box<Hold>),
     /// Its slot stays after all.
     GoOn,
     /// The configuration was replaced, or its slot has another heir.
@@ -29,11 +32,33 @@ pub enum Control {
     CatchUp,
 }
 
-/// A client's wish to take up its session again (XEP-0198 §5).
+/// How a stream comes to a session that is there already.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Resume {
-    /// The id given when stream management was enabled.
-    pub previd: String,
-    /// How many of our stanzas the client has handled.
-    pub h: u32,
+pub enum Resume {
+    /// Its client wishes to take the session up again (XEP-0198 §5).
+    Asked {
+        /// The id given when stream management was enabled.
+        previd: String,
+        /// How many of our stanzas the client has handled.
+        h: u32,
+    },
+    /// Both come from the session's last home, and the client knows nothing of that.
+    Carried(GoesOn),
+}
+
+/// See [`Control::Hold`].
+pub struct Hold {
+    /// Is told, once all that was read is handled, whether the session can move.
+    pub done: Option<oneshot::Sender<bool>>,
+    /// Takes its stream then.
+    pub onward: Arc<dyn Onward>,
+}
+
+/// Brings streams to the next homes of their sessions.
+pub trait Onward: Send + Sync {
+    /// Whether it can do that with this one.
+    fn can_carry(&self, wire: &Wire) -> bool;
+
+    /// Does it, once the stream is ready.
+    fn carry(self: Arc<Self>, stream: BoxFuture<'static, Option<Authenticated>>);
 }

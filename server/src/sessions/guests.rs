@@ -84,7 +84,12 @@ impl Outlet for ToHome {
         }
         let origin = ORIGINS.iter().position(|one| *one == delivery.origin);
         let (origin, bytes) = (origin.unwrap_or_default(), delivery.stanza.as_bytes());
-        let is_taken = mailboxes.push(self.key, origin as u8, delivery.position, bytes);
+        let is_taken = mailboxes.push(
+            self.key,
+            (origin as u8, delivery.origin == Origin::Answer),
+            delivery.position,
+            bytes,
+        );
         is_taken.then_some(()).ok_or(Refused::Full)
     }
 
@@ -133,8 +138,8 @@ impl<K, V> Known<K, V> {
 pub struct Guests {
     /// Of other homes, for as long as anybody here holds them.
     here: Mutex<Known<BareJid, SmallVec<[Guest; 1]>>>,
-    /// Sessions of ours that are guests somewhere, by their keys.
-    abroad: Mutex<Known<u64, Weak<SessionHandle>>>,
+    /// Sessions of ours that are guests somewhere, by their keys; with their accounts, to say who has gone.
+    abroad: Mutex<Known<u64, (Weak<SessionHandle>, BareJid)>>,
     /// Those of them that a run takes for full.
     full: Arc<Mutex<HashSet<(Run, u64), RandomState>>>,
 }
@@ -184,7 +189,7 @@ impl Guests {
 
     /// A session of ours that is a guest somewhere.
     pub fn abroad(&self, key: u64) -> Option<Arc<SessionHandle>> {
-        self.abroad.lock().all.get(&key)?.upgrade()
+        self.abroad.lock().all.get(&key)?.0.upgrade()
     }
 }
 
@@ -198,8 +203,9 @@ impl Sessions {
     /// What another home is told of a session, whose guest that is from now on.
     pub fn who(&self, session: &Arc<SessionHandle>) -> Who {
         let mut abroad = self.guests.abroad.lock();
-        abroad.tidy(|one| one.strong_count() > 0);
-        abroad.all.insert(session.key, Arc::downgrade(session));
+        abroad.tidy(|(one, _)| one.strong_count() > 0);
+        let known = || (Arc::downgrade(session), session.bare.clone());
+        abroad.all.entry(session.key).or_insert_with(known);
         Who {
             key: session.key,
             full: session.full.clone(),
@@ -265,7 +271,11 @@ impl Sessions {
 
     /// Gives a session what was pushed to its guest at that run; the session, where it is here.
     pub fn take_push(&self, run: Run, key: u64, push: &Push) -> Option<Arc<SessionHandle>> {
-        let session = self.guests.abroad(key)?;
+        let Some(session) = self.guests.abroad(key) else {
+            let account = self.guests.abroad.lock().all.get(&key)?.1.clone();
+            self.peers.tell_run(run, &Parcel::Gone(account, key));
+            return None;
+        };
         let delivery = Delivery {
             origin: origin(push)?,
             position: push.position,

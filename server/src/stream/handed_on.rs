@@ -38,6 +38,23 @@ pub struct HandedOn {
     content_ns: String,
     lang: Option<String>,
     prefixes: Vec<(String, String)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    goes_on: Option<Box<GoesOn>>,
+}
+
+/// How a stream finds its session at the next home, and what of that its client knows.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GoesOn {
+    /// The id that the session is saved under.
+    pub session: String,
+    /// How many stanzas of its queue's count the stream has had.
+    pub sent: u32,
+    /// Whether the client has enabled stream management.
+    pub is_managed: bool,
+    /// Whether it knows that id.
+    pub is_resumable: bool,
+    /// XEP-0352.
+    pub is_inactive: bool,
 }
 
 /// Parts of the server that a stream needs where its session is.
@@ -76,6 +93,7 @@ impl Authenticated {
             prefixes: prefixes
                 .map(|(prefix, ns)| (prefix.to_string(), ns.to_string()))
                 .collect(),
+            goes_on: self.goes_on,
         };
         let said = serde_json::to_vec(&said).expect("texts and numbers");
         let mut bytes = BytesMut::with_capacity(4 + said.len() + self.buffered.len());
@@ -116,6 +134,7 @@ impl Authenticated {
             tls: said.tls(),
             context: said.context(),
             stream_id: said.stream_id,
+            goes_on: said.goes_on,
             identity,
             meter,
         })
@@ -129,7 +148,8 @@ impl HandedOn {
         identity: &Identity,
         storage: &dyn Storage,
     ) -> Option<Option<LoginRecord>> {
-        if self.anonymous {
+        // A session that has moved is ended where it is, like any other.
+        if self.anonymous || self.goes_on.is_some() {
             return Some(None);
         }
         let localpart = identity.account.localpart().unwrap_or_default();
@@ -168,11 +188,17 @@ impl HandedOn {
         let mut suites = ALL_CIPHER_SUITES
             .iter()
             .filter_map(|suite| suite.suite().as_str());
+        let suite = suites.find(|name| *name == self.tls_suite);
+        TlsFacts::of_handed_on(self.tls_version.into(), suite.unwrap_or("unknown"))
+    }
+}
+
+impl TlsFacts {
+    /// What is known of TLS at a member that does not have the socket.
+    pub fn of_handed_on(version: ProtocolVersion, suite: &'static str) -> TlsFacts {
         TlsFacts {
-            version: ProtocolVersion::from(self.tls_version),
-            suite: suites
-                .find(|name| *name == self.tls_suite)
-                .unwrap_or("unknown"),
+            version,
+            suite,
             server_name: None,
             client_certificate: None,
             client_certificate_error: None,

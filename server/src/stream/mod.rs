@@ -42,7 +42,7 @@ use crate::metrics::Metrics;
 use crate::tls::{TlsContext, TlsFacts};
 
 pub use grounds::{Grounds, Kick, Revocations};
-pub use handed_on::Home;
+pub use handed_on::{GoesOn, Home};
 pub use negotiation::{handshake, negotiate};
 pub use passwords::PasswordWorkers;
 pub use secret::decoy_secret;
@@ -97,6 +97,8 @@ pub struct Authenticated {
     pub tls: TlsFacts,
     /// Counts what the session sends against its traffic class.
     pub meter: Meter,
+    /// Where it has a session already, which has moved.
+    pub goes_on: Option<Box<GoesOn>>,
 }
 
 /// Where a stream begins.

@@ -407,6 +407,7 @@ impl<'a> Negotiation<'a> {
             stream_id: self.stream_id,
             tls: self.tls?,
             meter: Meter::new(class, std::time::Instant::now()),
+            goes_on: None,
         })
     }
 }

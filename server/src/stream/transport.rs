@@ -27,6 +27,9 @@ impl<T: AsyncRead + AsyncWrite + std::fmt::Debug + Send + Sync + Unpin> Bytes fo
 pub trait Relayed: Bytes {
     /// The client acknowledges what it takes: nobody waits for a flush any more.
     fn relax(&self);
+
+    /// What is written from now on is for the member that has the socket, which passes on nothing more.
+    fn give_back(&self);
 }
 
 /// The socket of a client behind its TLS.
@@ -43,7 +46,8 @@ pub enum Secured {
 enum Way {
     Tls(Box<TlsStream<ClientSocket>>),
     Carried(Box<dyn Bytes>),
-    Elsewhere(Box<dyn Relayed>),
+    /// And whether that member takes its client back.
+    Elsewhere(Box<dyn Relayed>, bool),
 }
 
 struct Inner {
@@ -81,10 +85,10 @@ impl Transport {
         }))
     }
 
-    /// Of a client whose socket is at another member.
-    pub fn relayed(bytes: impl Relayed + 'static) -> Transport {
+    /// Of a client whose socket is at another member; one of an older version does not take it back.
+    pub fn relayed(bytes: impl Relayed + 'static, goes_back: bool) -> Transport {
         Transport(Box::new(Inner {
-            way: Way::Elsewhere(Box::new(bytes)),
+            way: Way::Elsewhere(Box::new(bytes), goes_back),
             may_speak: None,
             _places: None,
         }))
@@ -92,8 +96,20 @@ impl Transport {
 
     /// The client acknowledges what it takes: where its socket is elsewhere, a flush need not wait for that.
     pub fn relax(&self) {
-        if let Way::Elsewhere(bytes) = &self.0.way {
+        if let Way::Elsewhere(bytes, _) = &self.0.way {
             bytes.relax();
+        }
+    }
+
+    /// Whether its socket is at a member that takes the client back.
+    pub fn goes_back(&self) -> bool {
+        matches!(self.0.way, Way::Elsewhere(_, true))
+    }
+
+    /// See [`Relayed::give_back`].
+    pub fn give_back(&self) {
+        if let Way::Elsewhere(bytes, true) = &self.0.way {
+            bytes.give_back();
         }
     }
 
@@ -101,7 +117,7 @@ impl Transport {
         match &mut self.0.way {
             Way::Tls(stream) => Pin::new(&mut **stream),
             Way::Carried(bytes) => Pin::new(&mut **bytes),
-            Way::Elsewhere(bytes) => Pin::new(&mut **bytes),
+            Way::Elsewhere(bytes, _) => Pin::new(&mut **bytes),
         }
     }
 }

@@ -15,7 +15,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
 use crate::access::{Meter, Verdict};
-use crate::stream::Transport;
+use crate::stream::{Authenticated, GoesOn, Grounds, Identity, Transport};
+use crate::tls::TlsFacts;
 
 /// One read takes at most this, a TLS record's worth.
 const READ_BYTES: usize = 16 * 1024;
@@ -116,6 +117,36 @@ impl Wire {
             last_read: Instant::now(),
             blocked_since: None,
         }
+    }
+
+    /// The stream for the next home of its session. What is not written yet is lost.
+    pub fn going_on(
+        self,
+        identity: Identity,
+        tls: TlsFacts,
+        goes_on: GoesOn,
+        deadline: Instant,
+    ) -> Authenticated {
+        Authenticated {
+            transport: self.transport,
+            framer: self.framer,
+            buffered: self.buffered,
+            context: self.context,
+            identity,
+            login: None,
+            grounds: Grounds::default(),
+            peer: self.peer,
+            deadline: deadline.into_std(),
+            stream_id: String::new(),
+            tls,
+            meter: *self.meter,
+            goes_on: Some(Box::new(goes_on)),
+        }
+    }
+
+    /// See [`Transport::goes_back`].
+    pub fn goes_back(&self) -> bool {
+        self.transport.goes_back()
     }
 
     /// Reads once.

@@ -166,6 +166,17 @@ impl Network {
         run("iptables-restore", &(rules + "COMMIT\n"))
     }
 
+    /// From now on connections between these two break, and none is made.
+    pub fn reset(&self, one: Ipv4Addr, other: Ipv4Addr) -> Result<()> {
+        let rule = |from, to| {
+            format!("-A FORWARD -p tcp -s {from} -d {to} -j REJECT --reject-with tcp-reset\n")
+        };
+        run(
+            "iptables-restore",
+            &format!("*filter\n{}{}COMMIT\n", rule(one, other), rule(other, one)),
+        )
+    }
+
     /// Fills the disk of a host, or empties it again.
     pub fn fill(&self, host: usize, full: bool) -> Result<()> {
         let Host { kept, disk } = &self.hosts[host];

@@ -75,6 +75,8 @@ pub struct Place {
     live: HashSet<String>,
     /// What came live while the archive was being read.
     later: Vec<(String, Message)>,
+    /// The id of the last request to the archive: a resumed stream may bring the answers to earlier ones.
+    asked: u32,
 }
 
 impl Place {
@@ -91,6 +93,7 @@ impl Place {
     fn enter(&mut self) -> String {
         self.stage = Stage::Entering;
         self.later.clear();
+        self.asked += 1;
         format!(
             "<presence to='{}/n{}'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>",
             self.address, self.account
@@ -100,11 +103,13 @@ impl Place {
     /// Asks the archive for the page behind what is known.
     fn read(&mut self) -> String {
         self.stage = Stage::Reading;
+        self.asked += 1;
         let after = self.last.as_ref();
         let after = after.map(|id| format!("<after>{id}</after>"));
         format!(
-            "<iq type='set' id='read' to='{}'><query xmlns='urn:xmpp:mam:2'>\
+            "<iq type='set' id='{}' to='{}'><query xmlns='urn:xmpp:mam:2'>\
              <set xmlns='http://jabber.org/protocol/rsm'><max>100</max>{}</set></query></iq>",
+            self.asked,
             self.address,
             after.unwrap_or_default()
         )
@@ -131,6 +136,9 @@ impl Place {
                 self.stage = Stage::Outside;
             }
         } else if stanza.starts_with(b"<iq") {
+            if attribute(stanza, "id") != Some(&self.asked.to_string()) {
+                return None;
+            }
             if is_failure {
                 self.stage = Stage::Outside;
             } else if contains(stanza, "complete='true'") {

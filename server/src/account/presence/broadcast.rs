@@ -14,6 +14,9 @@ use crate::peers::{Answer, Parcel, handled};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Missed;
 
+/// What one presence may have under way to other homes: all accounts share the room for that.
+const APART_BYTES: usize = 256 * 1024;
+
 /// Contacts told in one go before others get their turn on this thread.
 const CONTACTS_AT_ONCE: usize = 128;
 
@@ -83,6 +86,9 @@ impl Presence {
         for (number, contact) in subscribed.enumerate() {
             if number % CONTACTS_AT_ONCE == CONTACTS_AT_ONCE - 1 {
                 tokio::task::yield_now().await;
+            }
+            if told.len() * stanza.as_bytes().len() > APART_BYTES {
+                handled(told.drain(..)).await;
             }
             let to = contact.jid.to_jid();
             if own.blocks(&to) || !while_current.is_none_or(is_current) {

@@ -50,6 +50,8 @@ struct State {
     lost: HashSet<String>,
     /// Whether that holds of all.
     are_all_lost: bool,
+    /// Sessions of which it holds.
+    moved: Vec<Weak<SessionHandle>>,
     gaps: HashMap<String, Gap>,
     /// Those of `gaps` that nobody waits for yet.
     new: Vec<String>,
@@ -106,6 +108,14 @@ impl Presence {
         self.gaps.news.notify_one();
     }
 
+    /// The same for one session: its last home knew who is available there.
+    pub(super) fn gap_of(&self, session: &Arc<SessionHandle>) {
+        if self.config.borrow().federation.enabled {
+            self.gaps.state.lock().moved.push(Arc::downgrade(session));
+            self.gaps.news.notify_one();
+        }
+    }
+
     /// A presence of somebody here did not get there.
     pub fn not_told(&self, from: &Jid, to: &Jid) {
         for session in self.sessions.of(from.bare_str()) {
@@ -127,9 +137,14 @@ impl Presence {
             let lost = std::mem::take(&mut self.gaps.state.lock().lost);
             let are_all = std::mem::take(&mut self.gaps.state.lock().are_all_lost);
             if are_all || !lost.is_empty() {
-                self.find_concerned(|domain| are_all || lost.contains(domain))
-                    .await;
+                self.find_concerned(self.sessions.all(), |domain| {
+                    are_all || lost.contains(domain)
+                })
+                .await;
             }
+            let moved = std::mem::take(&mut self.gaps.state.lock().moved);
+            let moved = moved.iter().filter_map(Weak::upgrade).collect();
+            self.find_concerned(moved, |_| true).await;
             for domain in std::mem::take(&mut self.gaps.state.lock().new) {
                 waiting.spawn(self.clone().close_gap(domain));
             }
@@ -141,10 +156,14 @@ impl Presence {
         }
     }
 
-    /// Notes who has contacts or rooms at other servers' domains for which `is_lost` holds.
-    async fn find_concerned(&self, is_lost: impl Fn(&str) -> bool) {
+    /// Notes who of these has contacts or rooms at other servers' domains for which `is_lost` holds.
+    async fn find_concerned(
+        &self,
+        sessions: Vec<Arc<SessionHandle>>,
+        is_lost: impl Fn(&str) -> bool,
+    ) {
         let config = self.config.borrow().clone();
-        for (number, session) in self.sessions.all().iter().enumerate() {
+        for (number, session) in sessions.iter().enumerate() {
             if number % SESSIONS_AT_ONCE == SESSIONS_AT_ONCE - 1 {
                 tokio::task::yield_now().await;
             }

@@ -4,22 +4,26 @@
 //! In a cluster so do the contacts of other homes. Only sessions that such a one sees have a record, and nobody waits for it: it is written behind, as it is by then.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use eider_storage::{AccountId, SessionRecord};
 use eider_xmpp::jid::Jid;
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
 use super::{Presence, unavailable_of};
 use crate::peers::Parcel;
 use crate::sessions::{Entry, SessionHandle};
+use crate::slots::Slots;
 
 /// Between two commits.
 const GATHER: Duration = Duration::from_millis(250);
 /// After this time a database that did not answer is asked again.
 const RETRY: Duration = Duration::from_secs(2);
+/// Slots that are given to this home within this time have their records read together.
+const GIVEN: Duration = Duration::from_secs(10);
 /// Records that are read or written at once.
 const PAGE: usize = 1_000;
 
@@ -28,6 +32,10 @@ const PAGE: usize = 1_000;
 pub(super) struct Records {
     changed: Mutex<HashMap<Jid, AccountId>>,
     news: Notify,
+    /// Slots that were given to this home, whose records are not read yet.
+    unread: Mutex<Slots>,
+    /// How many read what a dead home has left: the record of a client that comes anew would take the place of its last one.
+    readers: watch::Sender<u32>,
 }
 
 impl Records {
@@ -52,14 +60,46 @@ impl Presence {
     }
 
     /// A session has come from another home.
-    pub fn taken_up(&self, session: &SessionHandle) {
+    pub fn taken_up(&self, session: &Arc<SessionHandle>) {
         if self.sessions.peers.is_member() {
             self.records.note(session);
+            self.gap_of(session);
         }
     }
 
-    /// The records that earlier homes have left of the accounts that are wanted, but for sessions that are here. To be read
-    /// before any client comes: its own would take their place.
+    /// Slots have come here, given by their last home or after its death. What is returned tells of their sessions that have
+    /// died, now or earlier; their clients need not wait for it.
+    pub fn look_for_left(
+        self: &Arc<Self>,
+        slots: &Slots,
+        is_given: bool,
+    ) -> impl Future<Output = ()> + use<> {
+        let (this, mut slots) = (self.clone(), slots.clone());
+        match is_given {
+            true => self.records.unread.lock().append(&mut slots),
+            false => self.records.readers.send_modify(|readers| *readers += 1),
+        }
+        async move {
+            if is_given {
+                sleep(GIVEN).await;
+                slots = std::mem::take(&mut *this.records.unread.lock());
+            }
+            let mut left = Vec::new();
+            while !slots.is_empty() {
+                let is_wanted = |name: &str| slots.contains(&this.sessions.peers.slot(name));
+                match this.left_records(is_wanted).await {
+                    Ok(read) => (left, slots) = (read, Slots::new()),
+                    Err(_) => sleep(RETRY).await,
+                }
+            }
+            if !is_given {
+                this.records.readers.send_modify(|readers| *readers -= 1);
+            }
+            this.tell_of_left(left).await;
+        }
+    }
+
+    /// The records that earlier homes have left of the accounts that are wanted, but for sessions that are here by now.
     ///
     /// # Errors
     /// Storage's.
@@ -67,10 +107,14 @@ impl Presence {
         &self,
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<Vec<SessionRecord>, eider_storage::Error> {
-        let (mut all, mut last) = (Vec::new(), None);
+        let (mut all, mut last, began) = (Vec::new(), None, crate::clock::now());
         let is_here = |record: &SessionRecord| {
-            let is_here = |entry: Option<&mut Entry>| entry?.find(&record.resource).map(drop);
-            self.sessions.peers.is_member() && self.sessions.with(&record.bare, is_here).is_some()
+            let since = |entry: Option<&mut Entry>| Some(entry?.find(&record.resource)?.since);
+            self.sessions.peers.is_member()
+                && self
+                    .sessions
+                    .with(&record.bare, since)
+                    .is_some_and(|since| since < began)
         };
         loop {
             let page = self.storage.session_records(last.as_ref(), PAGE as u32);
@@ -92,6 +136,8 @@ impl Presence {
             self.records.news.notified().await;
             let changed: Vec<_> = self.records.changed.lock().drain().collect();
             for some in changed.chunks(PAGE) {
+                let mut readers = self.records.readers.subscribe();
+                let _ = readers.wait_for(|readers| *readers == 0).await;
                 let (mut kept, mut removed) = (Vec::new(), Vec::new());
                 for (jid, account) in some.iter().filter(|(jid, _)| self.is_served(jid)) {
                     match self.record_of(jid, *account) {

@@ -69,7 +69,7 @@ async fn meets(resume_first: bool, end: impl Fn() -> Control) {
     let (handle, previd) = session_that_waits(&mut server, &core).await;
     assert_eq!(handle.account, Some::<AccountId>(server.account));
     let (mut client, authenticated) = log_in(&mut server).await;
-    let resume = Resume { previd, h: 0 };
+    let resume = Resume::Asked { previd, h: 0 };
     let resume = Control::Resume(Box::new((wire(authenticated), resume)));
     let mut orders = vec![end(), resume];
     if resume_first {
@@ -119,8 +119,8 @@ async fn who_logs_in_again_after_a_restart_is_seen_after_the_old_session_has_gon
     let saved = |full: &str, expires_at| {
         let sm = StreamManagement::new(Some(full.to_owned()), Duration::from_secs(600));
         let session = available(full, server.account);
-        let saved =
-            saved::save(&session, &sm, "PLAIN", (0, 0), Vec::new()).expect("it can be resumed");
+        let saved = saved::save(&session, &sm, "PLAIN", (0, 0), Vec::new(), None)
+            .expect("it can be resumed");
         SavedSession {
             expires_at: Timestamp(expires_at),
             ..saved

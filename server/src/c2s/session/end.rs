@@ -83,18 +83,17 @@ impl End {
 impl Session {
     /// Ends the session: saved for the next start where the server drains, else for good.
     pub(super) async fn finish(mut self: Box<Self>, end: End) {
-        let resumable = self.sm.as_ref().is_some_and(|sm| sm.id.is_some());
-        note_end(&self.parts, &self.handle, end.reason());
-        let is_saved = matches!(end, End::Drained) && resumable && self.save().await;
-        self.end_mirror();
-        if is_saved {
-            if !self.parts.draining.is_cancelled() {
-                self.move_away().await;
-            }
-            self.close_unfinished().await;
-            self.handle.ended().cancel();
+        let is_drained = matches!(end, End::Drained);
+        let moves = is_drained && self.held.is_some() && self.can_move();
+        note_end(
+            &self.parts,
+            &self.handle,
+            if moves { "moved" } else { end.reason() },
+        );
+        if is_drained && self.go_elsewhere().await {
             return;
         }
+        self.end_mirror();
         if let Some(account) = self.account() {
             let id = self.sm.as_ref().and_then(|sm| sm.id.as_deref());
             let session = id.and_then(|id| self.parts.resumables.read(id).first().copied());
@@ -106,7 +105,7 @@ impl Session {
             }
         }
         if let Some(resume) = self.pending_resume.take() {
-            tokio::spawn(bind::resume_failed(resume.0));
+            tokio::spawn(bind::resume_failed(*resume));
         }
         let error = end.stream_error();
         if let Some(error) = &error {
@@ -123,6 +122,25 @@ impl Session {
                 _ => bind::flush_and_close(*wire).await,
             }
         }
+    }
+
+    /// Saves the session for the next run, or for the next home of its slot; false where it cannot go on.
+    async fn go_elsewhere(&mut self) -> bool {
+        let aside = self.set_stream_aside().await;
+        if !(self.is_resumable() && self.save().await) {
+            self.wire = self.wire.take().or(aside.map(|aside| aside.wire));
+            return false;
+        }
+        self.end_mirror();
+        if let Some(aside) = aside {
+            self.send_after(aside);
+        }
+        if !self.parts.draining.is_cancelled() {
+            self.move_away().await;
+        }
+        self.close_unfinished().await;
+        self.handle.ended().cancel();
+        true
     }
 
     /// Takes the session out of the account and passes on what its client never acknowledged.
@@ -172,13 +190,21 @@ impl Session {
                 entry.map(|entry| entry.ledger.left_by(self.handle.key))
             });
         let (sent, left) = (sent.unwrap_or_default(), left.unwrap_or_default());
-        match saved::save(&self.handle, sm, mechanism, sent, left) {
+        match saved::save(
+            &self.handle,
+            sm,
+            mechanism,
+            sent,
+            left,
+            self.orphaned_lately(),
+        ) {
             Some(saved) => self.parts.saver.save(saved).await,
             None => false,
         }
     }
 
-    /// It is saved for the next home of its slot. Its client is cut off once that is known, so that it comes back there.
+    /// It is saved for the next home of its slot. A client whose stream stays here is cut off once that home is known, so that it
+    /// comes back there.
     async fn move_away(&mut self) {
         let (parts, handle) = (&self.parts, &self.handle);
         if let Some(id) = self.sm.as_ref().and_then(|sm| sm.id.as_deref()) {
@@ -265,7 +291,7 @@ async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut untaken: V
     }
     for control in controls {
         if let Control::Resume(resume) = control {
-            tokio::spawn(bind::resume_failed(resume.0));
+            tokio::spawn(bind::resume_failed(*resume));
         }
     }
 }

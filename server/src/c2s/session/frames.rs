@@ -326,8 +326,7 @@ impl Session {
 
     /// The connection is gone. What was read before is still handled.
     pub(super) fn lost(&mut self, why: &'static str) -> Move {
-        let resumable = self.sm.as_ref().is_some_and(|sm| sm.id.is_some());
-        if resumable {
+        if self.is_resumable() {
             tracing::debug!(jid = %self.handle.full, why, "waiting for the client to return");
             self.detach();
             self.wait();

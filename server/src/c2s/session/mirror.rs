@@ -2,14 +2,20 @@
 //! the client has counted, the mirror has counted too.
 
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use tokio::time::Instant;
 
 use super::Session;
-use crate::c2s::saved::{self, Saved};
+use crate::c2s::saved::{self, Orphaned, Saved};
 use crate::peers::Parcel;
 use crate::peers::parcel::MirrorNews;
+use crate::sessions::mailbox::Missed;
 use crate::slots::{NOBODY, Run, Slot};
+
+/// Between two looks whether an heir answers again.
+const RETRY: Duration = Duration::from_secs(1);
 
 /// What a session's mirror has been told.
 pub(super) struct Mirrored {
@@ -21,6 +27,7 @@ pub(super) struct Mirrored {
     sent: u32,
     acknowledged: u32,
     handled: u32,
+    is_inactive: bool,
     /// Whether it has said that it has all that.
     is_confirmed: bool,
     /// Its word, where the session waits for that.
@@ -31,7 +38,7 @@ impl Session {
     /// Has a mirror from now on, where it may be resumed and mirrors are wanted.
     pub(super) fn begin_mirror(&mut self) {
         let peers = &self.parts.sessions.peers;
-        let is_resumable = self.sm.as_ref().is_some_and(|sm| sm.id.is_some());
+        let is_resumable = self.is_resumable();
         let is_wanted = peers.is_member() && self.parts.config.borrow().cluster.mirrors;
         self.mirrored = (is_wanted && is_resumable && self.account().is_some()).then(|| {
             Box::new(Mirrored {
@@ -41,6 +48,7 @@ impl Session {
                 sent: 0,
                 acknowledged: 0,
                 handled: 0,
+                is_inactive: false,
                 is_confirmed: false,
                 awaited: None,
             })
@@ -53,6 +61,39 @@ impl Session {
             let end = Parcel::Unmirror(self.handle.key);
             self.parts.sessions.peers.tell_run(mirrored.run, &end);
         }
+    }
+
+    /// Whether a client that has had so many stanzas has had some that its mirror knew nothing of.
+    pub(super) fn has_passed_mirror(&self, h: u32) -> bool {
+        self.orphaned
+            .is_some_and(|orphaned| h.wrapping_sub(orphaned.sent).cast_signed() > 0)
+    }
+
+    /// Its client is back. After the death of its home that sends again what was stored and not counted, and is shown what was
+    /// held back.
+    pub(super) fn adopt(&mut self, id: &str) {
+        let Some((orphaned, account)) = self.orphaned.take().zip(self.account()) else {
+            return;
+        };
+        let (parts, now) = (&self.parts, crate::clock::timestamp());
+        let lineage = parts.resumables.read(id);
+        *self.handle.resends.lock() = parts.resends.watch(account, lineage, Instant::now(), now);
+        let (presence, events) = (orphaned.has_missed, false);
+        parts
+            .presence
+            .make_good(&self.handle, Missed { presence, events });
+    }
+
+    /// What the next home has to know of that: also where its client is back, and may not have sent all again yet.
+    pub(super) fn orphaned_lately(&self) -> Option<Orphaned> {
+        let sm = self.sm.as_ref()?;
+        let own = self.parts.resumables.read(sm.id.as_ref()?).first().copied();
+        let mut watch = self.handle.resends.lock();
+        watch.forget_if_over(Instant::now());
+        let is_watched = own.is_some_and(|own| watch.failed().contains(&own));
+        let (sent, has_missed) = (sm.sent, false);
+        self.orphaned
+            .or(is_watched.then_some(Orphaned { sent, has_missed }))
     }
 
     /// Waits for the mirror's word, where that is awaited; whether it has just come.
@@ -79,7 +120,10 @@ impl Session {
             return false;
         };
         let peers = &self.parts.sessions.peers;
-        let heir = peers.heir(mirrored.slot).unwrap_or(NOBODY);
+        let named = peers.heir(mirrored.slot);
+        let heir = named
+            .filter(|(_, is_prompt)| *is_prompt)
+            .map_or(NOBODY, |(run, _)| run);
         let is_whole = heir != mirrored.run;
         if is_whole {
             let before = std::mem::replace(&mut mirrored.run, heir);
@@ -87,9 +131,13 @@ impl Session {
         }
         let writes = self.wire.as_ref().is_some_and(|wire| wire.unwritten() > 0);
         let is_news = is_whole
+            || mirrored.is_inactive != self.client_state.is_inactive()
             || (mirrored.sent, mirrored.acknowledged) != (sm.sent, sm.acknowledged)
             || mirrored.version != self.handle.version();
         let is_due = writes && (!mirrored.is_confirmed || mirrored.handled != sm.handled);
+        if heir == NOBODY && named.is_some() {
+            self.wake_at(Instant::now() + RETRY);
+        }
         if heir == NOBODY || !(is_news || is_due) {
             return false;
         }
@@ -127,9 +175,10 @@ impl Session {
         });
         let mut state = None;
         if is_whole || version != mirrored.version {
-            let saved = Saved::of(handle, sm, self.identity.mechanism.as_str());
+            let mut saved = Saved::of(handle, sm, self.identity.mechanism.as_str());
+            saved.has_missed = self.orphaned.is_some_and(|orphaned| orphaned.has_missed);
             let json = serde_json::to_string(&saved).ok()?;
-            state = Some((sm.id.clone()?, handle.account?.0, json));
+            state = Some((mirrored.slot, sm.id.clone()?, handle.account?.0, json));
             heard.clear();
         }
         let sessions = &self.parts.sessions;
@@ -137,11 +186,12 @@ impl Session {
         let paid = paid.unwrap_or_default();
         (mirrored.sent, mirrored.acknowledged) = (sm.sent, sm.acknowledged);
         (mirrored.handled, mirrored.version) = (sm.handled, version);
-        mirrored.is_confirmed = false;
+        (mirrored.is_confirmed, mirrored.is_inactive) = (false, self.client_state.is_inactive());
         Some(MirrorNews {
             key: handle.key,
             state,
             is_whole,
+            is_inactive: mirrored.is_inactive,
             handled: sm.handled,
             acknowledged: sm.acknowledged,
             sent: sent.map(|one| (one.stanza, one.debt, one.copy)).collect(),

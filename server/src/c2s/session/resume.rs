@@ -9,9 +9,12 @@ use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 use tokio::time::Instant;
 
-use super::{Session, deliver, frames};
+use super::{End, Move, Session, deliver, frames};
 use crate::c2s::bind;
+use crate::sessions::SessionHandle;
+use crate::sessions::control::Resume;
 use crate::stream::wire::Wire;
+use crate::xep::stream_management::Sent;
 
 impl Session {
     /// The stream goes, the session stays, for another stream or to wait; `None` where it was gone already.
@@ -45,18 +48,29 @@ impl Session {
 
     /// The new stream becomes this session's. Called once everything read before is handled, so
     /// that `h` is exact.
-    pub(super) fn take_over(&mut self) {
+    pub(super) fn take_over(&mut self) -> Move {
         let Some(resume) = self.pending_resume.take() else {
-            return;
+            return Move::None;
         };
-        let (mut wire, resume) = *resume;
+        match *resume {
+            (_, Resume::Asked { h, .. }) if self.has_passed_mirror(h) => {
+                self.pending_resume = Some(resume);
+                return Move::End(End::Lost("mirror behind its client"));
+            }
+            (wire, Resume::Asked { previd, h }) => self.resume(wire, previd, h),
+            (wire, Resume::Carried(how)) => self.go_on(wire, how),
+        }
+        Move::Some
+    }
+
+    fn resume(&mut self, mut wire: Wire, previd: String, h: u32) {
         if let Some(earlier) = self.detach() {
             tokio::spawn(bind::superseded(*earlier));
         }
         let Some(sm) = self.sm.as_mut() else {
             return refuse(wire, None);
         };
-        let paid = match sm.acknowledge(resume.h) {
+        let paid = match sm.acknowledge(h) {
             Ok(paid) => paid,
             Err(error) => {
                 self.parts.metrics.resumption_failures.inc();
@@ -71,37 +85,52 @@ impl Session {
         };
         sm.new_stream();
         let resumed = Element::new("resumed", ns::SM)
-            .with_attr("previd", resume.previd)
+            .with_attr("previd", previd.as_str())
             .with_attr("h", sm.handled.to_string());
         wire.send(resumed.to_xml().as_bytes());
-        for sent in sm.unacknowledged() {
-            match Stanza::parse_stored(sent.bytes.clone()) {
-                Ok(stanza) => deliver::write(&mut wire, &self.handle, &stanza),
-                Err(_) => wire.send(&sent.bytes),
-            }
-        }
+        write_again(&mut wire, &self.handle, sm.unacknowledged());
+        wire.acknowledged();
+        self.parts.metrics.resumptions.inc();
+        self.pay(paid.into_iter());
+        self.has_stream_again(wire, &previd);
+        self.request_now();
+        self.parts.presence.awake(&self.handle);
+        tracing::info!(jid = %self.handle.full, "session resumed");
+    }
+
+    /// It waits no more under this id.
+    pub(super) fn has_stream_again(&mut self, mut wire: Wire, id: &str) {
+        self.adopt(id);
         self.handle.set_peer(Some(wire.peer.ip()));
         if let Some(earlier) = self.meter.take() {
             wire.meter().go_on_from(&earlier);
         }
         self.handle.set_weight(wire.weight());
-        wire.acknowledged();
         self.attach(wire);
         self.acknowledge_at = None;
         self.parts.metrics.sessions_waiting.dec();
-        self.parts.metrics.resumptions.inc();
-        self.pay(paid.into_iter());
         self.set_waiting(0, 0);
-        self.request_now();
         self.parts.presence.resumed(&self.handle);
-        self.parts.presence.awake(&self.handle);
         self.wake_at(Instant::now());
-        tracing::info!(jid = %self.handle.full, "session resumed");
+    }
+}
+
+/// Writes stanzas of a queue to a stream that has not had them.
+pub(super) fn write_again<'a>(
+    wire: &mut Wire,
+    to: &SessionHandle,
+    queue: impl IntoIterator<Item = &'a Sent>,
+) {
+    for sent in queue {
+        match Stanza::parse_stored(sent.bytes.clone()) {
+            Ok(stanza) => deliver::write(wire, to, &stanza),
+            Err(_) => wire.send(&sent.bytes),
+        }
     }
 }
 
 /// Ends a stream that could not take the session over; the session goes on waiting.
-fn refuse(mut wire: Wire, error: Option<StreamError>) {
+pub(super) fn refuse(mut wire: Wire, error: Option<StreamError>) {
     if error.is_some() {
         wire.end(error.as_ref());
     }

@@ -25,11 +25,14 @@ impl Session {
             }
         }
         if self.inbox.is_empty() && self.pending_resume.is_some() {
-            self.take_over();
+            if let Move::End(end) = self.take_over() {
+                return Move::End(end);
+            }
             moved = true;
         }
-        if let Some(done) = self.held.as_mut().filter(|_| self.inbox.is_empty()) {
-            drop(done.take());
+        let held = self.held.as_mut().filter(|_| self.inbox.is_empty());
+        if let Some(done) = held.and_then(|held| held.done.take()) {
+            let _ = done.send(self.can_move());
         }
         if self.inbox.is_empty() && self.draining {
             return Move::End(End::Drained);

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::io::ErrorKind;
 use std::time::Duration;
 
+use bytes::BytesMut;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -23,22 +24,12 @@ struct Pair {
     opened: RefCell<Vec<End>>,
 }
 
-fn outbox() -> (Outbox, mpsc::UnboundedReceiver<Frame>) {
-    let (frames, waiting) = mpsc::unbounded_channel();
-    let wires = Arc::default();
-    (Outbox { frames, wires }, waiting)
-}
-
 impl Pair {
     fn new() -> Pair {
-        let (outbox_here, from_here) = outbox();
-        let (there, from_there) = outbox();
+        let (here, from_here) = Link::new(Incarnation(7));
+        let (Link { outbox: there, .. }, from_there) = Link::new(Incarnation(8));
         Pair {
-            here: Link {
-                peer: Incarnation(7),
-                outbox: outbox_here,
-                last_number: AtomicU32::new(0),
-            },
+            here,
             from_here,
             there,
             from_there,
@@ -78,7 +69,7 @@ impl Pair {
     }
 
     /// A client that is passed on, with the home's end. Its connection holds so many bytes.
-    async fn client(&mut self, holds: usize) -> (DuplexStream, End, JoinHandle<()>) {
+    async fn client(&mut self, holds: usize) -> (DuplexStream, End, JoinHandle<Option<Bytes>>) {
         let (socket, home) = self.wire().await;
         let (client, connection) = duplex(holds);
         (client, home, tokio::spawn(relay(connection, socket)))
@@ -104,6 +95,25 @@ async fn what_came_before_the_end_is_read_before_it() {
     client.read_to_string(&mut last).await.unwrap();
     assert_eq!(last, "<a h='1'/>");
     timeout(SOON, relaying).await.expect("it ends").unwrap();
+}
+
+#[tokio::test]
+async fn a_client_that_is_given_back_gets_only_what_came_before() {
+    let mut pair = Pair::new();
+    let (mut client, mut home, relaying) = pair.client(1024).await;
+    home.write_all(b"<presence/>").await.unwrap();
+    home.give_back();
+    home.write_all(b"onward").await.unwrap();
+    pair.carry().await;
+    assert_eq!(home.read(&mut [0; 1]).await.unwrap(), 0);
+    let (ended, ()) = tokio::join!(home.shutdown(), pair.carry());
+    ended.unwrap();
+    pair.carry().await;
+    let said = timeout(SOON, relaying).await.expect("it ends").unwrap();
+    assert_eq!(said.as_deref(), Some(&b"onward"[..]));
+    let mut got = String::new();
+    client.read_to_string(&mut got).await.unwrap();
+    assert_eq!(got, "<presence/>");
 }
 
 #[tokio::test]

@@ -165,8 +165,9 @@ impl Room {
         let sees_jids = self.sees_jids(own.role);
         let saw_jids = |note: &Note| note.showed_jids || own.role == Role::Moderator;
         let notes = self.notes.kept.iter();
-        // Nobody needs to hear that somebody went whom it never saw.
-        let notes = notes.filter(|note| note.step > since && note.since <= since);
+        // Nobody needs to hear that somebody went whom it never saw. Of one that has come back nobody knows whom it saw.
+        let is_back = (own.clients.iter()).any(|one| one.handle.key == session && one.is_back);
+        let notes = notes.filter(|note| note.step > since && (note.since <= since || is_back));
         let all = self.occupants.iter().map(|(_, occupant)| occupant);
         let is_shown = |one: &&Occupant| one.jid == own.jid || self.config.broadcast.has(one.role);
         let changed = all.filter(|one| one.changed > since).filter(is_shown);

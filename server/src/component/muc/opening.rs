@@ -68,9 +68,9 @@ impl Task {
         if !occupants.is_empty() {
             occupants.append(&mut self.survivors());
             // Whatever becomes of this write, they are not forgotten.
-            let room = record.id;
+            let (room, noted) = (record.id, self.outliving(&occupants));
             self.known = Known::Unread(Some(Inside { room, occupants }));
-            storage.room_occupants_set(room, &[]).await?;
+            storage.room_occupants_set(room, &noted).await?;
         }
         let inside = self.survivors();
         let news = self.readmit(&mut room, &inside, leaver);
@@ -90,10 +90,30 @@ impl Task {
             .await;
         fault::reached(Point::RoomLoaded);
         self.known = Known::Room(Box::new(room));
+        self.loaded_at = tokio::time::Instant::now();
         if !absent.is_empty() || clients.iter().any(|client| self.is_noted(client)) {
             self.visitors_changed();
         }
         Ok(news)
+    }
+
+    /// Who of those that were inside stays stored: in a cluster all, for this home may die too.
+    fn outliving(&self, inside: &[RoomOccupant]) -> Vec<RoomOccupant> {
+        let mut all = if self.shared.sessions.peers.is_member() {
+            inside.to_vec()
+        } else {
+            Vec::new()
+        };
+        let is_visitor = |who: &&mut RoomOccupant| {
+            who.jid
+                .parse()
+                .is_ok_and(|jid| self.shared.outside.has(&jid))
+        };
+        // As `note_visitors` has them.
+        all.iter_mut()
+            .filter(is_visitor)
+            .for_each(|who| who.presence.clear());
+        all
     }
 
     /// Takes who was inside when the room was given up.

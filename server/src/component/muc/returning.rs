@@ -27,8 +27,14 @@ const KEPT: Duration = Duration::from_secs(15);
 const SLACK: Duration = Duration::from_secs(1);
 
 impl Room {
-    /// A session is inside by this address, and has heard up to this position.
-    fn come_back(&mut self, session: &Arc<SessionHandle>, address: &Jid, position: i64) -> Effects {
+    /// A session is inside by this address, and has heard up to this position. `may_be_unknown`: it may be right though the
+    /// room knows nothing of it.
+    fn come_back(
+        &mut self,
+        session: &Arc<SessionHandle>,
+        (address, position): (&Jid, i64),
+        may_be_unknown: bool,
+    ) -> Effects {
         let mut out = Effects::default();
         if self.occupants.key_of(session.key).is_some() {
             return out;
@@ -36,7 +42,9 @@ impl Room {
         let nick = address.resource().unwrap_or_default();
         let key = nick::key(nick).unwrap_or_default();
         let was = self.occupants.replace(&key, session);
-        if was.is_none() && !self.admit_unknown(session, address, &key, &mut out) {
+        if was.is_none()
+            && !(may_be_unknown && self.admit_unknown(session, address, &key, &mut out))
+        {
             out.send(session, not_inside(Some(address)));
             return out;
         }
@@ -59,8 +67,7 @@ impl Room {
         out
     }
 
-    /// It came in just before the room's home died, which had not stored that yet; or it was given up. False where it has no
-    /// place any more.
+    /// It came in just before the room's home died, which had not stored that yet. False where it has no place any more.
     fn admit_unknown(
         &mut self,
         session: &Arc<SessionHandle>,
@@ -97,12 +104,18 @@ impl Task {
         position: i64,
     ) -> Effects {
         self.visitors_changed();
+        // Later it was put outside while it had no home.
+        let may_be_unknown = self.loaded_at.elapsed() < KEPT
+            && self
+                .shared
+                .banned(&session.bare, self.jid.domain())
+                .is_none();
         let Some(room) = self.room() else {
             let mut out = Effects::default();
             out.send(session, not_inside(Some(address)));
             return out;
         };
-        room.come_back(session, address, position)
+        room.come_back(session, (address, position), may_be_unknown)
     }
 
     /// See [`Client::is_back`](super::occupant::Client::is_back).
@@ -171,6 +184,23 @@ impl Rooms {
     /// Other homes have died, with sessions that may be inside.
     pub fn await_absent(&self) {
         self.0.await_absent(self.0.loaded(|_| true));
+    }
+
+    /// See [`Parcel::Missed`](crate::peers::Parcel::Missed).
+    pub async fn has_missed(&self, room: &BareJid, visitor: Jid) {
+        let what = What::Missed(Some(visitor));
+        self.0.tell(room, Job { what, done: None }).await;
+    }
+
+    /// The keeper has died with what was on its way to other servers.
+    pub fn visitors_have_missed(&self) {
+        let shared = self.0.clone();
+        tokio::spawn(async move {
+            for room in shared.loaded(|_| true) {
+                let what = What::Missed(None);
+                shared.tell(&room, Job { what, done: None }).await;
+            }
+        });
     }
 
     /// Ends the tasks of the rooms in these slots, which are closed; who is inside is noted for their next home.

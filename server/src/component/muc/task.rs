@@ -56,6 +56,8 @@ pub enum What {
     Back(Arc<SessionHandle>, Jid, i64),
     /// The time of some who have not come back may be over.
     Absent,
+    /// What was told to this client of another server, or to all of them, may not have got there.
+    Missed(Option<Jid>),
     /// Its slot goes to another home.
     Close,
 }
@@ -134,6 +136,8 @@ pub struct Task {
     pub(super) given_up: HashMap<Jid, Arc<SessionHandle>>,
     /// When it last began to wait for somebody to come back.
     pub(super) awaits_absent: Option<Instant>,
+    /// When it was loaded.
+    pub(super) loaded_at: Instant,
 }
 
 impl Task {
@@ -158,6 +162,7 @@ impl Task {
             noted_roles: Vec::new(),
             given_up: HashMap::new(),
             awaits_absent: None,
+            loaded_at: Instant::now(),
         }
     }
 
@@ -322,16 +327,25 @@ impl Task {
             Known::Room(_) => self.apply(event),
             Known::Nothing(_) | Known::Unread(_) => self.without_room(event).await,
         };
+        // First too: who is told that it is inside has its seat, whichever home dies then.
+        if let Some(client) = client.as_ref().filter(|one| one.mailbox.home().is_some()) {
+            self.seat_again(client);
+        }
         self.carry_out(out, done).await;
         if !is_talk {
             self.roles_changed(client.is_none());
         }
         // An earlier farewell may have taken back what its session has noted since.
-        if let (Some(client), Some(room)) = (client, self.room())
+        if let Some(client) = client {
+            self.seat_again(&client);
+        }
+    }
+
+    fn seat_again(&self, client: &SessionHandle) {
+        if let Known::Room(room) = &self.known
             && let Some(occupant) = room.occupants().of(client.key)
         {
-            let (address, position) = (occupant.jid.to_jid(), room.position_of(client.key));
-            self.seat(&client, &address, position);
+            self.seat(client, &occupant.jid.to_jid(), room.position_of(client.key));
         }
     }
 
@@ -351,7 +365,7 @@ impl Task {
                 }
                 // It may lack something that nobody else will make the room tell it.
                 what @ (What::Awake(_) | What::Back(..)) => self.later(what),
-                What::Event(_) | What::Read(..) | What::Absent | What::Close => {}
+                What::Event(_) | What::Read(..) | What::Absent | What::Missed(_) | What::Close => {}
             }
             self.carry_out(out, done).await;
         }

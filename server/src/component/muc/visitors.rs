@@ -13,12 +13,14 @@ use tokio::time::Instant;
 use super::closing::Inside;
 use super::hearing::Hearing;
 use super::here;
-use super::room::Event;
+use super::room::{Effects, Event};
 use super::task::{Job, Known, Task, What};
 use crate::sessions::SessionHandle;
 
 /// Visitors who come and go within this time are noted by one commit.
 const GATHER: Duration = Duration::from_secs(2);
+/// And this longer for each client: all are written, and the room waits for that.
+const GATHER_EACH: Duration = Duration::from_millis(4);
 
 impl Task {
     /// Whether a client is of another server or a component.
@@ -38,7 +40,11 @@ impl Task {
 
     /// One of them may have come or gone.
     pub(super) fn visitors_changed(&mut self) {
-        self.note_visitors_at.get_or_insert(Instant::now() + GATHER);
+        let clients = self
+            .room()
+            .map_or(0, |room| room.occupants().clients_len() as u32);
+        self.note_visitors_at
+            .get_or_insert_with(|| Instant::now() + GATHER + GATHER_EACH * clients);
     }
 
     /// Roles may have changed. `at_once`: somebody has asked for that, and is not just coming or going.
@@ -94,6 +100,19 @@ impl Task {
         if let Err(refused) = here::send(to, stanza) {
             self.missed(to, refused);
         }
+    }
+
+    /// See [`What::Missed`].
+    pub(super) fn lose_visitors(&mut self, only: Option<&Jid>) -> Effects {
+        let clients = self
+            .room()
+            .into_iter()
+            .flat_map(|room| room.occupants().clients());
+        let meant = clients.filter(|(_, one)| only.is_none_or(|jid| one.handle.full == *jid));
+        for client in meant.map(|(_, one)| one.handle.clone()).collect::<Vec<_>>() {
+            self.lose(&client);
+        }
+        Effects::default()
     }
 
     /// Puts a visitor outside that has missed what nobody tells it again, once there is room to tell it that.

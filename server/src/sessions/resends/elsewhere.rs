@@ -19,6 +19,7 @@ use super::{PAGE_BYTES, REMEMBERED, WATCHED};
 use crate::peers::parcel;
 use crate::sessions::elsewhere::StreamNews;
 use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
+use crate::slots::Run;
 
 /// Messages between two people that are remembered: no more are unconfirmed on a stream of ours.
 const WINDOW_MESSAGES: usize = 10_000;
@@ -66,14 +67,22 @@ struct State {
     /// Until then every stream is in doubt of whose forerunner nothing is known: an earlier run may have had it.
     unknown_until: Instant,
     domains: HashMap<String, Vec<Pair>, RandomState>,
-    /// Senders whose last message came from another home with a doubt, and whose that was.
-    told: HashMap<Jid, (u64, Doubt), RandomState>,
+    /// Senders whose last message came from another home with a doubt.
+    told: HashMap<Jid, Told, RandomState>,
+}
+
+struct Told {
+    /// That home.
+    run: Run,
+    /// See [`parcel::Doubt::by`].
+    by: u64,
+    doubt: Doubt,
 }
 
 impl State {
     fn doubt(&mut self, from: &Jid, to: &Jid, now: Instant) -> Option<&mut Doubt> {
-        if let Some((_, told)) = self.told.get_mut(from) {
-            return Some(told).filter(|told| now <= told.until);
+        if let Some(told) = self.told.get_mut(from) {
+            return Some(&mut told.doubt).filter(|told| now <= told.until);
         }
         let mut pairs = self.domains.get_mut(from.domain())?.iter_mut();
         let pair = pairs.find(|pair| pair.ours == to.domain())?;
@@ -167,28 +176,39 @@ impl Doubts {
         self.state.lock().note(theirs, ours, news, now);
     }
 
-    /// What another home says of the message of this sender that is looked at next.
-    pub fn tell(&self, from: &Jid, told: Option<&parcel::Doubt>) {
-        let all = &mut self.state.lock().told;
-        let Some(told) = told else {
-            return drop(all.remove(from));
-        };
-        let (now, since) = (Instant::now(), Timestamp(told.since));
-        match all.get_mut(from) {
-            Some((by, known)) if (*by, known.since) == (told.by, since) => {
-                known.until = now + WATCHED
-            }
-            _ => {
-                if all.len() >= WINDOWS_MAX && all.len().is_power_of_two() {
-                    all.retain(|_, (_, doubt)| now <= doubt.until);
+    /// What the home `run` says of the message of this sender that is looked at next; whether it may have come before.
+    pub fn tell(&self, from: &Jid, run: Run, told: Option<&parcel::Doubt>) -> bool {
+        let (all, now) = (&mut self.state.lock().told, Instant::now());
+        let known = all.get_mut(from).filter(|known| now <= known.doubt.until);
+        match (told, known) {
+            // A dead home's last words may come after its heir has said them again.
+            (None, Some(known)) if known.run != run => {
+                if std::mem::replace(&mut known.by, run) != run {
+                    known.doubt.windows.clear();
                 }
+            }
+            (None, _) => {
+                all.remove(from);
+                return false;
+            }
+            (Some(told), Some(known))
+                if (known.by, known.doubt.since.0) == (told.by, told.since) =>
+            {
+                known.doubt.until = now + WATCHED;
+            }
+            (Some(told), _) => {
+                if all.len() >= WINDOWS_MAX && all.len().is_power_of_two() {
+                    all.retain(|_, known| now <= known.doubt.until);
+                }
+                let (by, since) = (told.by, Timestamp(told.since));
                 let doubt = Doubt {
                     since,
                     ..Doubt::new(1, (now, since))
                 };
-                all.insert(from.clone(), (told.by, doubt));
+                all.insert(from.clone(), Told { run, by, doubt });
             }
         }
+        true
     }
 
     /// What was read for such doubts may lack what other homes have stored since.

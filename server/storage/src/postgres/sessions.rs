@@ -53,7 +53,7 @@ impl SavedSessions for Postgres {
              SELECT t.id, t.account, t.state, t.expires_at, coalesce(greatest(o.acked_up_to, ",
             told_by_newest_row!(),
             "), 0), coalesce(o.acked_above, '')
-             FROM taken t LEFT JOIN archive_owner o ON o.owner = t.account"
+             FROM taken t LEFT JOIN archive_owner o ON o.owner = t.account ORDER BY t.id"
         );
         let rows = self.write(sqlx::query(sql).bind(ids)).await?;
         rows.iter()

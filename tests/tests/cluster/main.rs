@@ -1,5 +1,7 @@
 //! Several members are one service, whichever of them clients connect to, and whichever ends.
 
+mod homes;
+
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -9,9 +11,9 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use clap::Parser as _;
 use eider_tests::harness::{Cluster, Server};
 use eider_tests::loss;
-use eider_tests::scripts::client::{Client, PATIENCE, Received, SASL, SM};
+use eider_tests::scripts::client::{Client, PATIENCE, SASL};
 use eider_tests::scripts::run::PASSWORD;
-use eider_tests::scripts::{parse, run, xml};
+use eider_tests::scripts::{parse, run};
 use tokio::task::block_in_place;
 
 /// Each client is at another member than the one before it.
@@ -96,7 +98,7 @@ async fn members_that_start_at_once_are_one_service() -> Result<()> {
             .await
             .with_context(|| format!("commands at member {asked}"))?;
     }
-    clients_resume_at_the_next_home(&cluster).await
+    homes::sessions_outlast_a_stop(&cluster).await
 }
 
 /// Logs in at a member.
@@ -294,152 +296,6 @@ async fn refuses(server: &Server, arguments: &str, reason: &str) -> Result<Strin
             Ok(said)
         }
     }
-}
-
-/// A home that is told to stop gives the sessions away with the accounts, wherever their sockets are.
-async fn clients_resume_at_the_next_home(cluster: &Cluster) -> Result<()> {
-    block_in_place(|| cluster.stands_a_death())?;
-    let home = cluster.agreed()?;
-    let users = at_home(cluster, home, 2).await?;
-    cluster.members[home].add_accounts(&users, PASSWORD).await?;
-    let mut left = Vec::new();
-    for (user, at) in users.iter().zip([home, cluster.other_than(home)]) {
-        let mut client = log_in(&cluster.members[at], user, PASSWORD).await?;
-        client.manage(true, true).await?;
-        left.push((user, client));
-    }
-    let code = block_in_place(|| cluster.members[home].terminate())?;
-    ensure!(code == Some(0), "the home ended with {code:?}");
-    let next = block_in_place(|| cluster.agreed())?;
-    for (user, mut old) in left {
-        ensure!(matches!(old.read(PATIENCE).await?, Received::Node(last) if last.is("a", SM)));
-        resumed(&cluster.members[next], user, &old).await?;
-    }
-    Ok(())
-}
-
-/// The id of a member.
-async fn id_of(cluster: &Cluster, member: usize) -> Result<String> {
-    let status = cluster.status(member).await?;
-    Ok(status["member"].as_str().context("no id")?.to_owned())
-}
-
-/// Names of so many accounts whose home this member is.
-async fn at_home(cluster: &Cluster, member: usize, count: usize) -> Result<Vec<String>> {
-    let users: Vec<String> = (0..100).map(|number| format!("tybalt-{number}")).collect();
-    let jids: Vec<String> = users
-        .iter()
-        .map(|user| format!("{user}@localhost"))
-        .collect();
-    let (id, homes) = (
-        id_of(cluster, member).await?,
-        cluster.homes_of(&jids).await?,
-    );
-    let there = users.into_iter().zip(homes).filter(|(_, home)| *home == id);
-    Ok(there.map(|(user, _)| user).take(count).collect())
-}
-
-/// Takes a session up again; with how many stanzas the server says that it has handled.
-async fn resumed(server: &Server, user: &str, old: &Client) -> Result<(Client, String)> {
-    let mut client = authenticated(server, user, PASSWORD).await?;
-    let (id, h) = (xml::escape(&old.management.id), old.management.h);
-    let resume = format!("<resume xmlns='{SM}' previd='{id}' h='{h}'/>");
-    client.send(resume.as_bytes()).await?;
-    let answer = client.until(|node| node.ns == SM).await?;
-    ensure!(answer.name == "resumed", "{user}: {answer}");
-    client.management = old.management.clone();
-    Ok((client, answer.attr("h").unwrap_or_default().to_owned()))
-}
-
-/// A session goes on where its mirror is, twice in a row; who sees it notices nothing.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_session_outlives_its_homes() -> Result<()> {
-    let cluster = Cluster::start(3, "")?;
-    block_in_place(|| cluster.stands_a_death())?;
-    let user = at_home(&cluster, 0, 1).await?;
-    let (first, second) = (&cluster.members[0], &cluster.members[1]);
-    first.add_accounts(&user, PASSWORD).await?;
-    let jid = format!("{}@localhost", user[0]);
-    let mut client = log_in(second, &user[0], PASSWORD).await?;
-    client.manage(true, true).await?;
-    let join = "<presence to='hall@conference.localhost/t'><x xmlns='http://jabber.org/protocol/muc'/></presence>";
-    client.send(join.as_bytes()).await?;
-    for (round, handled) in [(1, "2"), (2, "3")] {
-        let said = format!(
-            "<message to='hall@conference.localhost' type='groupchat' id='{round}'><body>{round}</body></message>"
-        );
-        client.send(said.as_bytes()).await?;
-        let heard = client
-            .until(|node| node.to_string().contains("<body") || node.attr("type") == Some("error"))
-            .await?;
-        ensure!(
-            heard.attr("id") == Some(&round.to_string()) && heard.attr("type") == Some("groupchat"),
-            "{heard}"
-        );
-        client.send(format!("<r xmlns='{SM}'/>").as_bytes()).await?;
-        client
-            .until(|node| node.is("a", SM) && node.attr("h") == Some(handled))
-            .await?;
-        let home = cluster
-            .homes_of(std::slice::from_ref(&jid))
-            .await?
-            .remove(0);
-        let mut at = 0;
-        while id_of(&cluster, at).await? != home {
-            at += 1;
-        }
-        cluster.members[at].kill();
-        let other = &cluster.members[cluster.other_than(at)];
-        let (back, h) = resumed(other, &user[0], &client).await?;
-        ensure!(h == handled, "round {round}: {h} are handled");
-        block_in_place(|| cluster.run(&[at]).and_then(|()| cluster.spread()))?;
-        // Its slot has gone back meanwhile.
-        client = resumed(other, &user[0], &back).await?.0;
-    }
-    Ok(())
-}
-
-/// A name goes where it is pinned, and its clients are led there.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn clients_are_led_to_a_pinned_home() -> Result<()> {
-    let cluster = Cluster::start(
-        2,
-        "[cluster]\nredirect = true\nclient_address = 'one.example:5222'",
-    )?;
-    let (user, second) = (at_home(&cluster, 0, 1).await?, id_of(&cluster, 1).await?);
-    let (here, jid) = (&cluster.members[0], [format!("{}@localhost", user[0])]);
-    here.add_accounts(&user, PASSWORD).await?;
-    refuses(here, &format!("cluster pin {} 00ff", jid[0]), "no member").await?;
-    refuses(
-        here,
-        &format!("cluster pin localhost {second}"),
-        "no account and no room",
-    )
-    .await?;
-    command(here, &format!("cluster pin {} {second}", jid[0]), "").await?;
-    let moved = async {
-        while cluster.homes_of(&jid).await?[0] != second {}
-        anyhow::Ok(())
-    };
-    tokio::time::timeout(PATIENCE, moved).await??;
-    let status = command(here, "cluster status", "").await?;
-    ensure!(status.contains(&jid[0]), "{status}");
-    let mut client = authenticated(here, &user[0], PASSWORD).await?;
-    let error = client.until(|node| node.name == "error").await?.to_string();
-    ensure!(
-        error.contains("one.example:5222</see-other-host>"),
-        "{error}"
-    );
-    // It cannot go there, and is served all the same.
-    let mut client = log_in(here, &user[0], PASSWORD).await?;
-    let enable = format!("<enable xmlns='{SM}' resume='true'/>");
-    client.send(enable.as_bytes()).await?;
-    let enabled = client.until(|node| node.ns == SM).await?;
-    ensure!(
-        enabled.attr("location") == Some("one.example:5222"),
-        "{enabled}"
-    );
-    Ok(())
 }
 
 /// Who guesses has no more tries for it at other members, nor when the one is gone that counted them, nor at a new one.

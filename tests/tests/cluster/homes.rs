@@ -1,0 +1,286 @@
+//! Sessions go on when their homes move, stop or die, and when the link to them breaks.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use eider_tests::harness::{Cluster, Server, network};
+use eider_tests::scripts::client::{Client, PATIENCE, Received, SM};
+use eider_tests::scripts::run::PASSWORD;
+use eider_tests::scripts::xml;
+use tokio::task::block_in_place;
+
+use super::{authenticated, command, log_in, refuses};
+
+/// A home that is told to stop gives the sessions away with the accounts. Only clients whose sockets it has need to resume.
+pub async fn sessions_outlast_a_stop(cluster: &Cluster) -> Result<()> {
+    block_in_place(|| cluster.stands_a_death())?;
+    let home = cluster.agreed()?;
+    let users = at_home(cluster, home, 2).await?;
+    cluster.members[home].add_accounts(&users, PASSWORD).await?;
+    let mut left = Vec::new();
+    for (user, at) in users.iter().zip([home, cluster.other_than(home)]) {
+        let mut client = log_in(&cluster.members[at], user, PASSWORD).await?;
+        client.manage(true, true).await?;
+        left.push((user, client));
+    }
+    let code = block_in_place(|| cluster.members[home].terminate())?;
+    ensure!(code == Some(0), "the home ended with {code:?}");
+    let next = block_in_place(|| cluster.agreed())?;
+    let [(user, cut), (_, kept)] = &mut left[..] else {
+        anyhow::bail!("there are two");
+    };
+    ensure!(matches!(cut.read(PATIENCE).await?, Received::Node(last) if last.is("a", SM)));
+    resumed(&cluster.members[next], user, cut).await?;
+    kept.barrier().await
+}
+
+/// The id of a member.
+async fn id_of(cluster: &Cluster, member: usize) -> Result<String> {
+    let status = cluster.status(member).await?;
+    Ok(status["member"].as_str().context("no id")?.to_owned())
+}
+
+/// Names of so many accounts whose home this member is.
+async fn at_home(cluster: &Cluster, member: usize, count: usize) -> Result<Vec<String>> {
+    let users: Vec<String> = (0..100).map(|number| format!("tybalt-{number}")).collect();
+    let jids: Vec<String> = users
+        .iter()
+        .map(|user| format!("{user}@localhost"))
+        .collect();
+    let (id, homes) = (
+        id_of(cluster, member).await?,
+        cluster.homes_of(&jids).await?,
+    );
+    let there = users.into_iter().zip(homes).filter(|(_, home)| *home == id);
+    Ok(there.map(|(user, _)| user).take(count).collect())
+}
+
+/// Takes a session up again; with how many stanzas the server says that it has handled.
+async fn resumed(server: &Server, user: &str, old: &Client) -> Result<(Client, String)> {
+    let mut client = authenticated(server, user, PASSWORD).await?;
+    let (id, h) = (xml::escape(&old.management.id), old.management.h);
+    let resume = format!("<resume xmlns='{SM}' previd='{id}' h='{h}'/>");
+    client.send(resume.as_bytes()).await?;
+    let answer = client.until(|node| node.ns == SM).await?;
+    ensure!(answer.name == "resumed", "{user}: {answer}");
+    client.management = old.management.clone();
+    Ok((client, answer.attr("h").unwrap_or_default().to_owned()))
+}
+
+/// A session goes on where its mirror is, twice in a row; who sees it notices nothing.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_session_outlives_its_homes() -> Result<()> {
+    let cluster = Cluster::start(3, "")?;
+    block_in_place(|| cluster.stands_a_death())?;
+    let user = at_home(&cluster, 0, 1).await?;
+    let (first, second) = (&cluster.members[0], &cluster.members[1]);
+    first.add_accounts(&user, PASSWORD).await?;
+    let jid = format!("{}@localhost", user[0]);
+    let mut client = log_in(second, &user[0], PASSWORD).await?;
+    client.manage(true, true).await?;
+    let join = "<presence to='hall@conference.localhost/t'><x xmlns='http://jabber.org/protocol/muc'/></presence>";
+    client.send(join.as_bytes()).await?;
+    for (round, handled) in [(1, "2"), (2, "3")] {
+        let said = format!(
+            "<message to='hall@conference.localhost' type='groupchat' id='{round}'><body>{round}</body></message>"
+        );
+        client.send(said.as_bytes()).await?;
+        let heard = client
+            .until(|node| node.to_string().contains("<body") || node.attr("type") == Some("error"))
+            .await?;
+        ensure!(
+            heard.attr("id") == Some(&round.to_string()) && heard.attr("type") == Some("groupchat"),
+            "{heard}"
+        );
+        client.send(format!("<r xmlns='{SM}'/>").as_bytes()).await?;
+        client
+            .until(|node| node.is("a", SM) && node.attr("h") == Some(handled))
+            .await?;
+        let home = cluster
+            .homes_of(std::slice::from_ref(&jid))
+            .await?
+            .remove(0);
+        let mut at = 0;
+        while id_of(&cluster, at).await? != home {
+            at += 1;
+        }
+        cluster.members[at].kill();
+        let other = &cluster.members[cluster.other_than(at)];
+        let (back, h) = resumed(other, &user[0], &client).await?;
+        ensure!(h == handled, "round {round}: {h} are handled");
+        block_in_place(|| cluster.run(&[at]).and_then(|()| cluster.spread()))?;
+        // Its slot has gone back meanwhile, and its stream with that.
+        client = back;
+    }
+    Ok(())
+}
+
+/// A name goes where it is pinned, and its clients are led there.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn clients_are_led_to_a_pinned_home() -> Result<()> {
+    let cluster = Cluster::start(
+        2,
+        "[cluster]\nredirect = true\nclient_address = 'one.example:5222'",
+    )?;
+    let (user, second) = (at_home(&cluster, 0, 1).await?, id_of(&cluster, 1).await?);
+    let (here, jid) = (&cluster.members[0], [format!("{}@localhost", user[0])]);
+    here.add_accounts(&user, PASSWORD).await?;
+    refuses(here, &format!("cluster pin {} 00ff", jid[0]), "no member").await?;
+    refuses(
+        here,
+        &format!("cluster pin localhost {second}"),
+        "no account and no room",
+    )
+    .await?;
+    pin(&cluster, &jid[0], 1).await?;
+    let status = command(here, "cluster status", "").await?;
+    ensure!(status.contains(&jid[0]), "{status}");
+    let mut client = authenticated(here, &user[0], PASSWORD).await?;
+    let error = client.until(|node| node.name == "error").await?.to_string();
+    ensure!(
+        error.contains("one.example:5222</see-other-host>"),
+        "{error}"
+    );
+    // It cannot go there, and is served all the same.
+    let mut client = log_in(here, &user[0], PASSWORD).await?;
+    let enable = format!("<enable xmlns='{SM}' resume='true'/>");
+    client.send(enable.as_bytes()).await?;
+    let enabled = client.until(|node| node.ns == SM).await?;
+    ensure!(
+        enabled.attr("location") == Some("one.example:5222"),
+        "{enabled}"
+    );
+    Ok(())
+}
+
+/// Gives a name to a member, and waits until that has it.
+async fn pin(cluster: &Cluster, jid: &str, member: usize) -> Result<()> {
+    let id = id_of(cluster, member).await?;
+    command(&cluster.members[0], &format!("cluster pin {jid} {id}"), "").await?;
+    let moved = async {
+        while cluster.homes_of(&[jid.to_owned()]).await?[0] != id {}
+        Ok(())
+    };
+    tokio::time::timeout(PATIENCE, moved).await?
+}
+
+/// An account whose home is the first member, with a client at each: one without stream management, one that cannot resume, and
+/// one that can. And somebody who writes to them.
+struct Listeners {
+    jid: String,
+    clients: Vec<Client>,
+    writer: Client,
+    written: u32,
+}
+
+impl Listeners {
+    async fn log_in(cluster: &Cluster) -> Result<Listeners> {
+        let users = [at_home(cluster, 0, 1).await?, at_home(cluster, 1, 1).await?].concat();
+        cluster.members[0].add_accounts(&users, PASSWORD).await?;
+        let mut clients = Vec::new();
+        for (member, resumes) in cluster.members.iter().zip([None, Some(false), Some(true)]) {
+            let mut client = authenticated(member, &users[0], PASSWORD).await?;
+            client.bind(&clients.len().to_string()).await?;
+            if let Some(resumes) = resumes {
+                client.manage(resumes, true).await?;
+            }
+            clients.push(client);
+        }
+        Ok(Listeners {
+            jid: format!("{}@localhost", users[0]),
+            clients,
+            writer: log_in(&cluster.members[2], &users[1], PASSWORD).await?,
+            written: 0,
+        })
+    }
+
+    /// Each is written to, and is in the middle of a stanza, until something is over. Each has all of it then, once and in order,
+    /// on the stream that it had.
+    async fn notice_nothing(&mut self, of: impl Future<Output = Result<()>>) -> Result<()> {
+        for client in &mut self.clients {
+            client.send(b"<iq type='get' id='half'><pi").await?;
+        }
+        let (first, mut of) = (self.written, Box::pin(of));
+        loop {
+            for client in 0..self.clients.len() {
+                let (jid, id) = (&self.jid, self.written);
+                let message = format!(
+                    "<message type='chat' to='{jid}/{client}' id='{id}'><body>hi</body></message>"
+                );
+                self.writer.send(message.as_bytes()).await?;
+            }
+            self.written += 1;
+            if let Ok(over) = tokio::time::timeout(Duration::from_millis(10), &mut of).await {
+                break over?;
+            }
+        }
+        for (number, client) in self.clients.iter_mut().enumerate() {
+            for id in first..self.written {
+                let got = client.until(|node| node.name == "message").await;
+                let got = got.with_context(|| format!("client {number}, message {id}"))?;
+                ensure!(
+                    got.attr("id") == Some(&id.to_string()),
+                    "client {number}, message {id}: {got}"
+                );
+            }
+            client.send(b"ng xmlns='urn:xmpp:ping'/></iq>").await?;
+            let answer = client.until(|node| node.ns == xml::CLIENT).await?;
+            ensure!(
+                answer.attr("id") == Some("half"),
+                "client {number}: {answer}"
+            );
+            if client.management.enabled {
+                let h = format!("<a xmlns='{SM}' h='{}'/>", client.management.h);
+                client.send(h.as_bytes()).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// From the member of each socket, to it, and between two others.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn streams_go_with_their_sessions() -> Result<()> {
+    let cluster = Cluster::start(3, "")?;
+    let mut all = Listeners::log_in(&cluster).await?;
+    let jid = all.jid.clone();
+    for member in [1, 2, 0] {
+        let outcome = all.notice_nothing(pin(&cluster, &jid, member)).await;
+        outcome.with_context(|| format!("to member {member}"))?;
+    }
+    let (_, handled) = resumed(
+        &cluster.members[0],
+        jid.trim_end_matches("@localhost"),
+        &all.clients[2],
+    )
+    .await?;
+    ensure!(handled == "3", "{handled} are handled");
+    Ok(())
+}
+
+#[test]
+fn no_client_is_cut_with_a_link_that_heals() -> Result<()> {
+    if !rustix::process::geteuid().is_root() {
+        println!("skipped: a network of its own needs root");
+        return Ok(());
+    }
+    network::enter()?;
+    tokio::runtime::Runtime::new()?.block_on(async {
+        let cluster = Cluster::start_apart(3, "")?;
+        let mut all = Listeners::log_in(&cluster).await?;
+        let network = cluster.network.as_ref().context("no network")?;
+        for other in [1, 2, 1] {
+            let breaks = async {
+                network.reset(cluster.members[0].address, cluster.members[other].address)?;
+                tokio::time::sleep(Duration::from_millis(500)).await;
+                network.cut(&[])?;
+                tokio::time::sleep(Duration::from_millis(1_000)).await;
+                Ok(())
+            };
+            all.notice_nothing(breaks).await?;
+        }
+        let log = cluster.members[0].log_of_run();
+        ensure!(log.contains("goes on where it stopped"), "no link broke");
+        Ok(())
+    })
+}
