@@ -45,7 +45,6 @@ use crate::spec::Component;
 use crate::xep::pep::{Pep, decides_on_subscription};
 use crate::xep::{Routes, request_kind};
 
-pub use apart::doubt_of;
 use asks::Asks;
 
 /// Between two tries to read what a message needs that may be stored already.

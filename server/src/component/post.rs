@@ -18,7 +18,7 @@ use crate::destination::Destination;
 use crate::errors::storage_error;
 use crate::peers::{Parcel, Peers, Reply, Stay};
 use crate::pipeline::{Ends, Next, Pipeline};
-use crate::router::doubt_of;
+use crate::sessions::resends::elsewhere::doubt_of;
 use crate::slots::Slot;
 
 /// See the module's documentation.

@@ -38,15 +38,14 @@ impl Door {
         self.state.store(state as u8, SeqCst);
     }
 
-    /// It is served from this revision on.
-    pub fn open(&self, revision: u64) {
+    /// It is about to be served from this revision on.
+    pub fn begin(&self, revision: u64) {
         self.opened.store(revision, SeqCst);
-        self.set(State::Open);
     }
 
-    /// Whether it has been served without a break since a sender saw this revision.
-    pub fn is_open_since(&self, revision: u64) -> bool {
-        self.opened.load(SeqCst) <= revision
+    /// Since when it has been served without a break.
+    pub fn opened(&self) -> u64 {
+        self.opened.load(SeqCst)
     }
 
     /// Whether nobody is at work in it.

@@ -38,6 +38,9 @@ impl Peers {
         let before = shared.view.borrow().clone();
         let dead: Vec<Run> = before.runs.difference(&view.runs).copied().collect();
         let (homes, heirs) = shared.changes(&before, &view, opened);
+        for slot in opened {
+            shared.doors.of(*slot).begin(view.revision);
+        }
         let first = shared.taker().map(|one| one.moved(&homes, &dead));
         view.runs.iter().for_each(|run| drop(shared.peer(*run)));
         for run in &dead {
@@ -60,9 +63,7 @@ impl Peers {
             gates.hold(slot, parcel, true, Box::new(drop));
             shared.doors.of(slot).is_busy.store(true, Ordering::SeqCst);
         }
-        for slot in opened {
-            shared.doors.of(*slot).open(view.revision);
-        }
+        self.set(opened, State::Open);
         let view = Arc::new(view);
         shared.view.send_replace(view.clone());
         gates.open_all(&view, &**shared);

@@ -271,6 +271,12 @@ impl Peers {
         self.is(slot, State::Open)
     }
 
+    /// See [`Who::epoch`](parcel::Who::epoch); of an account that is served here.
+    pub fn epoch(&self, account: &str) -> u64 {
+        let shared = self.0.as_ref();
+        shared.map_or(0, |shared| shared.doors.of(self.slot(account)).opened())
+    }
+
     /// Waits until something holds that depends on who serves what.
     pub async fn until(&self, holds: impl Fn(&View) -> bool) {
         if let Some(mut views) = self.views() {

@@ -16,6 +16,8 @@ use crate::slots::{Slot, Slots};
 pub struct Who {
     /// Tells it from every other session of the cluster.
     pub key: u64,
+    /// The revision by which its slot came to its home: of two homes that speak for one client, the later one is right.
+    pub epoch: u64,
     pub full: Jid,
     pub account: Option<i64>,
     /// Of its traffic class.

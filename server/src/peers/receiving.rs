@@ -208,7 +208,7 @@ impl Shared {
         if stay.is_none() && !has_seen && !ends {
             return Some(ask);
         }
-        let is_open = self.doors.of(address.slot).is_open_since(address.revision);
+        let is_open = self.doors.of(address.slot).opened() <= address.revision;
         match stay.filter(|_| is_open && !ends) {
             Some(stay) => self.take(
                 run,

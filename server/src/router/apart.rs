@@ -19,30 +19,13 @@ use crate::pipeline::{Ends, Next};
 use crate::sessions::SessionHandle;
 use crate::sessions::resends::arrival_key;
 use crate::sessions::resends::elsewhere::Seen;
-use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
+use crate::sessions::resumable::{Lineage, Resumable};
 use crate::slots::{Run, Slot};
 
 /// What a client sends again it has sent within this time before its session began.
 const AGAIN_SECONDS: u64 = 7_200;
 /// What the clocks of two members may differ by.
 const SKEW_SECONDS: u64 = 60;
-
-/// Why a message may have come before: its sender says so, or it was repeated after the death of a home.
-pub fn doubt_of(
-    told: Option<Doubt>,
-    repeated: Option<Timestamp>,
-    stanza: &Stanza,
-) -> Option<Doubt> {
-    told.or_else(|| {
-        let (since, from) = (repeated?.0, stanza.from()?);
-        let failed = vec![(jid_digest(from.as_str()), since)];
-        Some(Doubt {
-            by: 0,
-            since,
-            failed,
-        })
-    })
-}
 
 fn lineage(doubt: &Doubt) -> Lineage {
     let session = |&(jid, since): &(u64, i64)| Resumable {
@@ -147,7 +130,7 @@ impl Router {
         if let Some(owner) = owner.filter(|_| is_doubtful) {
             let look = || doubts.look(&message.stanza, (owner, true), |seen| seen);
             let mut seen = look();
-            if seen == Seen::Unknown {
+            while seen == Seen::Unknown {
                 let is_read = self.writer.settled().await;
                 if !is_read || doubts.load(from, to, owner).await.is_err() {
                     return;

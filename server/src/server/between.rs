@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_storage::AccountId;
+use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza, error_reply};
 use futures_util::future::BoxFuture;
 
@@ -19,11 +20,11 @@ use crate::c2s::mirrors::Mirrors;
 use crate::c2s::session::SessionParts;
 use crate::component::muc::is_farewell;
 use crate::peers::{Arrival, Parcel, Push, Receipt, Reply, Taker};
-use crate::router::doubt_of;
 use crate::sessions::control::Control;
 use crate::sessions::elsewhere::{Elsewhere as _, Outbound};
 use crate::sessions::guests::origin;
 use crate::sessions::mailbox::Origin;
+use crate::sessions::resends::elsewhere::doubt_of;
 use crate::slots::{Run, Slot, Slots};
 use crate::stream::Kick;
 use crate::xep::pep::Pep;
@@ -166,6 +167,24 @@ impl Between {
             }
         }
         all
+    }
+
+    /// See [`Parcel::Seated`].
+    fn seated(&self, run: Run, key: u64, address: Jid, position: i64) {
+        let sessions = &self.parts.sessions;
+        let Some(session) = sessions.guests.abroad(key) else {
+            return;
+        };
+        session.seat(&address, position);
+        // The room has moved on before this came.
+        let (peers, room) = (&sessions.peers, sessions.peers.slot(address.bare_str()));
+        if peers
+            .views()
+            .is_some_and(|view| view.borrow().home(room) != run)
+        {
+            let back = Parcel::Back(sessions.who(&session), address, position);
+            peers.send(room, &back, drop);
+        }
     }
 
     /// Passes a stanza of another home on to another server or a component. Whoever waits for it learns where that fails.
@@ -328,9 +347,7 @@ impl Between {
                 return receipt.answer(&Reply::saying(&here));
             }
             Parcel::Seated(key, address, position) => {
-                if let Some(session) = guests.abroad(key) {
-                    session.seat(&address, position);
-                }
+                self.seated(run, key, address, position);
             }
             Parcel::Full(account, key, is_full) => guests.is_full(&account, key, is_full),
             Parcel::Gone(account, key) => guests.is_gone(&account, key),

@@ -11,7 +11,8 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 
-use super::mailbox::{Delivery, Outlet, Refused};
+use super::mailbox::{Delivery, Refused};
+use super::outlet::Outlet;
 
 /// A stanza for another server, with `from` and `to`.
 #[derive(Debug, Clone)]

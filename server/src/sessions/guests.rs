@@ -17,7 +17,8 @@ use smallvec::SmallVec;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use super::mailbox::{Delivery, Mailbox, Origin, Outlet, Refused};
+use super::mailbox::{Delivery, Mailbox, Origin, Refused};
+use super::outlet::Outlet;
 use super::{SessionHandle, Sessions};
 use crate::peers::parcel::Who;
 use crate::peers::{Mailboxes, Parcel, Push};
@@ -45,6 +46,7 @@ pub fn origin(push: &Push) -> Option<Origin> {
 struct ToHome {
     run: Run,
     key: u64,
+    epoch: u64,
     mailboxes: Option<Mailboxes>,
     is_full: watch::Sender<bool>,
     /// Since then the session is not there any more.
@@ -52,10 +54,11 @@ struct ToHome {
 }
 
 impl ToHome {
-    fn new(run: Run, key: u64, mailboxes: Option<Mailboxes>) -> ToHome {
+    fn new(run: Run, (key, epoch): (u64, u64), mailboxes: Option<Mailboxes>) -> ToHome {
         let outlet = ToHome {
             run,
             key,
+            epoch,
             mailboxes,
             is_full: watch::Sender::new(false),
             lost: OnceLock::new(),
@@ -104,6 +107,10 @@ impl Outlet for ToHome {
 
     fn home(&self) -> Option<Run> {
         Some(self.run)
+    }
+
+    fn epoch(&self) -> u64 {
+        self.epoch
     }
 }
 
@@ -195,7 +202,7 @@ impl Guests {
 
 /// Stands for a session of which nobody knows yet where it is, and whether it lives.
 pub fn absent(full: Jid) -> SessionHandle {
-    let mailbox = Mailbox::leading(Arc::new(ToHome::new(NOBODY, 0, None)));
+    let mailbox = Mailbox::leading(Arc::new(ToHome::new(NOBODY, (0, 0), None)));
     SessionHandle::with(full, None, None, crate::clock::now(), mailbox)
 }
 
@@ -208,12 +215,19 @@ impl Sessions {
         abroad.all.entry(session.key).or_insert_with(known);
         Who {
             key: session.key,
+            epoch: self.epoch(session),
             full: session.full.clone(),
             account: session.account.map(|account| account.0),
             weight: session.weight(),
             is_awake: session.is_awake(),
             peer: session.peer(),
         }
+    }
+
+    /// See [`Who::epoch`]; of a guest or a session here.
+    pub fn epoch(&self, session: &SessionHandle) -> u64 {
+        let own = || self.peers.epoch(session.bare.as_str());
+        session.mailbox.epoch().unwrap_or_else(own)
     }
 
     /// The session that a run has told of: the same for as long as anybody here holds it.
@@ -228,7 +242,11 @@ impl Sessions {
         let mut handles = known.iter().filter_map(|(handle, _)| handle.upgrade());
         let guest = handles.find(|handle| handle.key == who.key);
         let guest = guest.unwrap_or_else(|| {
-            let outlet = Arc::new(ToHome::new(run, who.key, self.peers.mailboxes(run)));
+            let outlet = Arc::new(ToHome::new(
+                run,
+                (who.key, who.epoch),
+                self.peers.mailboxes(run),
+            ));
             let (account, now) = (who.account.map(AccountId), crate::clock::now());
             let mailbox = Mailbox::leading(outlet.clone());
             let handle = SessionHandle::with(who.full, account, who.peer, now, mailbox);

@@ -10,13 +10,13 @@ use std::task::{Context, Poll};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{Kind, Stanza};
-use futures_util::future::BoxFuture;
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::sessions::control::Control;
+use crate::sessions::outlet::Outlet;
 use crate::slots::Run;
 
 /// What a queued stanza costs beyond its bytes: the queue slot and the shared index.
@@ -302,25 +302,6 @@ impl Inner {
     }
 }
 
-/// Where the mailbox of somebody leads whose session is not here.
-pub trait Outlet: Send + Sync {
-    /// See [`Mailbox::push`].
-    fn push(&self, delivery: Delivery) -> Result<(), Refused>;
-
-    /// Done once there is room, or after some time.
-    fn half_empty(&self) -> BoxFuture<'_, ()>;
-
-    /// Since when nobody is there, where that is known.
-    fn lost_since(&self) -> Option<Instant> {
-        None
-    }
-
-    /// The run that has the session, where that is a member of this cluster.
-    fn home(&self) -> Option<Run> {
-        None
-    }
-}
-
 /// See the module's documentation. Cheap to share; one reader.
 pub struct Mailbox {
     inner: Mutex<Inner>,
@@ -422,6 +403,11 @@ impl Mailbox {
     /// See [`Outlet::home`].
     pub fn home(&self) -> Option<Run> {
         self.outlet.as_ref()?.home()
+    }
+
+    /// See [`Outlet::epoch`]; `None` for a session here.
+    pub fn epoch(&self) -> Option<u64> {
+        Some(self.outlet.as_ref()?.epoch())
     }
 
     /// Queues an order to the session; gives it back when the session has ended.

@@ -10,6 +10,7 @@ pub mod guests;
 mod handle;
 pub mod ledger;
 pub mod mailbox;
+pub mod outlet;
 pub mod resends;
 pub mod resumable;
 pub mod seats;

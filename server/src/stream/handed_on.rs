@@ -195,7 +195,7 @@ impl HandedOn {
 
 impl TlsFacts {
     /// What is known of TLS at a member that does not have the socket.
-    pub fn of_handed_on(version: ProtocolVersion, suite: &'static str) -> TlsFacts {
+    pub(super) fn of_handed_on(version: ProtocolVersion, suite: &'static str) -> TlsFacts {
         TlsFacts {
             version,
             suite,

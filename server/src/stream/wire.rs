@@ -11,6 +11,7 @@ use eider_xmpp::error::StreamError;
 use eider_xmpp::framing::{Frame, Framer};
 use eider_xmpp::limits::Limits;
 use eider_xmpp::stream::{CLOSE, StreamContext, write_error};
+use rustls::ProtocolVersion;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
@@ -123,10 +124,11 @@ impl Wire {
     pub fn going_on(
         self,
         identity: Identity,
-        tls: TlsFacts,
+        tls: Option<(ProtocolVersion, &'static str)>,
         goes_on: GoesOn,
         deadline: Instant,
     ) -> Authenticated {
+        let (version, suite) = tls.unwrap_or((ProtocolVersion::TLSv1_3, "unknown"));
         Authenticated {
             transport: self.transport,
             framer: self.framer,
@@ -138,7 +140,7 @@ impl Wire {
             peer: self.peer,
             deadline: deadline.into_std(),
             stream_id: String::new(),
-            tls,
+            tls: TlsFacts::of_handed_on(version, suite),
             meter: *self.meter,
             goes_on: Some(Box::new(goes_on)),
         }

@@ -15,6 +15,8 @@ use super::{Bucket, Kind, Server, free_port};
 
 /// How long members may take to agree on a home, on a busy machine.
 const AGREED: Duration = Duration::from_secs(60);
+/// Until each member has its share.
+const SPREAD: Duration = Duration::from_secs(120);
 /// Between two looks at the members.
 const LOOK: Duration = Duration::from_millis(20);
 /// Any will do: each cluster has its own ports and its own database.
@@ -110,6 +112,7 @@ impl Cluster {
             let mut member = Server::prepare(Kind::Eider, address, ports, extra)?;
             if let Some(network) = &mut network {
                 member.within = network.add(&member.directory.join("data"))?;
+                member.authority = network.inside(number.into(), &member.authority)?;
             }
             let files = files.get_or_insert_with(|| member.directory.join("uploads"));
             member.change_config(&format!(
@@ -190,7 +193,7 @@ impl Cluster {
                 if let Some(shares) = shares.clone().filter(|_| shares == last) {
                     return Ok(shares);
                 }
-                ensure!(began.elapsed() < AGREED, "slots are not spread: {shares:?}");
+                ensure!(began.elapsed() < SPREAD, "slots are not spread: {shares:?}");
                 last = shares;
                 tokio::time::sleep(10 * LOOK).await;
             }

@@ -177,13 +177,15 @@ impl Network {
         )
     }
 
+    /// Where this program finds a file of a host.
+    pub fn inside(&self, host: usize, file: &Path) -> Result<PathBuf> {
+        let root = format!("/proc/{}/root", self.hosts[host].kept.0.id());
+        Ok(Path::new(&root).join(file.strip_prefix("/")?))
+    }
+
     /// Fills the disk of a host, or empties it again.
     pub fn fill(&self, host: usize, full: bool) -> Result<()> {
-        let Host { kept, disk } = &self.hosts[host];
-        let root = format!("/proc/{}/root", kept.0.id());
-        let file = Path::new(&root)
-            .join(disk.strip_prefix("/")?)
-            .join("filling");
+        let file = self.inside(host, &self.hosts[host].disk.join("filling"))?;
         if !full {
             return Ok(std::fs::remove_file(file)?);
         }

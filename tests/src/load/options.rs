@@ -81,6 +81,8 @@ pub enum Scenario {
     Hop,
     /// Chat, rooms and presence between homes, mirrors, and what more members carry. As root.
     Homes,
+    /// A large room, a large roster, many offline messages and many session records on three members.
+    Crowds,
     /// The home of a cluster is killed, and its clients return.
     Death,
     /// Chat through haproxy, which tells by PROXY protocol whose each connection is, beside the same without it.

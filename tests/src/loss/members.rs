@@ -69,7 +69,11 @@ pub fn config(options: &Options, host: &str) -> String {
 
 async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verdict)> {
     let mut remote = Remote::start(options).await?;
-    let extra = config(options, HOST) + &remote.as_ref().map(Remote::config).unwrap_or_default();
+    let mut extra =
+        config(options, HOST) + &remote.as_ref().map(Remote::config).unwrap_or_default();
+    if let Some(seconds) = options.settle {
+        extra += &format!("\n[cluster]\nsettle_seconds = {seconds}\n");
+    }
     let cluster = block_in_place(|| {
         let cluster = match options.scale {
             Some(_) => scale::begin(options.members, &extra),

@@ -70,6 +70,9 @@ pub struct Options {
     /// is left.
     #[arg(long, value_name = "TIMES")]
     pub scale: Option<u32>,
+    /// How long a new member waits for its share: `cluster.settle_seconds`.
+    #[arg(long, value_name = "SECONDS")]
+    pub settle: Option<u32>,
     /// Nothing but so many clusters, one after the other, each of `--members` that all start at once: it has to be one.
     #[arg(long, value_name = "TIMES")]
     pub founders: Option<u32>,

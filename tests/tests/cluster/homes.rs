@@ -182,7 +182,8 @@ impl Listeners {
             let mut client = authenticated(member, &users[0], PASSWORD).await?;
             client.bind(&clients.len().to_string()).await?;
             if let Some(resumes) = resumes {
-                client.manage(resumes, true).await?;
+                // It cannot answer within a stanza.
+                client.manage(resumes, false).await?;
             }
             clients.push(client);
         }

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use rustls::ProtocolVersion;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Session;
@@ -16,7 +15,6 @@ use super::resume::{refuse, write_again};
 use crate::sessions::control::Onward;
 use crate::stream::GoesOn;
 use crate::stream::wire::Wire;
-use crate::tls::TlsFacts;
 use crate::xep::stream_management::{Sent, StreamManagement};
 
 /// How long a stream may take to come to the next home.
@@ -90,16 +88,10 @@ impl Session {
         } = aside;
         let (identity, deadline) = (self.identity.clone(), Instant::now() + WAY);
         let tls = *self.handle.about.tls.lock();
-        let (version, suite) = tls.unwrap_or((ProtocolVersion::TLSv1_3, "unknown"));
         onward.carry(Box::pin(async move {
             let written = timeout_at(deadline, poll_fn(|cx| wire.poll_write(cx)));
             written.await.ok()?.ok()?;
-            Some(wire.going_on(
-                identity,
-                TlsFacts::of_handed_on(version, suite),
-                goes_on,
-                deadline,
-            ))
+            Some(wire.going_on(identity, tls, goes_on, deadline))
         }));
     }
 

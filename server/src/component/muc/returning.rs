@@ -103,6 +103,9 @@ impl Task {
         address: &Jid,
         position: i64,
     ) -> Effects {
+        if self.is_outdated(session, address) {
+            return Effects::default();
+        }
         self.visitors_changed();
         // Later it was put outside while it had no home.
         let may_be_unknown = self.loaded_at.elapsed() < KEPT
@@ -116,6 +119,23 @@ impl Task {
             return out;
         };
         room.come_back(session, (address, position), may_be_unknown)
+    }
+
+    /// Whether a later home has spoken for its client already: what an earlier one has sent may come after that.
+    fn is_outdated(&self, session: &SessionHandle, address: &Jid) -> bool {
+        let Known::Room(room) = &self.known else {
+            return false;
+        };
+        let epoch = |session: &SessionHandle| self.shared.sessions.epoch(session);
+        let key = address.resource().and_then(nick::key).unwrap_or_default();
+        let clients = room
+            .occupants()
+            .get(&key)
+            .into_iter()
+            .flat_map(|one| &one.clients);
+        let clients = clients.map(|one| &one.handle);
+        let mut same = clients.filter(|one| one.full == session.full);
+        same.any(|one| !one.ended().is_cancelled() && epoch(one) > epoch(session))
     }
 
     /// See [`Client::is_back`](super::occupant::Client::is_back).

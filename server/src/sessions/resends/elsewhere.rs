@@ -139,6 +139,23 @@ impl State {
     }
 }
 
+/// Why a message may have come before: its sender says so, or it was repeated after the death of a home.
+pub fn doubt_of(
+    told: Option<parcel::Doubt>,
+    repeated: Option<Timestamp>,
+    stanza: &Stanza,
+) -> Option<parcel::Doubt> {
+    told.or_else(|| {
+        let (since, from) = (repeated?.0, stanza.from()?);
+        let failed = vec![(jid_digest(from.as_str()), since)];
+        Some(parcel::Doubt {
+            by: 0,
+            since,
+            failed,
+        })
+    })
+}
+
 /// What a message is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Seen {
@@ -213,7 +230,9 @@ impl Doubts {
 
     /// What was read for such doubts may lack what other homes have stored since.
     pub fn forget_told(&self) {
-        self.state.lock().told.clear();
+        for told in self.state.lock().told.values_mut() {
+            told.doubt.windows.clear();
+        }
     }
 
     /// Has `then` act on what a message for this account is, before another stream can bring the same. `keeps`: whether a new one

@@ -1,6 +1,8 @@
 //! What it costs that accounts and rooms have their homes at different members, and what more members carry. Every client has
 //! its socket at its home: `hop` measures the rest.
 
+pub mod crowds;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -218,7 +220,8 @@ async fn costs(run: &mut Run<'_>, mirrors: bool) -> Result<f64> {
     )
     .await?;
     run.report.add(row);
-    let row = status(run, mirrors).await?;
+    let row = Row::new(name("presence delivery", mirrors), "eider");
+    let row = status(run, (CONTACTS, mirrors), row).await?;
     run.report.add(row);
     Ok(kib)
 }
@@ -254,10 +257,10 @@ async fn idle_kib(run: &Run<'_>, homes: &mut Homes) -> Result<f64> {
 }
 
 /// One account tells its contacts, wherever they are.
-async fn status(run: &Run<'_>, mirrors: bool) -> Result<Row> {
+async fn status(run: &Run<'_>, (contacts, mirrors): (u32, bool), row: Row) -> Result<Row> {
     let plan = Plan {
         rosters: Rosters::Star,
-        ..Plan::accounts(CONTACTS + 1)
+        ..Plan::accounts(contacts + 1)
     };
     let homes = Homes::start(run, &plan, 3, mirrors).await?;
     let all = homes.fresh.iter().enumerate();
@@ -266,7 +269,6 @@ async fn status(run: &Run<'_>, mirrors: bool) -> Result<Row> {
         .collect();
     all.sort_by_key(|(_, account)| *account);
     let clients = connections(homes.log_in_all(&all).await?);
-    let row = Row::new(name("presence delivery", mirrors), "eider");
     homes.talk(run, clients, presence::TALK, row).await
 }
 

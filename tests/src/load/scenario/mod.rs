@@ -58,6 +58,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Files => files::measure(run).await,
         Scenario::Hop => hop::measure(run).await,
         Scenario::Homes => homes::measure(run).await,
+        Scenario::Crowds => homes::crowds::measure(run).await,
         Scenario::Death => death::measure(run).await,
         Scenario::Proxy => proxy::measure(run).await,
         Scenario::Cloud => cloud::measure(run).await,

@@ -1,0 +1,136 @@
+//! What is large, on three members: a room, a roster, messages to people who are offline, and session records.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use futures_util::future::try_join_all;
+use tokio::task::block_in_place;
+
+use super::super::{Run, failed, room};
+use super::{Homes, connections, status};
+use crate::load::connection::Connection;
+use crate::load::process;
+use crate::load::report::Row;
+use crate::load::server::{Archive, HOST, Plan};
+use crate::load::stats::per_op_us;
+use crate::load::wire::attribute;
+
+/// The row of what a session record takes at the member that has most of them.
+pub const RECORD: &str = "memory per session record, after a death";
+const RECORDS: u32 = 500_000;
+/// Until the heirs have read them.
+const READ: Duration = Duration::from_secs(15);
+/// People who are offline, and what each of as many senders writes to each of them.
+const OFFLINE: u32 = 2_000;
+const SENDERS: u32 = 50;
+/// Messages that a sender has under way.
+const WINDOW: usize = 100;
+
+/// One after the other.
+pub async fn measure(run: &mut Run<'_>) -> Result<()> {
+    let contacts = run.options.contacts;
+    let name = format!("presence delivery between homes, roster of {contacts}");
+    let rows = [
+        large_room(run).await,
+        status(run, (contacts, true), Row::new(name, "eider")).await,
+        offline(run).await,
+        records(run).await,
+    ];
+    for row in rows {
+        match row {
+            Ok(row) => run.report.add(row),
+            Err(error) => failed("crowds", "eider", &error),
+        }
+    }
+    Ok(())
+}
+
+async fn large_room(run: &Run<'_>) -> Result<Row> {
+    let occupants = run.options.occupants;
+    let plan = Plan {
+        archive: Archive::On,
+        ..Plan::accounts(occupants)
+    };
+    let homes = Homes::start(run, &plan, 3, true).await?;
+    // Wherever a balancer sends them.
+    let everywhere: Vec<_> = (0..occupants).map(|one| (one as usize % 3, one)).collect();
+    let clients = connections(homes.log_in_all(&everywhere).await?);
+    let (clients, _) = room::enter(clients, 0, &room::ROLES[..1], 1).await?;
+    let row = Row::new(room::delivery(occupants, ", sockets everywhere"), "eider");
+    homes.talk(run, clients, room::TALK, row).await
+}
+
+async fn offline(run: &Run<'_>) -> Result<Row> {
+    let plan = Plan {
+        archive: Archive::On,
+        ..Plan::accounts(OFFLINE + SENDERS)
+    };
+    let homes = Homes::start(run, &plan, 3, true).await?;
+    let senders = (OFFLINE..plan.accounts).map(|one| (one as usize % 3, one));
+    let senders = connections(homes.log_in_all(&senders.collect::<Vec<_>>()).await?);
+    let (members, clients) = (&homes.members, homes.members.clients_at(0));
+    let to: Vec<String> = (0..OFFLINE).map(|one| clients.jid(one)).collect();
+    let (began, before, resident) = (Instant::now(), members.cpu(), members.resident_kib());
+    try_join_all(senders.into_iter().map(|sender| write(sender, &to))).await?;
+    let (time, after, count) = (began.elapsed(), members.cpu(), u64::from(OFFLINE * SENDERS));
+    let more = members.resident_kib().saturating_sub(resident) / 1024;
+    let row = Row::new(format!("{count} messages to who is offline"), "eider");
+    Ok(Row {
+        server_us: Some(per_op_us(after.0 - before.0, count)),
+        database_us: Some(per_op_us(after.1 - before.1, count)),
+        per_second: Some(count as f64 / time.as_secs_f64()),
+        ..row.note(format!(
+            "none refused; all members have grown by {more} MiB"
+        ))
+    })
+}
+
+/// Writes to each of these; done once all is handled.
+async fn write(mut sender: Connection, to: &[String]) -> Result<()> {
+    for some in to.chunks(WINDOW) {
+        for jid in some {
+            sender.push_stanza(&format!(
+                "<message to='{jid}' type='chat' id='m'><body>Shall we meet at the harbour?</body></message>"
+            ));
+        }
+        sender.push_stanza("<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>");
+        let is_answer =
+            |stanza: &[u8]| matches!(attribute(stanza, "type"), Some("result" | "error"));
+        let answer = sender.wait_for(is_answer).await?;
+        let is_pong = attribute(&answer, "type") == Some("result");
+        ensure!(is_pong, "{}", String::from_utf8_lossy(&answer));
+    }
+    Ok(())
+}
+
+/// Records lie in the database. An heir holds those of the dead, until their clients have had their time to come back.
+async fn records(run: &Run<'_>) -> Result<Row> {
+    let homes = Homes::start(run, &Plan::accounts(1), 3, true).await?;
+    let (members, cluster) = (&homes.members, &homes.members.cluster);
+    let (_, name) = cluster.dsn.rsplit_once('/').context("no database")?;
+    let sql = |sql: &str| block_in_place(|| cluster.database.sql(name, sql));
+    sql(&format!(
+        "INSERT INTO session_record SELECT n, 'Conversations.' || left(md5(n::text), 10), 'somebody' || n || '@{HOST}', '' \
+         FROM generate_series(1, {RECORDS}) n"
+    ))?;
+    let stored = sql(&format!(
+        "SELECT pg_total_relation_size('session_record') / {RECORDS}"
+    ))?;
+    let resident = || {
+        members
+            .processes()
+            .take(2)
+            .map(process::resident_kib)
+            .collect::<Vec<_>>()
+    };
+    let before = resident();
+    cluster.members[2].kill();
+    tokio::time::sleep(READ).await;
+    let grown = resident()
+        .into_iter()
+        .zip(before)
+        .map(|(now, then)| now.saturating_sub(then));
+    let bytes = grown.max().unwrap_or_default() as f64 * 1024.0 / f64::from(RECORDS);
+    let note = format!("of {RECORDS}; each takes {} in the database", stored.trim());
+    Ok(Row::new(RECORD, "eider").value(bytes, "B").note(note))
+}
