@@ -61,7 +61,8 @@ class Kubernetes:
         own = f"--kubeconfig={self.kubeconfig}"
         controllers = f"--controllers={','.join(CONTROLLERS)}"
         self.keep("kube-controller-manager", own, controllers, "--leader-elect=false")
-        self.keep("kube-scheduler", own, "--leader-elect=false")
+        # A pod whose volume is bound just while the scheduler looks at it would wait five minutes for the next look.
+        self.keep("kube-scheduler", own, "--leader-elect=false", "--pod-max-in-unschedulable-pods-duration=5s")
 
     def configure(self) -> None:
         (self.directory / "tokens").write_text(f"{TOKEN},tests,tests,system:masters\n")
