@@ -137,10 +137,12 @@ impl Channel {
 
     /// Whether an answer would come soon.
     pub fn is_prompt(&self) -> bool {
-        let is_slow = self.is_slow.load(Ordering::Relaxed);
-        self.is_connected.load(Ordering::Relaxed)
-            && !is_slow
-            && self.out.lock().bytes() <= BACKLOG_BYTES
+        self.is_connected.load(Ordering::Relaxed) && !self.is_slow.load(Ordering::Relaxed)
+    }
+
+    /// Whether too much waits.
+    pub fn is_full(&self) -> bool {
+        self.out.lock().bytes() > BACKLOG_BYTES
     }
 
     /// Sends a stanza for a session there; false where too much waits.

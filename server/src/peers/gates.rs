@@ -195,11 +195,16 @@ impl Gates {
     /// Gives up what has waited for too long, and tries again what was refused. Who waits for the former.
     pub fn sweep(&mut self, view: &View, ways: &impl Ways) -> Vec<Waiter> {
         let now = Instant::now();
-        let is_late = |one: &Pending| match one.run == NOBODY && !one.is_repeated {
+        // Those that go first outlast all that they stand before.
+        let is_late = |number: u64, one: &Pending| match one.run == NOBODY && !one.is_repeated {
+            _ if number < ORDINARY => one.since + 2 * SENT_MAX < now,
             true => one.since + HELD_MAX < now,
             false => one.since + SENT_MAX < now,
         };
-        let late = self.pending.iter().filter(|(_, one)| is_late(one));
+        let late = self
+            .pending
+            .iter()
+            .filter(|(number, one)| is_late(**number, one));
         let late: Vec<u64> = late.map(|(number, _)| *number).collect();
         let late = late.into_iter();
         let waiters = late.filter_map(|number| self.end(number, view, ways));

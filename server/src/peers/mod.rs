@@ -146,6 +146,19 @@ pub async fn handled(answers: impl IntoIterator<Item = Answer>) {
     }
 }
 
+/// Who takes a slot when this run dies, and how that is reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Heir {
+    /// There is none.
+    Nobody,
+    /// Nothing can be sent to it now.
+    Unreached,
+    /// What is sent arrives, but nobody should wait for that.
+    Slow(Run),
+    /// It answers at once.
+    Prompt(Run),
+}
+
 /// The way to the mailboxes of another run.
 pub struct Mailboxes(Arc<Channel>);
 
@@ -335,7 +348,8 @@ impl Peers {
         answer
     }
 
-    /// The same for who waits a moment at most: after that the run is not prompt until it has answered anything.
+    /// The same for who waits a moment at most: after that the run is not prompt until it has answered anything. False
+    /// where it has refused.
     pub fn ask_promptly(&self, run: Run, parcel: &Parcel) -> impl Future<Output = bool> + use<> {
         let (answer, channel) = (self.ask_run(run, parcel), self.channel(run));
         async move {
@@ -343,16 +357,24 @@ impl Peers {
             if let Some(channel) = channel.filter(|_| reply.is_err()) {
                 channel.is_slow.store(true, Ordering::Relaxed);
             }
-            matches!(reply, Ok(Reply::Done))
+            matches!(reply, Ok(Reply::Done) | Err(_))
         }
     }
 
-    /// Who takes a slot when this run dies, and whether that one answers promptly.
-    pub fn heir(&self, slot: Slot) -> Option<(Run, bool)> {
-        let shared = self.0.as_ref()?;
-        let heir = shared.view.borrow().heir(slot);
-        let is_prompt = || shared.channel(heir).is_some_and(|way| way.is_prompt());
-        (heir != shared.own && heir != NOBODY).then(|| (heir, is_prompt()))
+    /// Who takes a slot when this run dies.
+    pub fn heir(&self, slot: Slot) -> Heir {
+        let Some(shared) = &self.0 else {
+            return Heir::Nobody;
+        };
+        let run = shared.view.borrow().heir(slot);
+        if run == shared.own || run == NOBODY {
+            return Heir::Nobody;
+        }
+        match shared.channel(run).filter(|channel| !channel.is_full()) {
+            Some(channel) if channel.is_prompt() => Heir::Prompt(run),
+            Some(_) => Heir::Slow(run),
+            None => Heir::Unreached,
+        }
     }
 
     /// Where slots of a dead run have come here so lately that parcels for them are still repeated: since when that run may have

@@ -116,7 +116,7 @@ impl Member {
         core.between.facts.forget_where(is_new);
         core.between.rosters.forget_all();
         core.extensions.avatars.forget_all();
-        parts.resends.suspect_all();
+        parts.resends.suspect_all(is_new);
         let mirrored = (core.between.mirrors).inherit(|run| !runs.contains(&run), slots);
         let mut mirrored: Vec<_> = mirrored.collect();
         let (mirrors, mut taken) = (mirrored.len(), Vec::new());

@@ -223,7 +223,7 @@ fn between_homes(found: &mut Found<'_>, value: Figure) {
             found.within(goal, &row, base, |row| row.server_us, bound);
         }
     }
-    found.at_most("KiB", homes::MIRROR, value, 1.0);
+    found.at_most("KiB", homes::crowds::MIRROR, value, 1.0);
     found.at_most("bytes", homes::crowds::RECORD, value, 250.0);
     for (members, of_anybody, within_homes) in homes::CARRY {
         for (is_within, bound) in [(false, of_anybody), (true, within_homes)] {

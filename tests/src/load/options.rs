@@ -79,9 +79,9 @@ pub enum Scenario {
     Files,
     /// Chat and idle connections at another member of a cluster than their home.
     Hop,
-    /// Chat, rooms and presence between homes, mirrors, and what more members carry. As root.
+    /// Chat, rooms and presence between homes, and what more members carry. As root.
     Homes,
-    /// A large room, a large roster, many offline messages and many session records on three members.
+    /// A large room, a large roster, many offline messages, mirrors and session records on three members.
     Crowds,
     /// The home of a cluster is killed, and its clients return.
     Death,

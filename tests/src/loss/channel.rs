@@ -195,6 +195,10 @@ impl Channel {
     /// requests for acknowledgements. False once the connection is broken.
     pub async fn listen(&mut self, time: Duration, mut stanza: impl FnMut(&[u8])) -> bool {
         let until = Instant::now() + time;
+        // What came with `<resumed/>` may be the last that comes.
+        if self.connection.drain(&mut stanza).is_err() {
+            return false;
+        }
         while self.lives() {
             let connection = &mut self.connection;
             let progress = std::future::poll_fn(|context| connection.poll_progress(context));

@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use tokio::time::Instant;
 
@@ -66,6 +66,8 @@ pub struct Place {
     pub repeated: Vec<Message>,
     /// By what it learned each time that it was outside, though its session lived.
     pub removed: Vec<String>,
+    /// What has happened to it, each with how much it had heard by then.
+    pub story: Vec<(usize, String)>,
     address: String,
     stage: Stage,
     /// The id of the last message heard.
@@ -90,7 +92,21 @@ impl Place {
         }
     }
 
+    fn happens(&mut self, what: &str) {
+        // Minutes and seconds, as the members' logs have them.
+        let ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() % 3_600_000;
+        let time = format!(
+            "{:02}:{:02}.{:03}",
+            ms / 60_000,
+            ms / 1_000 % 60,
+            ms % 1_000
+        );
+        self.story
+            .push((self.heard.len(), format!("{time} {what}")));
+    }
+
     fn enter(&mut self) -> String {
+        self.happens("enters");
         self.stage = Stage::Entering;
         self.later.clear();
         self.asked += 1;
@@ -102,6 +118,7 @@ impl Place {
 
     /// Asks the archive for the page behind what is known.
     fn read(&mut self) -> String {
+        self.happens("reads");
         self.stage = Stage::Reading;
         self.asked += 1;
         let after = self.last.as_ref();
@@ -142,6 +159,7 @@ impl Place {
             if is_failure {
                 self.stage = Stage::Outside;
             } else if contains(stanza, "complete='true'") {
+                self.happens("has read");
                 self.stage = Stage::Inside;
                 for (id, message) in std::mem::take(&mut self.later) {
                     self.note(id, message);
@@ -287,6 +305,12 @@ impl Occupant {
         again.append(&mut state.again);
         state.again = again;
         for place in &mut state.places {
+            let how = if channel.resumed {
+                "resumes"
+            } else {
+                "logs in"
+            };
+            place.happens(&format!("{how} at {}", channel.address));
             if !channel.resumed {
                 place.live.clear();
             }
@@ -298,7 +322,10 @@ impl Occupant {
 
     /// Until the stream ends, or it is done: then true.
     async fn talk(&self, state: &mut State, channel: &mut Channel) -> bool {
-        let cuts_at = Instant::now() + Duration::from_millis(500 + random(3_000));
+        // Who is in many rooms needs longer to get inside.
+        let stays =
+            Duration::from_millis(500 + random(3_000)) * state.places.len().div_ceil(4) as u32;
+        let cuts_at = Instant::now() + stays;
         while !self.is_late(state) {
             if self.is_done(state) {
                 return true;

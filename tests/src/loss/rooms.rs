@@ -206,8 +206,21 @@ fn judge_place(verdict: &mut Verdict, place: &Place, archive: &[Message]) {
     for message in twice.chain(&place.repeated) {
         verdict.repeated += verdict.find(format!("again to {at}: {message:?}"));
     }
-    for message in archive.iter().filter(|message| !heard.contains(message)) {
-        verdict.undelivered += verdict.find(format!("never to {at}: {message:?}"));
+    let missing = archive
+        .iter()
+        .enumerate()
+        .filter(|(_, message)| !heard.contains(message));
+    for (before, (number, message)) in missing.enumerate() {
+        let had = number - before;
+        let next = place.story.partition_point(|(heard, _)| *heard < had);
+        let around = place.story.iter().skip(next.saturating_sub(4)).take(9);
+        let story: Vec<_> = around
+            .map(|(heard, what)| format!("{what} after {heard}"))
+            .collect();
+        let story = story.join("\n        ");
+        verdict.undelivered += verdict.find(format!(
+            "never to {at} after {had}: {message:?}\n        {story}"
+        ));
     }
     for by in &place.removed {
         verdict.removed += verdict.find(format!("{at} was put outside: {by}"));

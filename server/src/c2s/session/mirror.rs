@@ -9,12 +9,12 @@ use tokio::time::Instant;
 
 use super::Session;
 use crate::c2s::saved::{self, Orphaned, Saved};
-use crate::peers::Parcel;
 use crate::peers::parcel::MirrorNews;
+use crate::peers::{Heir, Parcel};
 use crate::sessions::mailbox::Missed;
 use crate::slots::{NOBODY, Run, Slot};
 
-/// Between two looks whether an heir answers again.
+/// Between two looks whether an heir is reached again.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// What a session's mirror has been told.
@@ -107,7 +107,7 @@ impl Session {
         let is_confirmed = std::task::ready!(awaited.as_mut().poll(cx));
         (mirrored.awaited, mirrored.is_confirmed) = (None, true);
         if !is_confirmed {
-            // Its client does not wait for a member that hangs: it begins anew once that answers.
+            // Its heir has no such mirror.
             self.end_mirror();
             self.begin_mirror();
         }
@@ -121,9 +121,10 @@ impl Session {
         };
         let peers = &self.parts.sessions.peers;
         let named = peers.heir(mirrored.slot);
-        let heir = named
-            .filter(|(_, is_prompt)| *is_prompt)
-            .map_or(NOBODY, |(run, _)| run);
+        let heir = match named {
+            Heir::Prompt(run) | Heir::Slow(run) => run,
+            Heir::Nobody | Heir::Unreached => NOBODY,
+        };
         let is_whole = heir != mirrored.run;
         if is_whole {
             let before = std::mem::replace(&mut mirrored.run, heir);
@@ -134,8 +135,11 @@ impl Session {
             || mirrored.is_inactive != self.client_state.is_inactive()
             || (mirrored.sent, mirrored.acknowledged) != (sm.sent, sm.acknowledged)
             || mirrored.version != self.handle.version();
-        let is_due = writes && (!mirrored.is_confirmed || mirrored.handled != sm.handled);
-        if heir == NOBODY && named.is_some() {
+        // Its client does not wait for a member that hangs: that catches up, unless this home dies first.
+        let waits = writes && named == Heir::Prompt(heir);
+        let is_due =
+            writes && ((waits && !mirrored.is_confirmed) || mirrored.handled != sm.handled);
+        if named == Heir::Unreached {
             self.wake_at(Instant::now() + RETRY);
         }
         if heir == NOBODY || !(is_news || is_due) {
@@ -145,12 +149,12 @@ impl Session {
             return false;
         };
         let peers = &self.parts.sessions.peers;
-        if !writes {
+        if !waits {
             peers.tell_run(heir, &news);
         } else if let Some(mirrored) = self.mirrored.as_mut() {
             mirrored.awaited = Some(Box::pin(peers.ask_promptly(heir, &news)));
         }
-        writes
+        waits
     }
 
     fn mirror_news(&mut self, is_whole: bool) -> Option<MirrorNews> {

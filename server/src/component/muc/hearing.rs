@@ -167,7 +167,10 @@ impl Room {
         let notes = self.notes.kept.iter();
         // Nobody needs to hear that somebody went whom it never saw. Of one that has come back nobody knows whom it saw.
         let is_back = (own.clients.iter()).any(|one| one.handle.key == session && one.is_back);
-        let notes = notes.filter(|note| note.step > since && (note.since <= since || is_back));
+        let saw = |note: &Note| {
+            note.since <= since || (is_back && note.forms.open.from() != Some(&own.jid.to_jid()))
+        };
+        let notes = notes.filter(|note| note.step > since && saw(note));
         let all = self.occupants.iter().map(|(_, occupant)| occupant);
         let is_shown = |one: &&Occupant| one.jid == own.jid || self.config.broadcast.has(one.role);
         let changed = all.filter(|one| one.changed > since).filter(is_shown);

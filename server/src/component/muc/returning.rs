@@ -25,6 +25,8 @@ use crate::slots::Slots;
 const KEPT: Duration = Duration::from_secs(15);
 /// And up to twice this longer.
 const SLACK: Duration = Duration::from_secs(1);
+/// For so long after a room has a new home, a session whose word was held up on the way is let in again.
+const LATEST: Duration = Duration::from_secs(120);
 
 impl Room {
     /// A session is inside by this address, and has heard up to this position. `may_be_unknown`: it may be right though the
@@ -67,7 +69,7 @@ impl Room {
         out
     }
 
-    /// It came in just before the room's home died, which had not stored that yet. False where it has no place any more.
+    /// It came in just before the room's home died, which had not stored that yet; or it was given up. False where it has no place any more.
     fn admit_unknown(
         &mut self,
         session: &Arc<SessionHandle>,
@@ -108,7 +110,7 @@ impl Task {
         }
         self.visitors_changed();
         // Later it was put outside while it had no home.
-        let may_be_unknown = self.loaded_at.elapsed() < KEPT
+        let may_be_unknown = self.loaded_at.elapsed() < LATEST
             && self
                 .shared
                 .banned(&session.bare, self.jid.domain())

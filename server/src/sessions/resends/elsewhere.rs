@@ -40,7 +40,8 @@ struct Doubt {
     /// Whether there are several streams: then what one brings may come by another too. What one stream alone brings twice, its
     /// sender has said twice.
     is_shared: bool,
-    windows: HashMap<(BareJid, AccountId), Window, RandomState>,
+    /// By sender and addressee, with the addressee's name.
+    windows: HashMap<(BareJid, AccountId), (BareJid, Window), RandomState>,
 }
 
 impl Doubt {
@@ -228,10 +229,10 @@ impl Doubts {
         true
     }
 
-    /// What was read for such doubts may lack what other homes have stored since.
-    pub fn forget_told(&self) {
+    /// What was read for such doubts may lack what other homes have stored for these accounts since.
+    pub fn forget_told(&self, is_new: impl Fn(&str) -> bool) {
         for told in self.state.lock().told.values_mut() {
-            told.doubt.windows.clear();
+            told.doubt.windows.retain(|_, (to, _)| !is_new(to.as_str()));
         }
     }
 
@@ -251,7 +252,7 @@ impl Doubts {
             drop(state);
             return then(Seen::New);
         };
-        let Some(window) = doubt.windows.get_mut(&(from.bare(), account)) else {
+        let Some((_, window)) = doubt.windows.get_mut(&(from.bare(), account)) else {
             return then(Seen::Unknown);
         };
         let key = (doubt.is_shared || !window.is_empty()).then(|| arrived(stanza));
@@ -301,8 +302,11 @@ impl Doubts {
             if doubt.windows.len() >= WINDOWS_MAX {
                 doubt.windows.clear();
             }
-            let window = doubt.windows.entry((from.bare(), account)).or_default();
-            window.extend(had);
+            let window = doubt.windows.entry((from.bare(), account));
+            window
+                .or_insert_with(|| (to.bare(), Window::default()))
+                .1
+                .extend(had);
         }
         Ok(())
     }

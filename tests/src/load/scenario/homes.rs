@@ -8,10 +8,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
-use tokio::task::JoinSet;
 
 use super::chat::{Chat, Pace};
-use super::idle::pump;
 use super::{Run, failed, fanout, presence, room};
 use crate::load::client::Wishes;
 use crate::load::connection::Connection;
@@ -22,12 +20,12 @@ use crate::load::shares::Shares;
 
 /// Who the baseline's clients are.
 pub const ONE_HOME: &str = "one home";
-/// The row of what the mirror of an idle session takes.
-pub const MIRROR: &str = "memory per mirror of an idle session";
 /// Members that are limited, and how many times the messages of one they should carry: of anybody, and within homes.
 pub const CARRY: [(u8, f64, f64); 2] = [(3, 1.7, 2.7), (6, 3.0, 5.0)];
 /// Of one core, for each of them.
 const SHARE: f64 = 0.08;
+/// Pairs that chat, for each of them: so each has as much waiting as one alone.
+const PAIRS: usize = 36;
 /// Messages that a pair of theirs has under way.
 const WINDOW: u32 = 8;
 /// Occupants of the room.
@@ -57,17 +55,10 @@ pub fn carried(members: u8, within_homes: bool) -> String {
 
 /// Without mirrors and with them; then members that are limited.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
-    let mut idle = Vec::new();
     for mirrors in [false, true] {
-        match costs(run, mirrors).await {
-            Ok(kib) => idle.push(kib),
-            Err(error) => failed("homes", "eider", &error),
+        if let Err(error) = costs(run, mirrors).await {
+            failed("homes", "eider", &error);
         }
-    }
-    if let [without, with] = idle[..] {
-        let row = Row::new(MIRROR, "eider").value(with - without, "KiB");
-        run.report
-            .add(row.note(format!("a session without one: {without:.1}")));
     }
     for members in [1, CARRY[0].0, CARRY[1].0] {
         if let Err(error) = carry(run, members).await {
@@ -189,15 +180,14 @@ fn connections(clients: Vec<(String, Connection)>) -> Vec<Connection> {
         .collect()
 }
 
-/// Adds the rows of messages, a room and presence; what an idle session takes, in KiB.
-async fn costs(run: &mut Run<'_>, mirrors: bool) -> Result<f64> {
-    let (people, idle) = (2 * run.options.pairs as usize, run.options.idle_clients);
+/// Adds the rows of messages, a room and presence.
+async fn costs(run: &mut Run<'_>, mirrors: bool) -> Result<()> {
+    let people = 2 * run.options.pairs as usize;
     let plan = Plan {
         archive: Archive::On,
-        ..Plan::accounts(idle * 5 / 4 + 8 * people as u32 + 8 * OCCUPANTS as u32)
+        ..Plan::accounts(8 * people as u32 + 8 * OCCUPANTS as u32)
     };
     let mut homes = Homes::start(run, &plan, 3, mirrors).await?;
-    let kib = idle_kib(run, &mut homes).await?;
     for pace in [Pace::Closed(run.options.window), Pace::Rate(1_000)] {
         let what = name(&format!("archived chat, {},", pace.name()), mirrors);
         for (who, together) in [(ONE_HOME, 2), ("eider", 1)] {
@@ -223,7 +213,7 @@ async fn costs(run: &mut Run<'_>, mirrors: bool) -> Result<f64> {
     let row = Row::new(name("presence delivery", mirrors), "eider");
     let row = status(run, (CONTACTS, mirrors), row).await?;
     run.report.add(row);
-    Ok(kib)
+    Ok(())
 }
 
 /// A delivery in a room; `step`: how far the home of each occupant is from that of the one before, beginning with the room's.
@@ -240,20 +230,6 @@ async fn in_room(
     let (clients, _) = room::enter(connections(clients), 0, &room::ROLES, OCCUPANTS as u32).await?;
     let row = Row::new(name("delivery in a room of 200", mirrors), who);
     homes.talk(run, clients, room::TALK, row).await
-}
-
-async fn idle_kib(run: &Run<'_>, homes: &mut Homes) -> Result<f64> {
-    let (mut pumps, count) = (JoinSet::new(), run.options.idle_clients as usize / 2);
-    let mut taken = Vec::new();
-    // The first half brings what is made once.
-    for _ in 0..2 {
-        for (_, connection) in homes.log_in(0..count).await? {
-            pumps.spawn(pump(connection));
-        }
-        tokio::time::sleep(Duration::from_secs(run.options.idle_seconds.into())).await;
-        taken.push(homes.members.resident_kib() as f64);
-    }
-    Ok((taken[1] - taken[0]) / count as f64)
 }
 
 /// One account tells its contacts, wherever they are.
@@ -274,10 +250,11 @@ async fn status(run: &Run<'_>, (contacts, mirrors): (u32, bool), row: Row) -> Re
 
 /// What so many members carry, each with a share of this machine.
 async fn carry(run: &mut Run<'_>, count: u8) -> Result<()> {
-    let (members, people) = (usize::from(count), 2 * 36);
+    let members = usize::from(count);
+    let people = 2 * PAIRS * members;
     let plan = Plan {
         archive: Archive::On,
-        ..Plan::accounts(600)
+        ..Plan::accounts(4 * people as u32)
     };
     let mut homes = Homes::start(run, &plan, count, false).await?;
     let _shares = Shares::limit(homes.members.processes(), SHARE)?;

@@ -1,11 +1,12 @@
-//! What is large, on three members: a room, a roster, messages to people who are offline, and session records.
+//! What is large, on three members: a room, a roster, messages to people who are offline, mirrors and session records.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use futures_util::future::try_join_all;
-use tokio::task::block_in_place;
+use tokio::task::{JoinSet, block_in_place};
 
+use super::super::idle::pump;
 use super::super::{Run, failed, room};
 use super::{Homes, connections, status};
 use crate::load::connection::Connection;
@@ -15,6 +16,8 @@ use crate::load::server::{Archive, HOST, Plan};
 use crate::load::stats::per_op_us;
 use crate::load::wire::attribute;
 
+/// The row of what the mirror of an idle session takes.
+pub const MIRROR: &str = "memory per mirror of an idle session";
 /// The row of what a session record takes at the member that has most of them.
 pub const RECORD: &str = "memory per session record, after a death";
 const RECORDS: u32 = 500_000;
@@ -34,6 +37,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
         large_room(run).await,
         status(run, (contacts, true), Row::new(name, "eider")).await,
         offline(run).await,
+        mirrors(run).await,
         records(run).await,
     ];
     for row in rows {
@@ -101,6 +105,33 @@ async fn write(mut sender: Connection, to: &[String]) -> Result<()> {
         ensure!(is_pong, "{}", String::from_utf8_lossy(&answer));
     }
     Ok(())
+}
+
+/// All sessions are at one member, so what the others grow by is their mirrors. The first half brings what is made once.
+async fn mirrors(run: &Run<'_>) -> Result<Row> {
+    let (mut pumps, half) = (JoinSet::new(), run.options.idle_clients as usize / 2);
+    let plan = Plan::accounts(run.options.idle_clients * 7 / 2);
+    let mut homes = Homes::start(run, &plan, 3, true).await?;
+    let mut taken = Vec::new();
+    for _ in 0..2 {
+        for connection in connections(homes.log_in(std::iter::repeat_n(0, half)).await?) {
+            pumps.spawn(pump(connection));
+        }
+        tokio::time::sleep(Duration::from_secs(run.options.idle_seconds.into())).await;
+        let all: Vec<u64> = homes
+            .members
+            .processes()
+            .map(process::resident_kib)
+            .collect();
+        taken.push([all[0], all[1..].iter().sum()]);
+    }
+    let each = |at: usize| (taken[1][at] as f64 - taken[0][at] as f64) / half as f64;
+    ensure!(
+        each(1) > 0.0,
+        "the heirs have not grown: too few idle clients"
+    );
+    let note = format!("the session itself takes {:.1}", each(0));
+    Ok(Row::new(MIRROR, "eider").value(each(1), "KiB").note(note))
 }
 
 /// Records lie in the database. An heir holds those of the dead, until their clients have had their time to come back.
