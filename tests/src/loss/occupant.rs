@@ -225,6 +225,8 @@ struct State {
     heard_at: Instant,
     /// Set once all has been said.
     leaves_at: Option<Instant>,
+    /// Whether it has cut its last stream before it had an answer on that.
+    has_cut_early: bool,
 }
 
 impl State {
@@ -251,6 +253,7 @@ impl Occupant {
             turn: 0,
             heard_at: Instant::now(),
             leaves_at: None,
+            has_cut_early: false,
         };
         let (mut old, mut broke): (Option<Management>, Option<Instant>) = (None, None);
         while !self.is_late(&mut state) {
@@ -325,14 +328,19 @@ impl Occupant {
         // Who is in many rooms needs longer to get inside.
         let stays =
             Duration::from_millis(500 + random(3_000)) * state.places.len().div_ceil(4) as u32;
-        let cuts_at = Instant::now() + stays;
+        let began = Instant::now();
         while !self.is_late(state) {
             if self.is_done(state) {
                 return true;
             }
             let is_said = self.leave.load(Ordering::Relaxed);
-            if self.flaps && !is_said && Instant::now() > cuts_at {
-                return false;
+            if self.flaps && !is_said && began.elapsed() > stays {
+                let has_talked = self.record.talks_since(self.account, began.into_std());
+                // On a busy machine it would else never get inside.
+                if has_talked || !state.has_cut_early {
+                    state.has_cut_early = !has_talked;
+                    return false;
+                }
             }
             self.say(state, &mut channel.connection);
             if channel.connection.flush().await.is_err() {
