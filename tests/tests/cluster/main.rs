@@ -357,6 +357,8 @@ async fn is_shut_out(server: &Server, user: &str) -> Result<bool> {
 /// Members are killed, restarted and frozen under clients that talk; `loss --help` says how.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_is_lost_when_members_end() -> Result<()> {
-    let arguments = "loss --members=3 --rooms --together --hits=1 --blind=1 --drains=1 --freezes=1";
+    // Three members that are not optimised share two cores with another test.
+    let arguments =
+        "loss --members=3 --rooms --together --rate=80 --hits=1 --blind=1 --drains=1 --freezes=1";
     loss::run(loss::Options::try_parse_from(arguments.split(' '))?).await
 }

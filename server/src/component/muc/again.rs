@@ -27,10 +27,18 @@ const CLIENTS_MAX: usize = 1_000;
 /// A message that somebody has said.
 pub struct Earlier {
     at: Timestamp,
+    /// Its id and origin-id.
+    names: Names,
     /// As it came from its client.
     sent: Stanza,
     /// As everybody got it.
     told: Stanza,
+}
+
+type Names = [Option<String>; 2];
+
+fn names(stanza: &Stanza) -> Names {
+    [stanza.id().map(Into::into), stanza_id::origin_id(stanza)]
 }
 
 /// A client, and since when it may say something again: somebody of another server stays who it is, however often its stream
@@ -58,16 +66,26 @@ impl Task {
             self.earlier.insert(session, earlier);
         }
         let earlier = self.earlier.entry(session).or_default();
-        let origin = stanza_id::origin_id(&ask.stanza);
+        let names = names(&ask.stanza);
+        let origin = &names[1];
+        // Most are new, and to compare payloads takes long.
+        let is_named_alike = |one: &Earlier| {
+            names
+                .iter()
+                .zip(&one.names)
+                .any(|(new, old)| new.is_some() && new == old)
+        };
         // Of what was taken back since then only its name is left.
         let is_retracted = |one: &Earlier| {
             one.told.has("retracted", ns::RETRACTION)
                 && origin.is_some()
-                && stanza_id::origin_id(&one.told) == origin
+                && stanza_id::origin_id(&one.told) == *origin
         };
         let is_it =
             |one: &Earlier| is_again(&ask.stanza, &one.sent, one.at, failed) || is_retracted(one);
-        let found = earlier.iter().position(is_it);
+        let found = earlier
+            .iter()
+            .position(|one| is_named_alike(one) && is_it(one));
         Ok(found.map(|at| earlier.swap_remove(at).told))
     }
 
@@ -94,10 +112,16 @@ impl Task {
             let from = Jid::parse(&format!("{}/{resource}", row.peer)).ok()?;
             let stored = Stanza::parse_stored(row.bytes.clone()).ok()?;
             let sent = stored.rewrite().strip(&is_the_rooms);
+            let (sent, told) = (
+                sent.from(from).to(self.jid.to_jid()).build(),
+                room.told_later(row)?,
+            );
+            let [id, origin] = names(&sent);
             Some(Earlier {
                 at: row.at,
-                sent: sent.from(from).to(self.jid.to_jid()).build(),
-                told: room.told_later(row)?,
+                names: [id, origin.or_else(|| stanza_id::origin_id(&told))],
+                sent,
+                told,
             })
         });
         Ok(earlier.collect())
