@@ -22,7 +22,7 @@ pub enum Standing {
 }
 
 /// A run that lives.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Living {
     pub member: u64,
     pub standing: Standing,
@@ -30,7 +30,7 @@ pub struct Living {
 }
 
 /// What a member sees at one moment.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sight {
     /// Of the newest change of the table or the keeper.
     pub revision: u64,
@@ -63,42 +63,18 @@ impl Sight {
         }
     }
 
-    /// Runs that may have a slot, the first choice first; `but` is none of them. Who takes its share comes before who waits,
-    /// and then the highest hash of slot and member: a new member takes its part from all, and nothing else moves.
-    pub fn order(&self, slot: Slot, but: Run) -> Vec<Run> {
+    /// Runs that may have slots.
+    pub fn choice(&self) -> Choice<'_> {
         let may = |(run, one): &(&Run, &Living)| {
             let is_willing = matches!(one.standing, Standing::Waits | Standing::Takes);
-            is_willing && **run != but && !self.table.leaving.contains(run)
+            is_willing && !self.table.leaving.contains(run)
         };
-        let pinned = self.table.pins.get(&slot).map(|(member, _)| *member);
-        let rank = |(run, one): (&Run, &Living)| {
-            let hash = mixed(one.member ^ mixed(slot.index() as u64 + 1));
-            let takes = one.standing == Standing::Takes;
-            (pinned == Some(one.member), takes, hash, *run)
-        };
-        let ranks: BTreeSet<_> = self.living.iter().filter(may).map(rank).collect();
-        ranks.into_iter().rev().map(|rank| rank.3).collect()
-    }
-
-    /// What the table should say of a slot whose home lives.
-    pub fn wanted(&self, slot: Slot) -> Run {
-        if !self.is_spread() {
-            return KEEPERS;
-        }
-        let (home, first) = (self.home(slot), self.order(slot, NOBODY).first().copied());
-        let is_pinned = self.table.pins.contains_key(&slot);
-        let takes = |run: &Run| self.living[run].standing == Standing::Takes;
-        let moves = |run: &Run| takes(run) || is_pinned || self.table.leaving.contains(&home);
-        first.filter(moves).unwrap_or(self.table.entry(slot))
-    }
-
-    /// Who takes a slot when its home dies.
-    fn heir(&self, slot: Slot, next_keeper: Run) -> Run {
-        let home = self.table.entry(slot);
-        match (home == KEEPERS, self.is_spread()) {
-            (true, _) => next_keeper,
-            (false, true) => self.order(slot, home).first().copied().unwrap_or(NOBODY),
-            (false, false) => self.keeper,
+        let willing = self.living.iter().filter(may);
+        let willing = willing.map(|(run, one)| (*run, one.member, one.standing == Standing::Takes));
+        Choice {
+            sight: self,
+            is_spread: self.is_spread(),
+            willing: willing.collect(),
         }
     }
 
@@ -110,11 +86,75 @@ impl Sight {
         let next = next.map_or(NOBODY, |(run, _)| *run);
         let knows = |one: &Living| !matches!(one.standing, Standing::Unknown | Standing::Older);
         let runs = self.living.iter().filter(|(_, one)| knows(one));
+        let choice = self.choice();
         View {
             revision: self.revision,
             homes: Slot::all().map(|slot| self.home(slot)).collect(),
-            heirs: Slot::all().map(|slot| self.heir(slot, next)).collect(),
+            heirs: Slot::all().map(|slot| choice.heir(slot, next)).collect(),
             runs: runs.map(|(run, _)| *run).chain([own]).collect(),
+        }
+    }
+}
+
+/// Whom each slot is given to, by one sight.
+pub struct Choice<'a> {
+    sight: &'a Sight,
+    is_spread: bool,
+    /// Each with its member, and whether it takes its share.
+    willing: Vec<(Run, u64, bool)>,
+}
+
+/// A run for a slot; the highest is the first choice. Who takes its share comes before who waits, and then the highest hash of
+/// slot and member: a new member takes its part from all, and nothing else moves.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    is_pinned: bool,
+    takes: bool,
+    hash: u64,
+    run: Run,
+}
+
+impl Choice<'_> {
+    fn ranks(&self, slot: Slot, but: Run) -> impl Iterator<Item = Rank> {
+        let pinned = self.sight.table.pins.get(&slot).map(|(member, _)| *member);
+        let of_slot = mixed(slot.index() as u64 + 1);
+        let others = self.willing.iter().filter(move |(run, ..)| *run != but);
+        others.map(move |&(run, member, takes)| Rank {
+            is_pinned: pinned == Some(member),
+            takes,
+            hash: mixed(member ^ of_slot),
+            run,
+        })
+    }
+
+    /// Runs that may have a slot, the first choice first; `but` is none of them.
+    pub fn order(&self, slot: Slot, but: Run) -> Vec<Run> {
+        let ranks: BTreeSet<Rank> = self.ranks(slot, but).collect();
+        ranks.into_iter().rev().map(|rank| rank.run).collect()
+    }
+
+    /// What the table should say of a slot whose home lives.
+    pub fn wanted(&self, slot: Slot) -> Run {
+        if !self.is_spread {
+            return KEEPERS;
+        }
+        let table = &self.sight.table;
+        let moves = |first: &Rank| {
+            first.takes
+                || table.pins.contains_key(&slot)
+                || table.leaving.contains(&self.sight.home(slot))
+        };
+        let first = self.ranks(slot, NOBODY).max().filter(moves);
+        first.map_or(table.entry(slot), |first| first.run)
+    }
+
+    /// Who takes a slot when its home dies.
+    fn heir(&self, slot: Slot, next_keeper: Run) -> Run {
+        let home = self.sight.table.entry(slot);
+        match (home == KEEPERS, self.is_spread) {
+            (true, _) => next_keeper,
+            (false, true) => self.ranks(slot, home).max().map_or(NOBODY, |one| one.run),
+            (false, false) => self.sight.keeper,
         }
     }
 }
@@ -140,7 +180,9 @@ mod tests {
             keeper: 1,
             living: living.collect(),
         };
-        sight.table.homes = Slot::of_names().map(|slot| sight.wanted(slot)).collect();
+        sight.table.homes = Slot::of_names()
+            .map(|slot| sight.choice().wanted(slot))
+            .collect();
         sight
     }
 
@@ -176,7 +218,7 @@ mod tests {
         let mut sight = settled(&[Standing::Takes; 3]);
         let oldest = sight.living.get_mut(&1).expect("it lives");
         oldest.standing = Standing::Older;
-        assert!(Slot::of_names().all(|slot| sight.wanted(slot) == KEEPERS));
+        assert!(Slot::of_names().all(|slot| sight.choice().wanted(slot) == KEEPERS));
         sight.living.retain(|run, _| *run == 1);
         assert!(Slot::all().all(|slot| sight.home(slot) == 1));
     }
@@ -187,9 +229,9 @@ mod tests {
         assert!(Slot::of_names().all(|slot| sight.home(slot) == 1));
         let hot = Slot::of(1, "hot@example.org");
         sight.table.pins.insert(hot, (mixed(2), String::new()));
-        let moved = Slot::of_names().filter(|slot| sight.wanted(*slot) == 2);
+        let moved = Slot::of_names().filter(|slot| sight.choice().wanted(*slot) == 2);
         assert_eq!(moved.collect::<Vec<_>>(), [hot]);
         sight.table.leaving.insert(1);
-        assert!(Slot::of_names().all(|slot| sight.wanted(slot) == 2));
+        assert!(Slot::of_names().all(|slot| sight.choice().wanted(slot) == 2));
     }
 }

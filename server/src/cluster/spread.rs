@@ -50,6 +50,16 @@ struct Own {
     /// Served here, or being given away.
     served: Slots,
     view: View,
+    /// What that view was made of.
+    seen: Option<Sight>,
+}
+
+/// What only one has who gives slots away.
+struct Giving {
+    /// How long the next ones may take to come to rest.
+    patience: Duration,
+    /// By this sight there is nothing to give.
+    settled: Option<Sight>,
 }
 
 /// See the module's documentation.
@@ -58,13 +68,14 @@ pub struct Spread {
     serving: Arc<dyn Serving>,
     run: Run,
     own: tokio::sync::Mutex<Own>,
-    /// Held while slots are given away: how long the next ones may take to come to rest.
-    giving: tokio::sync::Mutex<Duration>,
+    giving: tokio::sync::Mutex<Giving>,
+    /// The table as it was read last.
+    table: Mutex<(Table, Revision)>,
     /// The last that was seen. Every keeper before it is fenced.
     keepers: Mutex<Vec<Run>>,
     /// Since when each dead run has been seen to have slots.
     free: Mutex<BTreeMap<Run, Instant>>,
-    /// The heir of each slot when its home was last seen alive: that has the mirrors.
+    /// The heir of each slot when its home was last heard: that has the mirrors.
     heirs: Mutex<Vec<Run>>,
     /// For who follows the table, and for who gives away.
     news: [Notify; 2],
@@ -78,7 +89,11 @@ impl Spread {
             homes,
             serving: serving.clone(),
             own: tokio::sync::Mutex::default(),
-            giving: tokio::sync::Mutex::new(REST[0]),
+            giving: tokio::sync::Mutex::new(Giving {
+                patience: REST[0],
+                settled: None,
+            }),
+            table: Mutex::new((Table::default(), Revision(0))),
             keepers: Mutex::default(),
             free: Mutex::default(),
             heirs: Mutex::new(View::default().heirs),
@@ -101,9 +116,12 @@ impl Spread {
                 break (found, record, up);
             }
         };
-        let (table, revision) = match found {
-            Some(found) => (Table::decode(&found.value)?, found.revision),
-            None => (Table::default(), Revision(0)),
+        let (table, revision) = {
+            let mut known = self.table.lock();
+            if let Some(found) = found.filter(|found| found.revision != known.1) {
+                *known = (Table::decode(&found.value)?, found.revision);
+            }
+            known.clone()
         };
         let mut keepers = self.keepers.lock();
         if let Some(now) = record.0.filter(|now| keepers.last() != Some(&now.run.0)) {
@@ -183,7 +201,9 @@ impl Spread {
             return;
         };
         let (mut up, mut place) = (self.homes.up.subscribe(), self.homes.place.subscribe());
+        let mut links = self.homes.links.subscribe();
         loop {
+            links.mark_unchanged();
             up.mark_unchanged();
             place.mark_unchanged();
             self.look().await;
@@ -195,6 +215,7 @@ impl Spread {
                 () = self.news[0].notified() => continue,
                 _ = up.changed() => continue,
                 _ = place.changed() => continue,
+                _ = links.changed() => continue,
                 () = sleep(TURN) => continue,
             };
             match event {
@@ -219,14 +240,15 @@ impl Spread {
         if sight.keeper == self.run && !matches!(*self.homes.place.borrow(), Place::Here) {
             return;
         }
+        if own.seen.as_ref() == Some(&sight) {
+            return self.note_heirs(&own.view);
+        }
         let mut view = sight.view(self.run);
         // What a member says of itself may be missing for a moment: only death ends a channel.
         let known = own.view.runs.iter();
         view.runs
             .extend(known.filter(|run| sight.living.contains_key(run)));
-        for slot in Slot::all().filter(|slot| view.home(*slot) != NOBODY) {
-            self.heirs.lock()[slot.index()] = view.heir(slot);
-        }
+        self.note_heirs(&view);
         let is_new = |slot: &Slot| view.home(*slot) == self.run && !own.served.contains(slot);
         let mut opened: Slots = Slot::all().filter(is_new).collect();
         if !opened.is_empty() {
@@ -240,6 +262,19 @@ impl Spread {
             self.serving.clone().follow(view.clone(), opened).await;
             own.view = view;
         }
+        own.seen = Some(sight);
+    }
+
+    /// Only of homes that are heard: one that has just died counts as living for a while, and moves no mirror any more.
+    fn note_heirs(&self, view: &View) {
+        let links = self.homes.links();
+        let heard: Vec<Run> = links.iter().map(|link| link.peer.0).collect();
+        let mut known = self.heirs.lock();
+        for ((known, home), heir) in known.iter_mut().zip(&view.homes).zip(&view.heirs) {
+            if *home == self.run || heard.contains(home) {
+                *known = *heir;
+            }
+        }
     }
 
     /// Takes the slots of runs that have ended.
@@ -249,7 +284,7 @@ impl Spread {
             links.mark_unchanged();
             let mut pause = TURN;
             if let Some(sight) = self.sight().filter(|_| !self.homes.is_leaving()) {
-                let homes: BTreeSet<Run> = sight.table.homes.iter().copied().collect();
+                let homes = sight.table.runs();
                 self.free.lock().retain(|run, _| homes.contains(run));
                 for run in homes {
                     let is_doubtful =
@@ -321,9 +356,10 @@ impl Spread {
     /// the same member, which may be back at once.
     fn due(&self, sight: &Sight, run: Run, turns: usize) -> Slots {
         let heirs = self.heirs.lock();
-        let has_survivors = (sight.table.homes.iter()).any(|home| sight.living.contains_key(home));
+        let has_survivors = (sight.table.runs().iter()).any(|home| sight.living.contains_key(home));
+        let choice = sight.choice();
         let is_due = |slot: &Slot| {
-            let (heir, order) = (heirs[slot.index()], sight.order(*slot, run));
+            let (heir, order) = (heirs[slot.index()], choice.order(*slot, run));
             let waits = if (heir == NOBODY && has_survivors) || order.contains(&heir) {
                 HEIRS_TURNS
             } else {
@@ -371,14 +407,17 @@ impl Spread {
 
     /// Gives some slots to who should have them; whether that went well. `None`: there are none.
     async fn give(&self) -> Option<bool> {
-        let mut patience = self.giving.lock().await;
-        let sight = self.sight()?;
-        let (stay, go) = self.misplaced(&sight, &self.own.lock().await.served);
+        let Giving { patience, settled } = &mut *self.giving.lock().await;
+        let sight = self
+            .sight()
+            .filter(|sight| settled.as_ref() != Some(sight))?;
+        let misplaced = self.misplaced(&sight);
+        *settled = misplaced.is_empty().then(|| sight.clone());
+        let (stay, go) = self.movable(&sight, misplaced, &self.own.lock().await.served);
         if !stay.is_empty() {
             // The keeper has them by name from now on, or no longer: nobody notices.
             return Some(self.hand(&stay, &Slots::new()).await);
         }
-        let go: Slots = go.into_iter().take(AT_ONCE).collect();
         if go.is_empty() {
             return None;
         }
@@ -388,6 +427,7 @@ impl Spread {
         // Also where they stay: by the new revision their gates open again.
         while !self.hand(&go, &closed).await {}
         own.served.retain(|slot| !go.contains(slot));
+        own.seen = None;
         drop(own);
         self.news[0].notify_one();
         let (slots, busy) = (closed.len(), go.len() - closed.len());
@@ -403,9 +443,9 @@ impl Spread {
         Some(!closed.is_empty())
     }
 
-    /// Who should serve a slot, where that can be reached.
-    fn target(&self, sight: &Sight, slot: Slot) -> Option<Run> {
-        let target = match sight.wanted(slot) {
+    /// Who serves a slot of which the table says this, where that can be reached.
+    fn target(&self, sight: &Sight, entry: Run) -> Option<Run> {
+        let target = match entry {
             KEEPERS => sight.keeper,
             run => run,
         };
@@ -414,13 +454,26 @@ impl Spread {
         (is_reached && !is_older).then_some(target)
     }
 
-    /// Slots served here of which the table should say something else: those that stay all the same, and those that go.
-    fn misplaced(&self, sight: &Sight, served: &Slots) -> (Slots, Slots) {
-        let own = Slot::of_names().filter(|slot| served.contains(slot));
-        let own = own.filter(|slot| sight.home(*slot) == self.run);
-        let wrong = own.filter(|slot| sight.wanted(*slot) != sight.table.entry(*slot));
-        let wrong = wrong.filter(|slot| self.target(sight, *slot).is_some());
-        wrong.partition(|slot| self.target(sight, *slot) == Some(self.run))
+    /// Slots of this run of which the table should say something else, with that.
+    fn misplaced(&self, sight: &Sight) -> Vec<(Slot, Run)> {
+        let choice = sight.choice();
+        let own = Slot::of_names().filter(|slot| sight.home(*slot) == self.run);
+        let wanted = own.map(|slot| (slot, choice.wanted(slot)));
+        let wrong = wanted.filter(|(slot, wanted)| *wanted != sight.table.entry(*slot));
+        wrong.collect()
+    }
+
+    /// Of these, the ones for which that can be done now: those that stay all the same, and those that go.
+    fn movable(&self, sight: &Sight, wanted: Vec<(Slot, Run)>, served: &Slots) -> (Slots, Slots) {
+        let (mut stay, mut go) = (Slots::new(), Slots::new());
+        for (slot, entry) in wanted.into_iter().filter(|(slot, _)| served.contains(slot)) {
+            match self.target(sight, entry) {
+                Some(target) if target == self.run => _ = stay.insert(slot),
+                Some(_) if go.len() < AT_ONCE => _ = go.insert(slot),
+                _ => {}
+            }
+        }
+        (stay, go)
     }
 
     /// Writes where slots of this run should be; false where that is not sure. Only those that are closed get another home.
@@ -429,14 +482,15 @@ impl Spread {
             sleep(RETRY).await;
             return false;
         };
-        let may_go = |slot: &&Slot| {
-            let target = self.target(&sight, **slot);
+        let may_go = |(slot, entry): &(Slot, Run)| {
+            let target = self.target(&sight, *entry);
             let is_allowed =
                 target.is_some_and(|target| closed.contains(slot) || target == self.run);
-            sight.home(**slot) == self.run && is_allowed
+            sight.home(*slot) == self.run && is_allowed
         };
-        let wanted = slots.iter().filter(may_go);
-        let wanted: Vec<_> = wanted.map(|slot| (*slot, sight.wanted(*slot))).collect();
+        let choice = sight.choice();
+        let wanted = slots.iter().map(|slot| (*slot, choice.wanted(*slot)));
+        let wanted: Vec<_> = wanted.filter(may_go).collect();
         for (slot, entry) in wanted {
             sight.table.homes[slot.index()] = entry;
         }

@@ -50,6 +50,17 @@ impl Table {
         (table.homes.len() == SLOTS).then_some(table)
     }
 
+    /// All that it names as homes.
+    pub fn runs(&self) -> Vec<Run> {
+        let mut runs = Vec::new();
+        for run in &self.homes {
+            if !runs.contains(run) {
+                runs.push(*run);
+            }
+        }
+        runs
+    }
+
     /// What it says of a slot.
     pub fn entry(&self, slot: Slot) -> Run {
         self.homes.get(slot.index()).copied().unwrap_or(KEEPERS)

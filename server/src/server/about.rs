@@ -75,11 +75,13 @@ pub fn of(store: &Store, member: MemberId) -> Option<About> {
 impl OwnRecord {
     async fn keep(mut self, stop: CancellationToken) {
         let (mut told, mut unheard) = (About::default(), BTreeSet::new());
+        let began = Instant::now();
         loop {
             let config = self.config.borrow_and_update().clone();
             let mut about = self.look(&config, told.clock).await;
-            // A way that is being made is missing for a moment.
-            let before = std::mem::replace(&mut unheard, self.unheard().unwrap_or_default());
+            // A way that is being made is missing for a moment, and at the start all are.
+            let missed = self.unheard().filter(|_| began.elapsed() >= LOOK / 2);
+            let before = std::mem::replace(&mut unheard, missed.unwrap_or_default());
             about.unheard = unheard.intersection(&before).cloned().collect();
             let waits = about.part.as_ref().is_some_and(|part| !part.takes);
             let settles = self.settled.saturating_duration_since(Instant::now());
