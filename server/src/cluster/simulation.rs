@@ -1,11 +1,11 @@
-//! Seeded simulation of who serves the accounts: several members with the real [`super::Homes`] and the real store, on a
+//! Seeded simulation of who serves the accounts: several members with the real [`super::Homes`], [`super::Spread`] and store, on a
 //! simulated network, with simulated disks and clocks, and a database that knows their runs. `raft-store/tests/README.md`
 //! says what these are and how one seed gives one run.
 //!
 //! `SEEDS=n FIRST=k SCENARIO=name cargo test -p eider --lib simulation` runs n seeds of each scenario, or of one.
 //!
-//! Checked whenever it happens: of two runs one alone can write to the accounts; who begins to serve is the one in the
-//! record; nobody is declared dead who lives and hears everybody. Once nothing is wrong, somebody serves soon, and stays.
+//! Checked whenever it happens: one run alone can write to a slot, and one alone is the keeper, which is the one in the
+//! record; nobody is declared dead who lives and hears everybody. Once nothing is wrong, all is served soon, and stays where it is.
 
 mod database;
 mod faults;
@@ -51,6 +51,9 @@ enum Plan {
     /// The database alone has trouble, for everybody: the accounts stay where they are. Holds that a home is given up only
     /// once it was unheard for long.
     Database,
+    /// One member after the other is killed while all else is well: its slots go to who has their mirrors. Holds that
+    /// the heirs of a home that is not heard stay who they were.
+    InTurn,
     /// Faults of these kinds, which may meet. Holds the mark, the compare-and-set, the look at the home's connections where
     /// its link is closed, and the read barrier before it is declared dead.
     Trouble(&'static [Fault]),
@@ -61,21 +64,24 @@ enum Plan {
 #[allow(dead_code)] // Read by people.
 struct Report {
     homes: usize,
+    opened: u64,
     writes: u64,
     steps: u64,
     longest: Duration,
 }
 
 macro_rules! scenarios {
-    ($($name:ident $seeds:literal $plan:expr;)*) => {$(
+    ($spreads:literal: $($name:ident $seeds:literal $plan:expr;)*) => {$(
         #[test]
         fn $name() {
-            seeds(stringify!($name), $seeds, $plan);
+            seeds(stringify!($name), $seeds, $plan, $spreads);
         }
     )*};
 }
 
+// The keeper has all slots.
 scenarios! {
+    false:
     deaths 3 Plan::Deaths;
     bug 2 Plan::Bug;
     rolling 4 Plan::Rolling;
@@ -86,12 +92,24 @@ scenarios! {
     random 8 Plan::Trouble(faults::ALL);
 }
 
-fn seeds(name: &str, count: u64, plan: Plan) {
+// Slots are spread. These hold the fence before a dead home's slots are taken, the compare-and-set of the table, and that
+// only slots go which are closed.
+scenarios! {
+    true:
+    spread_in_turn 3 Plan::InTurn;
+    spread_coming_and_going 3 Plan::Trouble(&[Fault::Stop, Fault::Kill, Fault::PowerCut]);
+    spread_freezes 3 Plan::Trouble(&[Fault::Freeze, Fault::Kill, Fault::NoDatabase]);
+    spread_cuts 3 Plan::Trouble(&[Fault::Isolate, Fault::CutOff, Fault::Apart, Fault::OneWay, Fault::Reset]);
+    spread_random 3 Plan::Trouble(faults::ALL);
+}
+
+fn seeds(name: &str, count: u64, plan: Plan, spreads: bool) {
     let command = "cargo test -p eider --lib simulation";
-    let reports = simulation::seeds(name, command, count, move |seed| one(seed, plan));
+    let reports = simulation::seeds(name, command, count, move |seed| one(seed, plan, spreads));
     let mut total = Report::default();
     for report in &reports {
         total.homes += report.homes;
+        total.opened += report.opened;
         total.writes += report.writes;
         total.steps += report.steps;
         total.longest = total.longest.max(report.longest);
@@ -99,14 +117,14 @@ fn seeds(name: &str, count: u64, plan: Plan) {
     println!("{name}: {} seeds, {total:?}", reports.len());
 }
 
-fn one(seed: u64, plan: Plan) -> Result<Report, Failure> {
+fn one(seed: u64, plan: Plan, spreads: bool) -> Result<Report, Failure> {
     let mut builder = tokio::runtime::Builder::new_current_thread();
     let runtime = builder.enable_time().start_paused(true).build();
-    simulation::alone(runtime.expect("a runtime"), run(seed, plan))
+    simulation::alone(runtime.expect("a runtime"), run(seed, plan, spreads))
 }
 
-async fn run(seed: u64, plan: Plan) -> Result<Report, Failure> {
-    let world = World::new(seed, [3, 3, 5][(seed % 3) as usize]);
+async fn run(seed: u64, plan: Plan, spreads: bool) -> Result<Report, Failure> {
+    let world = World::new(seed, [3, 3, 5][(seed % 3) as usize], spreads);
     (0..world.count()).for_each(|number| drop(tokio::spawn(world.clone().start(number))));
     settles(&world, FORMING).await;
     sleep(STEADY).await;
@@ -118,6 +136,7 @@ async fn run(seed: u64, plan: Plan) -> Result<Report, Failure> {
             world.clone().happens(Fault::Kill, home, time).await;
         }
         Plan::Rolling => stop_each(&world).await,
+        Plan::InTurn => kill_each(&world).await,
         Plan::Update => update_one(&world).await,
         Plan::Database => {
             use Fault::{DatabaseAway, DatabaseLate, DatabaseRestart};
@@ -131,14 +150,21 @@ async fn run(seed: u64, plan: Plan) -> Result<Report, Failure> {
     }
     let longest = settles(&world, SETTLING).await;
     let before = world.database.homes();
+    // Shares are nearly even before the last slots have moved.
+    sleep(if spreads { STAYS } else { Duration::ZERO }).await;
+    let opened = world.database.opened();
     sleep(STAYS).await;
     world.moved(&before, 0);
+    if world.database.opened() != opened || !world.agrees() {
+        world.trace.violated("slots do not come to rest".to_owned());
+    }
     world.end();
     let (steps, tail) = (world.trace.steps(), world.trace.tail());
     match world.trace.violation() {
         Some(what) => Err(Failure { what, steps, tail }),
         None => Ok(Report {
             homes: world.database.homes().len(),
+            opened,
             writes: world.database.writes(),
             steps,
             longest,
@@ -195,6 +221,19 @@ async fn stop_each(world: &World) {
         settles(world, SETTLING).await;
     }
     world.moved(&before, 2);
+}
+
+async fn kill_each(world: &World) {
+    for number in 0..world.count() {
+        sleep(Duration::from_millis(world.random.below(1_000))).await;
+        if let Some(process) = &world.processes()[number] {
+            world.database.expect_heirs(process.run, process.heirs());
+        }
+        let time = Duration::from_millis(world.random.below(3_000));
+        world.clone().happens(Fault::Kill, number, time).await;
+        settles(world, SETTLING).await;
+        sleep(ROLLING).await;
+    }
 }
 
 async fn update_one(world: &World) {

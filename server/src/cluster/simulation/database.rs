@@ -1,5 +1,5 @@
 //! The database, as far as it knows runs: who is connected, who was declared dead, whose writes it takes. It does what
-//! `storage/src/postgres/fence.rs` describes, each step late, and complains at once where two runs write to the accounts.
+//! `storage/src/postgres/fence.rs` describes, each step late, and complains at once where two runs write to the same.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,6 +10,8 @@ use parking_lot::Mutex;
 use raft_store::random::{Random, Seeded};
 use raft_store::simulation::Trace;
 use tokio::time::sleep;
+
+use crate::slots::{NOBODY, SLOTS, Slots};
 
 /// A member, by its place in the world.
 pub type Number = usize;
@@ -44,6 +46,12 @@ struct State {
     /// Runs that have begun to serve the accounts, the last one now.
     homes: Vec<u64>,
     writes: u64,
+    /// Who may write to each slot: it has opened that, and not closed it.
+    holders: Vec<u64>,
+    /// How often slots were opened.
+    opened: u64,
+    /// Of some runs: who has the mirrors of each slot.
+    heirs: BTreeMap<u64, Vec<u64>>,
     /// Nobody reaches it.
     away: bool,
     /// These members do not reach it.
@@ -52,12 +60,22 @@ struct State {
     late_ms: u64,
 }
 
+impl State {
+    fn can_write(&self, run: u64) -> bool {
+        let is_connected = self.connections.values().any(|(_, of)| *of == run);
+        is_connected || !self.dead.contains(&run)
+    }
+}
+
 impl Database {
     pub fn new(seed: u64, trace: Trace) -> Database {
         Database(Arc::new(Shared {
             random: Seeded::new(seed, "database"),
             trace,
-            state: Mutex::default(),
+            state: Mutex::new(State {
+                holders: vec![NOBODY; SLOTS + 1],
+                ..State::default()
+            }),
         }))
     }
 
@@ -95,25 +113,78 @@ impl Database {
         Ok(connection)
     }
 
-    /// What a home does first: from here on it alone may write to the accounts.
-    pub async fn claim(&self, from: Number, run: u64) -> Result<(), Error> {
+    /// Does something in one transaction of a run.
+    async fn at_once(
+        &self,
+        (from, run): (Number, u64),
+        work: impl FnOnce(&mut State),
+    ) -> Result<(), Error> {
         let connection = self.connect(from, run).await?;
         self.road(from).await?;
         let mut state = self.0.state.lock();
         if state.connections.remove(&connection).is_none() {
             return Err(Error::Unavailable("the connection was ended".into()));
         }
-        let mut before = state.homes.iter().filter(|home| **home != run);
-        let writes = |home: &u64| {
-            let connected = state.connections.values().any(|(_, run)| run == home);
-            connected || !state.dead.contains(home)
-        };
-        if let Some(home) = before.find(|home| writes(home)) {
-            let what = format!("run {run} begins while run {home} can still write");
-            self.0.trace.violated(what);
-        }
-        state.homes.push(run);
+        work(&mut state);
         Ok(())
+    }
+
+    /// What a keeper does first: from here on it alone may write to what the service has once.
+    pub async fn claim(&self, from: Number, run: u64) -> Result<(), Error> {
+        let claim = |state: &mut State| {
+            let mut before = state.homes.iter().filter(|home| **home != run);
+            if let Some(home) = before.find(|home| state.can_write(**home)) {
+                let what = format!("run {run} begins while run {home} can still write");
+                self.0.trace.violated(what);
+            }
+            state.homes.push(run);
+        };
+        self.at_once((from, run), claim).await
+    }
+
+    /// The same for the home of slots.
+    pub async fn open(&self, from: Number, run: u64, slots: &Slots) -> Result<(), Error> {
+        let open = |state: &mut State| {
+            for slot in slots {
+                let before = std::mem::replace(&mut state.holders[slot.index()], run);
+                if before != NOBODY && before != run && state.can_write(before) {
+                    let what = format!("run {run} opens {slot:?}, which run {before} still serves");
+                    return self.0.trace.violated(what);
+                }
+                let heir = state.heirs.get(&before).map(|heirs| heirs[slot.index()]);
+                if let Some(heir) = heir.filter(|heir| *heir != run) {
+                    let what = format!("run {run} takes {slot:?}, whose mirrors run {heir} has");
+                    return self.0.trace.violated(what);
+                }
+            }
+            state.opened += 1;
+        };
+        self.at_once((from, run), open).await
+    }
+
+    /// A run is about to die while all others are well: nobody but these may take its slots.
+    pub fn expect_heirs(&self, run: u64, heirs: Vec<u64>) {
+        self.0.state.lock().heirs.insert(run, heirs);
+    }
+
+    /// A run has written all of these slots.
+    pub fn close(&self, run: u64, slots: &Slots) {
+        let holders = &mut self.0.state.lock().holders;
+        for slot in slots {
+            if holders[slot.index()] == run {
+                holders[slot.index()] = NOBODY;
+            }
+        }
+    }
+
+    /// Who has each slot open.
+    pub fn holders(&self) -> Vec<u64> {
+        self.0.state.lock().holders.clone()
+    }
+
+    /// How often slots were opened.
+    pub fn opened(&self) -> u64 {
+        self.0.state.lock().opened
     }
 
     /// A transaction, which is there or not; of a home: one that writes to the accounts.

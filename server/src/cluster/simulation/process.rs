@@ -1,5 +1,6 @@
-//! A member's process: the store, [`Homes`], and of `server/member.rs` the order in which things begin and end.
+//! A member's process: the store, [`Homes`], [`Spread`], and of `server/member.rs` the order in which things begin and end.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -8,17 +9,19 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use eider_storage::{Error, Run};
 use futures_util::FutureExt;
+use parking_lot::Mutex;
 use raft_store::gate::Tasks;
 use raft_store::ids::MemberId;
 use raft_store::random::Random;
-use raft_store::{Parts, Settings, Store};
+use raft_store::{Expect, Parts, Settings, Store};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::database::Number;
 use super::world::World;
 use crate::cluster::homes::{Home, Homes, Runs};
-use crate::cluster::{End, Place, Version};
+use crate::cluster::{End, Place, Serving, Spread, Standing, Version};
+use crate::slots::{Slots, View};
 
 /// Connections that a process keeps to the database.
 const CONNECTIONS: usize = 2;
@@ -30,6 +33,15 @@ const PAUSE_MS: u64 = 200;
 const PING: Duration = Duration::from_secs(1);
 /// Longest time that sessions take to be saved.
 const DRAIN_MS: u64 = 1500;
+/// Longest time that slots take to come to rest, and one in how many times some of them do not.
+const REST_MS: u64 = 400;
+const BUSY: u64 = 8;
+/// `cluster.settle_seconds`.
+const SETTLE: Duration = Duration::from_secs(3);
+/// For giving slots away at the end.
+const GRACE: Duration = Duration::from_secs(5);
+/// What a member may say of itself, by number.
+const STANDINGS: [Standing; 3] = [Standing::Together, Standing::Waits, Standing::Takes];
 /// What may be waited for at the end.
 const LEADERSHIP: Duration = Duration::from_secs(5);
 
@@ -48,6 +60,7 @@ pub struct Process {
     begins: tokio::sync::Mutex<()>,
     /// It has saved all sessions, and writes nothing more.
     drained: AtomicBool,
+    view: Mutex<View>,
 }
 
 /// Lives until the process ends, by itself or not.
@@ -87,6 +100,7 @@ pub async fn live(
         serves: AtomicBool::new(false),
         begins: tokio::sync::Mutex::default(),
         drained: AtomicBool::new(false),
+        view: Mutex::default(),
     });
     process.world.runs(number, &process);
     for _ in 0..CONNECTIONS {
@@ -98,12 +112,14 @@ pub async fn live(
     };
     let homes = Homes::start(store.clone(), process.clone(), of_cluster, process.clone());
     let _ = process.homes.set(homes.clone());
+    Tasks::current().spawn(process.clone().say_standing(homes.clone()));
+    let spread = Spread::start(homes.clone(), process.clone());
     let lease = store.lease();
     tokio::select! {
         biased;
         _ = fatal.wait() => process.over("its store has failed"),
         () = lease.lost() => process.over("its lease is lost"),
-        () = stop.cancelled() => process.drain(&homes).await,
+        () = stop.cancelled() => process.drain(&homes, &spread).await,
     }
 }
 
@@ -118,6 +134,35 @@ impl Process {
             Place::Here => Some(self.run),
             Place::There(link) => Some(link.peer.0),
             Place::Nowhere => None,
+        }
+    }
+
+    /// Whether it takes these for the homes of all slots.
+    pub fn sees_homes(&self, homes: &[u64]) -> bool {
+        self.view.lock().homes == homes
+    }
+
+    /// Where it has its mirrors.
+    pub fn heirs(&self) -> Vec<u64> {
+        self.view.lock().heirs.clone()
+    }
+
+    /// As `server/about.rs` does, but at once.
+    async fn say_standing(self: Arc<Self>, homes: Arc<Homes>) {
+        let (settled, mut said) = (Instant::now() + SETTLE, None);
+        while let Ok(own) = self.store.status() {
+            let hears_all = homes
+                .live()
+                .is_some_and(|up| homes.links().len() + 1 >= up.len());
+            let takes = settled <= Instant::now() && hears_all;
+            let number = u8::from(self.world.spreads) * (1 + u8::from(takes));
+            if said != Some(number) {
+                let (key, value) = (key(own.member), Bytes::from(vec![number]));
+                let (run, deadline) = (own.incarnation, Instant::now() + LEADERSHIP);
+                let put = self.store.put_if(&key, value, Expect::Any, run, deadline);
+                said = put.await.ok().map(|_| number);
+            }
+            sleep(PING).await;
         }
     }
 
@@ -159,7 +204,8 @@ impl Process {
     }
 
     /// Gives the accounts away, if it has them, and ends.
-    async fn drain(&self, homes: &Homes) {
+    async fn drain(&self, homes: &Homes, spread: &Spread) {
+        spread.leave(GRACE).await;
         homes.leave().await;
         drop(self.begins.lock().await);
         if self.serves.load(Ordering::SeqCst) {
@@ -205,6 +251,59 @@ impl Home for Process {
 
     fn version(&self, member: MemberId) -> Version {
         Version::parse(&self.world.version(member).to_string())
+    }
+}
+
+fn key(member: MemberId) -> Vec<u8> {
+    format!("m/{member}").into_bytes()
+}
+
+#[async_trait]
+impl Serving for Process {
+    fn standing(&self, member: MemberId) -> Standing {
+        let found = self.store.get(&key(member)).ok().and_then(|got| got.0);
+        let said = found.filter(|found| !found.orphaned);
+        said.map_or(Standing::Unknown, |said| {
+            STANDINGS[usize::from(said.value[0])]
+        })
+    }
+
+    async fn open(self: Arc<Self>, slots: Slots, _: BTreeSet<u64>) -> bool {
+        let _begins = self.begins.lock().await;
+        let (world, number) = (&self.world, self.number);
+        while !self.drained.load(Ordering::SeqCst) {
+            match world.database.open(number, self.run, &slots).await {
+                Ok(()) => {
+                    let count = slots.len();
+                    world
+                        .trace
+                        .note(format_args!("{number} opens {count} slots"));
+                    return true;
+                }
+                Err(Error::Fenced) => self.end("the database says that it is dead"),
+                Err(_) if self.stop.is_cancelled() => break,
+                Err(_) => sleep(RETRY).await,
+            }
+        }
+        false
+    }
+
+    async fn follow(self: Arc<Self>, view: View, _: Slots) {
+        *self.view.lock() = view;
+    }
+
+    async fn close(self: Arc<Self>, mut slots: Slots, _: Duration) -> Slots {
+        let (world, number) = (&self.world, self.number);
+        sleep(Duration::from_millis(world.random.below(REST_MS))).await;
+        if world.random.below(BUSY) == 0 {
+            slots.retain(|slot| slot.index() % 3 != 0);
+        }
+        world.database.close(self.run, &slots);
+        let count = slots.len();
+        world
+            .trace
+            .note(format_args!("{number} closes {count} slots"));
+        slots
     }
 }
 

@@ -21,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::database::{Database, Number};
 use super::process::{self, Process};
 use crate::cluster::place::{KEY, Record, State};
+use crate::slots::SLOTS;
 
 /// Directory of a member on its own disk.
 const DIR: &str = "member";
@@ -65,6 +66,8 @@ pub struct Inner {
     members: Mutex<Vec<Member>>,
     /// The next home fails as it begins.
     pub has_bug: AtomicBool,
+    /// `cluster.spread`.
+    pub spreads: bool,
 }
 
 impl std::ops::Deref for World {
@@ -81,7 +84,7 @@ fn address(number: Number) -> String {
 
 impl World {
     /// Nobody runs yet. Needs a runtime around it.
-    pub fn new(seed: u64, members: usize) -> World {
+    pub fn new(seed: u64, members: usize, spreads: bool) -> World {
         let (trace, random) = (Trace::begin(), Seeded::new(seed, "world"));
         let network = Network::new(Arc::new(Seeded::new(seed, "net")));
         let late = [2, 20, 60][random.below(3) as usize];
@@ -110,6 +113,7 @@ impl World {
             random,
             network,
             has_bug: AtomicBool::new(false),
+            spreads,
         }))
     }
 
@@ -265,7 +269,7 @@ impl World {
     }
 
     /// Processes that are registered and not frozen, or `None` in place of any that is not.
-    fn processes(&self) -> Vec<Option<Arc<Process>>> {
+    pub fn processes(&self) -> Vec<Option<Arc<Process>>> {
         let members = self.members.lock();
         let running = members.iter().map(|member| member.running.as_ref());
         let process = running.map(|running| {
@@ -285,7 +289,7 @@ impl World {
             .position(|process| process.as_ref().is_some_and(serves))
     }
 
-    /// Whether everybody runs and sees the home that serves.
+    /// Whether everybody runs and sees the keeper, and the slots are where they belong.
     pub fn agrees(&self) -> bool {
         let last = self.database.homes().last().copied();
         let sees = |process: &Option<Arc<Process>>| {
@@ -293,7 +297,18 @@ impl World {
                 .as_ref()
                 .is_some_and(|process| process.sees() == last)
         };
-        self.home().is_some() && self.processes().iter().all(sees)
+        self.home().is_some() && self.processes().iter().all(sees) && self.has_spread()
+    }
+
+    /// Whether all know who has each slot open, and everybody has its share within 15 %.
+    fn has_spread(&self) -> bool {
+        let (holders, even) = (self.database.holders(), SLOTS / self.count());
+        let processes: Vec<_> = self.processes().into_iter().flatten().collect();
+        let share = |run| holders.iter().filter(|holder| **holder == run).count();
+        let is_even = |run| share(run).abs_diff(even) * 100 <= even * 15;
+        processes.iter().all(|one| one.sees_homes(&holders))
+            && processes.iter().map(|one| share(one.run)).sum::<usize>() == holders.len()
+            && (!self.spreads || processes.iter().all(|one| is_even(one.run)))
     }
 
     /// Waits until `holds`; how long that took, `None` where it was longer than `limit`.
