@@ -27,7 +27,8 @@ pub use self::likeness::{arrival_key, resend_key};
 
 use self::elsewhere::Doubts;
 use self::likeness::{Key, Likeness, Sent, is_comparable};
-use crate::sessions::resumable::{Lineage, Resumable};
+use crate::config::Config;
+use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
 
 /// Messages of an account that are remembered, newest first: of each some 50 bytes. Only who sends seven a second for
 /// hours has more, and none of the older ones is still unacknowledged then.
@@ -48,6 +49,17 @@ const SUSPECTS_MAX: usize = 100_000;
 /// Lost sessions remembered of one account.
 const LOST_SESSIONS_MAX: usize = 16;
 
+/// No more stanzas of one sender are begun and not handled.
+pub fn under_way(config: &Config) -> usize {
+    (config.limits.session_inbox_stanzas as usize).max(256)
+}
+
+/// No more are stored and not counted by its mirror: those, as many that the mirror is not told of yet, and a margin for
+/// what is on the way there. A session that has handled so many is also through with what its client had to send again.
+pub fn uncounted(config: &Config) -> usize {
+    4 * under_way(config)
+}
+
 /// What a session has to do about messages sent again.
 #[derive(Debug, Default)]
 pub enum Watch {
@@ -67,6 +79,14 @@ impl Watch {
             Watch::No => &[],
             Watch::Suspect(suspicion) => &suspicion.failed,
             Watch::Window(window) => &window.suspicion.failed,
+        }
+    }
+
+    /// Only the last so many messages of the session itself can come again.
+    pub fn narrow(&mut self, messages: usize) {
+        if let Watch::Suspect(suspicion) = self {
+            suspicion.failed.truncate(1);
+            suspicion.last = Some(messages);
         }
     }
 
@@ -123,6 +143,8 @@ pub struct Suspicion {
     failed: Lineage,
     /// Fixed when the session begins, however late its first message comes.
     until: Instant,
+    /// See [`Watch::narrow`].
+    last: Option<usize>,
 }
 
 impl Suspicion {
@@ -233,8 +255,12 @@ impl Suspects {
             }
             Some(_) => {}
         }
-        let until = now + WATCHED;
-        Watch::Suspect(Box::new(Suspicion { failed, until }))
+        let (until, last) = (now + WATCHED, None);
+        Watch::Suspect(Box::new(Suspicion {
+            failed,
+            until,
+            last,
+        }))
     }
 
     /// Whether a session ended and was not closed, as far as is known.
@@ -318,7 +344,7 @@ impl Resends {
         account: AccountId,
         mut suspicion: Suspicion,
     ) -> Result<Watch, eider_storage::Error> {
-        let mut sent = self.archived(account, &suspicion.failed).await?;
+        let mut sent = self.archived(account, &suspicion).await?;
         // They are few, and deleted by their age.
         let keys = self
             .storage
@@ -336,24 +362,29 @@ impl Resends {
     async fn archived(
         &self,
         account: AccountId,
-        failed: &[Resumable],
+        suspicion: &Suspicion,
     ) -> Result<Vec<Sent>, eider_storage::Error> {
         let mut sent = Vec::new();
         let Some((_, last)) = self.storage.archive_metadata(account).await?.last else {
             return Ok(sent);
         };
         let since = last.minus_seconds(REMEMBERED.as_secs());
+        let (failed, mut wanted) = (&suspicion.failed, suspicion.last.unwrap_or(usize::MAX));
+        let messages = wanted.min(PAGE_MESSAGES as usize) as u32;
         let (mut before, mut looked_at) = (Position(i64::MAX), 0);
-        while looked_at < REMEMBERED_MESSAGES {
+        while looked_at < REMEMBERED_MESSAGES && wanted > 0 {
             let page = self
                 .storage
-                .archive_recent_sent(account, before, PAGE_MESSAGES, PAGE_BYTES, since)
+                .archive_recent_sent(account, before, messages, PAGE_BYTES, since)
                 .await?;
             let Some(oldest) = page.last() else { break };
             before = oldest.pos;
             looked_at += page.len();
             sent.extend(page.into_iter().filter_map(|row| {
                 let stanza = Stanza::parse_stored(row.bytes).ok()?;
+                let jid = jid_digest(stanza.from()?.as_str());
+                let is_own = failed.first().is_some_and(|own| own.jid == jid);
+                wanted = wanted.saturating_sub(is_own.into());
                 Sent::stanza(&stanza, row.at, failed)
             }));
         }
@@ -388,7 +419,6 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::sessions::resumable::jid_digest;
 
     const NAMED: &str = "<message from='a@h/1' to='b@h' id='1'><body>x</body><origin-id xmlns='urn:xmpp:sid:0' id='o'/></message>";
 
@@ -411,6 +441,7 @@ mod tests {
         let suspicion = Suspicion {
             failed: failed[..].into(),
             until: Instant::now() + WATCHED,
+            last: None,
         };
         let mut window = Window::new(sent.into_iter().collect(), suspicion);
         assert!(!window.recognises(&stanza(&NAMED.replace("'b@h'", "'c@h'"))));

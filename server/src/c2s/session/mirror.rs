@@ -12,6 +12,7 @@ use crate::c2s::saved::{self, Orphaned, Saved};
 use crate::peers::parcel::MirrorNews;
 use crate::peers::{Heir, Parcel};
 use crate::sessions::mailbox::Missed;
+use crate::sessions::resends;
 use crate::slots::{NOBODY, Run, Slot};
 
 /// Between two looks whether an heir is reached again.
@@ -77,7 +78,12 @@ impl Session {
         };
         let (parts, now) = (&self.parts, crate::clock::timestamp());
         let lineage = parts.resumables.read(id);
-        *self.handle.resends.lock() = parts.resends.watch(account, lineage, Instant::now(), now);
+        let mut watch = parts.resends.watch(account, lineage, Instant::now(), now);
+        let uncounted = resends::uncounted(&parts.config.borrow());
+        if (self.sm.as_ref()).is_some_and(|sm| sm.handled as usize >= uncounted) {
+            watch.narrow(uncounted);
+        }
+        *self.handle.resends.lock() = watch;
         let (presence, events) = (orphaned.has_missed, false);
         parts
             .presence
@@ -134,6 +140,7 @@ impl Session {
         let is_news = is_whole
             || mirrored.is_inactive != self.client_state.is_inactive()
             || (mirrored.sent, mirrored.acknowledged) != (sm.sent, sm.acknowledged)
+            || sm.handled.wrapping_sub(mirrored.handled) as usize >= self.limits.inbox_stanzas
             || mirrored.version != self.handle.version();
         // Its client does not wait for a member that hangs: that catches up, unless this home dies first.
         let waits = writes && named == Heir::Prompt(heir);

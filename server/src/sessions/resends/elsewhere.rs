@@ -40,6 +40,8 @@ struct Doubt {
     /// Whether there are several streams: then what one brings may come by another too. What one stream alone brings twice, its
     /// sender has said twice.
     is_shared: bool,
+    /// Whether only what was under way between two homes is in doubt: that is the last which the addressee has of its sender.
+    is_of_homes: bool,
     /// By sender and addressee, with the addressee's name.
     windows: HashMap<(BareJid, AccountId), (BareJid, Window), RandomState>,
 }
@@ -50,6 +52,7 @@ impl Doubt {
             until: now + WATCHED,
             since: time.minus_seconds(REMEMBERED.as_secs()),
             is_shared: streams > 1,
+            is_of_homes: false,
             windows: HashMap::default(),
         }
     }
@@ -221,6 +224,8 @@ impl Doubts {
                 let (by, since) = (told.by, Timestamp(told.since));
                 let doubt = Doubt {
                     since,
+                    // Else it is the doubt of a stream with another server.
+                    is_of_homes: by != 0 || !told.failed.is_empty(),
                     ..Doubt::new(1, (now, since))
                 };
                 all.insert(from.clone(), Told { run, by, doubt });
@@ -278,7 +283,8 @@ impl Doubts {
         }
     }
 
-    /// Reads what the account at `to` has of `from`, once all that was on its way there is stored.
+    /// Reads what the account at `to` has of `from`, once all that was on its way there is stored. `under_way`: see
+    /// [`under_way`](super::under_way).
     ///
     /// # Errors
     /// Storage's.
@@ -287,12 +293,21 @@ impl Doubts {
         from: &Jid,
         to: &Jid,
         account: AccountId,
+        under_way: usize,
     ) -> Result<(), eider_storage::Error> {
-        let doubt = |state: &mut State| Some(state.doubt(from, to, Instant::now())?.since);
-        let Some(since) = doubt(&mut self.state.lock()) else {
+        let doubt = |state: &mut State| {
+            let doubt = state.doubt(from, to, Instant::now())?;
+            Some((doubt.since, doubt.is_of_homes))
+        };
+        let Some((since, is_of_homes)) = doubt(&mut self.state.lock()) else {
             return Ok(());
         };
-        let mut had = self.archived(from, account, since).await?;
+        let wanted = if is_of_homes {
+            under_way
+        } else {
+            WINDOW_MESSAGES
+        };
+        let mut had = self.archived(from, account, since, wanted).await?;
         let keys = (self.storage).archive_resend_keys(account, WINDOW_MESSAGES as u32, since);
         had.extend(keys.await?.iter().filter_map(stored_arrival));
         let mut state = self.state.lock();
@@ -316,6 +331,7 @@ impl Doubts {
         from: &Jid,
         account: AccountId,
         since: Timestamp,
+        wanted: usize,
     ) -> Result<Window, eider_storage::Error> {
         let theirs = ArchiveFilter {
             with: Some((from.bare_str().to_owned(), None)),
@@ -325,7 +341,7 @@ impl Doubts {
         let mut page = PageRequest {
             direction: Direction::Backward,
             anchor: None,
-            limit: PAGE_MESSAGES,
+            limit: PAGE_MESSAGES.min(wanted as u32),
             bytes_max: PAGE_BYTES,
             count_max: 0,
         };
@@ -336,7 +352,8 @@ impl Doubts {
             page.anchor = found.rows.first().map(|oldest| oldest.pos);
             let got = found.rows.into_iter().filter(|row| !row.flags.outgoing);
             keys.extend(got.filter_map(|row| arrived(&Stanza::parse_stored(row.bytes).ok()?)));
-            if found.complete || page.anchor.is_none() || looked_at >= WINDOW_MESSAGES {
+            let is_enough = keys.len() >= wanted || looked_at >= WINDOW_MESSAGES;
+            if found.complete || page.anchor.is_none() || is_enough {
                 return Ok(keys);
             }
         }
