@@ -1,5 +1,6 @@
 //! Client sessions: binding, stream management, client state, what is owed.
 
+pub mod anonymous;
 pub mod bind;
 pub mod catch_up;
 pub mod inbox;

@@ -99,28 +99,26 @@ pub struct Orphaned {
     pub has_missed: bool,
 }
 
-/// Writes a session down, with the bytes and stanzas its client has `sent` and the debts it has `left`; `None` where it has
-/// no account or cannot be resumed.
-pub fn save(
-    handle: &SessionHandle,
-    sm: &StreamManagement,
-    mechanism: &str,
-    sent: (u64, u64),
-    left: Vec<(i64, bool)>,
-    orphaned: Option<Orphaned>,
-) -> Option<SavedSession> {
-    let saved = Saved {
-        is_unsure: orphaned.is_some(),
-        has_missed: orphaned.is_some_and(|orphaned| orphaned.has_missed),
-        sent,
-        left,
-        queue: sm.unacknowledged().iter().map(delivery).collect(),
-        ..Saved::of(handle, sm, mechanism)
-    };
-    saved.stored(sm.id.clone()?, handle.account?)
-}
-
 impl Saved {
+    /// A session with the bytes and stanzas its client has `sent` and the debts it has `left`.
+    pub fn whole(
+        handle: &SessionHandle,
+        sm: &StreamManagement,
+        mechanism: &str,
+        sent: (u64, u64),
+        left: Vec<(i64, bool)>,
+        orphaned: Option<Orphaned>,
+    ) -> Saved {
+        Saved {
+            is_unsure: orphaned.is_some(),
+            has_missed: orphaned.is_some_and(|orphaned| orphaned.has_missed),
+            sent,
+            left,
+            queue: sm.unacknowledged().iter().map(delivery).collect(),
+            ..Saved::of(handle, sm, mechanism)
+        }
+    }
+
     /// A session without its queue.
     pub(super) fn of(handle: &SessionHandle, sm: &StreamManagement, mechanism: &str) -> Saved {
         let presence = handle.presence().zip(handle.priority());
@@ -163,21 +161,25 @@ impl Saved {
 }
 
 /// Reads a session back. `None` where it was not written by a version we know.
-pub fn restore(saved: &SavedSession, limit_bytes: usize) -> Option<Restored> {
-    let state: Saved = serde_json::from_slice(&saved.state).ok()?;
+pub fn restore(
+    (id, account): (&str, Option<AccountId>),
+    state: &[u8],
+    limit_bytes: usize,
+) -> Option<Restored> {
+    let state: Saved = serde_json::from_slice(state).ok()?;
     if state.version > VERSION {
         return None;
     }
     let full: FullJid = state.jid.parse().ok()?;
     let since = Timestamp(state.since_micros).to_system();
-    let handle = handle(&state, full, saved.account, since, limit_bytes)?;
+    let handle = handle(&state, full, account, since, limit_bytes)?;
     let mut queue = VecDeque::with_capacity(state.queue.len());
     for delivery in &state.queue {
         queue.push_back(restored_delivery(delivery)?);
     }
     let debts = queue.iter().filter_map(|delivery| delivery.debt).collect();
     let resume = Duration::from_secs(state.resume_seconds);
-    let id = saved.id.clone();
+    let id = id.to_owned();
     let sm = StreamManagement::restored(id, resume, state.handled, state.acknowledged, queue);
     let mechanism = Mechanism::from_name(&state.mechanism)?;
     let (sent, has_missed) = (sm.sent, state.has_missed);
@@ -196,11 +198,11 @@ pub fn restore(saved: &SavedSession, limit_bytes: usize) -> Option<Restored> {
 fn handle(
     state: &Saved,
     full: FullJid,
-    account: AccountId,
+    account: Option<AccountId>,
     since: SystemTime,
     limit_bytes: usize,
 ) -> Option<Arc<SessionHandle>> {
-    let handle = SessionHandle::new(full, Some(account), None, since, limit_bytes);
+    let handle = SessionHandle::new(full, account, None, since, limit_bytes);
     handle.set_carbons(state.carbons);
     if state.interested {
         handle.set_interested();

@@ -38,7 +38,7 @@ use crate::c2s::saver::Saver;
 use crate::config::{Config, ConfigWatch, Feature};
 use crate::metrics::Metrics;
 use crate::router::Router;
-use crate::sessions::control::{Control, Hold, Resume};
+use crate::sessions::control::{Control, Parting, Resume};
 use crate::sessions::mailbox::Queued;
 use crate::sessions::resends::Resends;
 use crate::sessions::resumable::Resumables;
@@ -105,7 +105,7 @@ pub struct Session {
     acknowledging: bool,
     draining: bool,
     /// Its slot is about to go: nothing is read.
-    held: Option<Box<Hold>>,
+    parting: Option<Box<Parting>>,
     mirrored: Option<Box<mirror::Mirrored>>,
     /// Until its client is back after the death of its home.
     orphaned: Option<Orphaned>,
@@ -171,7 +171,7 @@ impl Session {
         let identity = Identity {
             account,
             mechanism: restored.mechanism,
-            anonymous: false,
+            anonymous: restored.handle.account.is_none(),
         };
         let mut session = Session::without_stream(parts, restored.handle, identity);
         session.took_messages = session.handle.takes_messages();
@@ -239,7 +239,7 @@ impl Session {
             pending_resume: None,
             acknowledging: false,
             draining: false,
-            held: None,
+            parting: None,
             mirrored: None,
             orphaned: None,
             detached_at: Some(now),
@@ -342,7 +342,9 @@ impl Session {
     /// Takes what others sent: stanzas first, then the other orders.
     fn poll_mail(&mut self, cx: &mut Context<'_>) -> Move {
         let held = self.all_held_bytes();
-        if self.is_congested() && !self.hurries() {
+        // What a slow client has not taken when its slot goes, it gets from the next home.
+        let is_at_rest = self.parting.is_some() && self.inbox.is_empty();
+        if self.is_congested() && (is_at_rest || !self.hurries()) {
             // Orders still come through; stanzas wait, bounded, where they are.
             return self.poll_controls(cx, held);
         }
@@ -404,8 +406,8 @@ impl Session {
             Control::Reconfigured => self.follow_config(),
             Control::CatchUp => self.catch_up_anew(),
             Control::Drain => self.draining = true,
-            Control::Hold(hold) => self.held = Some(hold),
-            Control::GoOn => self.held = None,
+            Control::Part(parting) => self.parting = Some(parting),
+            Control::Stay => self.parting = None,
         }
         Move::Some
     }

@@ -34,7 +34,12 @@ pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: End) -> O
     if !relay.is_back {
         return None;
     }
-    std::future::poll_fn(|cx| relay.poll_flush(cx)).await.ok()?;
+    // The home gives up on a client that takes nothing.
+    let flushed = |cx: &mut Context<'_>| match relay.poll_flush(cx) {
+        Poll::Pending => relay.home.poll_broken(cx).map(|()| None),
+        Poll::Ready(flushed) => Poll::Ready(flushed.ok()),
+    };
+    std::future::poll_fn(flushed).await?;
     relay.home.close();
     let mut said = Vec::new();
     relay.home.read_to_end(&mut said).await.ok()?;

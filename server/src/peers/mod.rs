@@ -403,6 +403,14 @@ impl Peers {
         }
     }
 
+    /// Tells all runs, this one too; whether all have taken it at once.
+    pub async fn give_all(&self, parcel: &Parcel) -> bool {
+        let own = self.0.as_ref().map(|shared| shared.own);
+        let give = |run| timeout(COURTESY, self.ask_run(run, parcel).get());
+        let replies = join_all(self.others().into_iter().chain(own).map(give)).await;
+        replies.iter().all(|reply| matches!(reply, Ok(Reply::Done)))
+    }
+
     /// What all other runs answer in time.
     pub async fn ask_all(&self, parcel: &Parcel) -> Vec<Reply> {
         let ask = |run| timeout(ALL_PATIENCE, self.ask_run(run, parcel).get());

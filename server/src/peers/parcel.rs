@@ -65,6 +65,18 @@ pub struct MirrorNews {
     pub paid: (i64, Vec<(i64, i64)>),
 }
 
+/// A session without an account whose slot is being given away.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Moving {
+    pub slot: Slot,
+    /// See [`Who::epoch`].
+    pub epoch: u64,
+    /// What its stream finds it by.
+    pub id: String,
+    /// As it is saved.
+    pub state: String,
+}
+
 /// See the module's documentation. Those for a name go to its home, the others to one run or to all.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Parcel {
@@ -156,6 +168,8 @@ pub enum Parcel {
     Missed(BareJid, Jid),
     /// Answered once the way to this domain is half empty.
     HalfEmpty(String),
+    /// For whoever gets its slot.
+    Anonymous(Moving),
 }
 
 impl Parcel {

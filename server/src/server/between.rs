@@ -16,6 +16,7 @@ use crate::account::roster::Rosters;
 use crate::account::writer::SERVICE_WEIGHT;
 use crate::admin::reload::Reloader;
 use crate::admin::{components, sessions};
+use crate::c2s::anonymous::Anonymous;
 use crate::c2s::mirrors::Mirrors;
 use crate::c2s::session::SessionParts;
 use crate::component::muc::is_farewell;
@@ -41,6 +42,7 @@ pub(super) struct Between {
     pub pep: Arc<Pep>,
     pub changes: AccountChanges,
     pub mirrors: Arc<Mirrors>,
+    pub anonymous: Anonymous,
     pub reloader: Option<Arc<Reloader>>,
 }
 
@@ -351,6 +353,7 @@ impl Between {
             }
             Parcel::Full(account, key, is_full) => guests.is_full(&account, key, is_full),
             Parcel::Gone(account, key) => guests.is_gone(&account, key),
+            Parcel::Anonymous(session) => self.anonymous.keep(run, session),
             Parcel::Unmirror(key) => self.mirrors.remove(run, key),
             _ => return,
         }

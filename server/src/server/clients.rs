@@ -13,6 +13,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{timeout, timeout_at};
+use tokio_util::sync::CancellationToken;
 
 use super::member::Member;
 use super::{about, asked};
@@ -116,7 +117,7 @@ impl Member {
     async fn handed_on(&self, said: Bytes, since: u64, socket: Transport) -> Option<Authenticated> {
         // That member may have heard of this home before it was ready.
         let seen = timeout(READY, self.peers.until(|view| view.revision >= since));
-        let stop = self.begun.lifecycle.soft_stop();
+        let stop = self.stop_for(socket.goes_back());
         stop.run_until_cancelled(seen).await?.ok()?;
         let (parts, config) = (self.core()?.parts, self.begun.reloader.current());
         let home = Home {
@@ -128,15 +129,24 @@ impl Member {
         Authenticated::handed_on(said, socket, &home).await
     }
 
-    async fn next(self: Arc<Self>, authenticated: Authenticated) -> Next {
+    /// A member that stops still gives clients back: their sockets do not end with it.
+    fn stop_for(&self, is_given_back: bool) -> &CancellationToken {
+        match is_given_back {
+            true => self.begun.lifecycle.hard_stop(),
+            false => self.begun.lifecycle.soft_stop(),
+        }
+    }
+
+    async fn next(self: Arc<Self>, mut authenticated: Authenticated) -> Next {
         let slot = self.peers.slot(authenticated.identity.account.as_str());
+        if self.peers.admits(slot) && authenticated.goes_on.is_none() {
+            // The slot may go before the client binds or resumes.
+            let spoken = timeout_at(authenticated.deadline.into(), authenticated.has_spoken());
+            self.stop_for(false).run_until_cancelled(spoken).await;
+        }
         let found = timeout_at(authenticated.deadline.into(), self.find(slot));
-        // A member that stops still gives clients back: their sockets do not end with it.
-        let (lifecycle, goes_back) = (&self.begun.lifecycle, authenticated.transport.goes_back());
-        let stop = match goes_back && authenticated.goes_on.is_some() {
-            true => lifecycle.hard_stop(),
-            false => lifecycle.soft_stop(),
-        };
+        let goes_back = authenticated.transport.goes_back();
+        let stop = self.stop_for(goes_back && authenticated.goes_on.is_some());
         let Some(Ok(Some((view, link)))) = stop.run_until_cancelled(found).await else {
             return Next::Nowhere;
         };

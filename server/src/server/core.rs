@@ -1,5 +1,6 @@
 //! The core in the order its parts stand on each other: who is bound, what is written, where stanzas go.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use crate::account::stanza_ids::StanzaIds;
 use crate::account::writer::{Writer, WriterTask};
 use crate::admin::reload::Reloader;
 use crate::blob::Files;
+use crate::c2s::anonymous::Anonymous;
 use crate::c2s::catch_up::OwedMessages;
 use crate::c2s::saver::Saver;
 use crate::c2s::session::SessionParts;
@@ -35,11 +37,11 @@ use crate::server::between::Between;
 use crate::server::extensions::{ExtensionParts, Extensions};
 use crate::server::guests::Hosts;
 use crate::server::moving::{self, ended_all};
-use crate::sessions::Sessions;
 use crate::sessions::control::Control;
 use crate::sessions::elsewhere::Elsewhere;
 use crate::sessions::resends::Resends;
 use crate::sessions::resumable::Resumables;
+use crate::sessions::{SessionHandle, Sessions};
 use crate::stream::Revocations;
 pub use crate::tls::TlsContext;
 use crate::trace::Tracer;
@@ -218,9 +220,10 @@ impl Core {
         // Before the list is made: who binds later sees it.
         self.parts.draining.cancel();
         let sessions = self.parts.sessions.all();
-        let (saved, ended): (Vec<_>, Vec<_>) = sessions
-            .into_iter()
-            .partition(|handle| moving::is_saved(handle));
+        let is_saved = |handle: &Arc<SessionHandle>| {
+            handle.about.resumable.load(Ordering::Relaxed) && handle.account.is_some()
+        };
+        let (saved, ended): (Vec<_>, Vec<_>) = sessions.into_iter().partition(is_saved);
         // First those that end for good: the others are to be saved with the news of it.
         let _ = tokio::time::timeout(grace / 2, ended_all(&ended)).await;
         let all = async { tokio::join!(ended_all(&ended), ended_all(&saved)) };
@@ -424,6 +427,7 @@ async fn parts(
         pep: extensions.pep.clone(),
         changes: extensions.changes.clone(),
         mirrors: Arc::default(),
+        anonymous: Anonymous::default(),
         reloader: ground.reloader.clone(),
     };
     Ok((between, extensions, task))

@@ -133,6 +133,8 @@ impl Member {
             "slots have come here"
         );
         let before = peers.views()?.borrow().clone();
+        let has_come = |slot, from| slots.contains(&slot) && before.home(slot) == from;
+        moving::restore_anonymous(parts, core.between.anonymous.take(has_come));
         let is_given = slots.iter().all(|slot| runs.contains(&before.home(*slot)));
         let telling = parts.presence.look_for_left(slots, is_given);
         tokio::spawn(parts.draining.clone().run_until_cancelled_owned(telling));

@@ -2,7 +2,6 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use eider_storage::{AccountId, Error, SavedSession, Watermark};
@@ -15,9 +14,10 @@ use crate::c2s::bind;
 use crate::c2s::saved::{self, Restored};
 use crate::c2s::session::{Session, SessionParts};
 use crate::clock;
-use crate::sessions::SessionHandle;
-use crate::sessions::control::{Control, Hold, Onward};
+use crate::peers::parcel::Moving;
+use crate::sessions::control::{Control, Onward, Parting};
 use crate::sessions::ledger::Acknowledged;
+use crate::sessions::{SessionHandle, resends};
 use crate::slots::Slots;
 
 /// Saved sessions read or written at once.
@@ -65,7 +65,9 @@ pub(super) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
     }
     let (mut all, mut paid) = (Vec::new(), HashMap::<AccountId, Acknowledged>::new());
     for (saved, watermark) in taken {
-        let Some(mut restored) = saved::restore(&saved, limit) else {
+        let Some(mut restored) =
+            saved::restore((&saved.id, Some(saved.account)), &saved.state, limit)
+        else {
             tracing::error!("a saved session cannot be read; its client will log in anew");
             continue;
         };
@@ -80,7 +82,7 @@ pub(super) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
     // Where two have one name, the mirror is the older.
     all.sort_by_key(|(_, restored)| restored.mirrored.is_some());
     // All before any: each catches up from what its account's sessions hold together.
-    all.retain(|(saved, restored)| enter(parts, saved, restored, &paid[&saved.account]));
+    all.retain(|(saved, restored)| enter(parts, &saved.id, restored, &paid[&saved.account]));
     for (_, restored) in all {
         let session = Session::restored(parts.clone(), restored);
         tokio::spawn(bind::run(parts.clone(), session));
@@ -88,17 +90,28 @@ pub(super) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
     waiting
 }
 
+/// The same for sessions without an account; their streams follow them.
+pub(super) fn restore_anonymous(parts: &Arc<SessionParts>, all: Vec<Moving>) {
+    let limit = parts.config.borrow().limits.session_queue_bytes as usize;
+    for Moving { id, state, .. } in all {
+        if let Some(restored) = saved::restore((&id, None), state.as_bytes(), limit)
+            && enter(parts, &id, &restored, &Acknowledged::default())
+        {
+            let session = Session::restored(parts.clone(), restored);
+            tokio::spawn(bind::run(parts.clone(), session));
+        }
+    }
+}
+
 /// Puts a session in its place; false where another has that.
-fn enter(
-    parts: &SessionParts,
-    saved: &SavedSession,
-    restored: &Restored,
-    paid: &Acknowledged,
-) -> bool {
+fn enter(parts: &SessionParts, id: &str, restored: &Restored, paid: &Acknowledged) -> bool {
     let (handle, sessions) = (&restored.handle, &parts.sessions);
-    let (lineage, now) = (parts.resumables.read(&saved.id), clock::timestamp());
-    *handle.resends.lock() =
-        (parts.resends).watch_saved(saved.account, &lineage, Instant::now(), now);
+    let is_young = (restored.sm.handled as usize) < resends::uncounted(&parts.config.borrow());
+    if let Some(account) = handle.account.filter(|_| is_young) {
+        let (lineage, now) = (parts.resumables.read(id), clock::timestamp());
+        *handle.resends.lock() =
+            (parts.resends).watch_saved(account, &lineage, Instant::now(), now);
+    }
     if sessions.insert(handle, paid.clone(), usize::MAX).is_err() {
         return false;
     }
@@ -109,20 +122,15 @@ fn enter(
             entry.ledger.leave_again(&restored.left, handle.key);
         }
     });
-    if restored.mirrored.is_some() {
-        parts.writer.paid(saved.account, paid.clone());
+    if let Some(account) = handle.account.filter(|_| restored.mirrored.is_some()) {
+        parts.writer.paid(account, paid.clone());
     }
-    parts.resumables.restore(saved.id.clone(), handle);
+    parts.resumables.restore(id.to_owned(), handle);
     parts.presence.taken_up(handle);
     parts.metrics.sessions.inc();
     parts.metrics.sessions_waiting.inc();
     tracing::info!(jid = %handle.full, "session restored");
     true
-}
-
-/// Whether a session is saved when its home ends.
-pub(super) fn is_saved(handle: &SessionHandle) -> bool {
-    handle.about.resumable.load(Ordering::Relaxed) && handle.account.is_some()
 }
 
 /// Has sessions end because their home does.
@@ -136,10 +144,10 @@ pub(super) async fn ended_all(sessions: &[Arc<SessionHandle>]) {
 }
 
 /// Has a session read no more, and end where it cannot move; done once it has handled what it had read.
-async fn held(handle: &Arc<SessionHandle>, onward: Arc<dyn Onward>) {
+async fn at_rest(handle: &Arc<SessionHandle>, onward: Arc<dyn Onward>) {
     let (done, can_move) = oneshot::channel();
     let done = Some(done);
-    let _ = (handle.mailbox).control(Control::Hold(Box::new(Hold { done, onward })));
+    let _ = (handle.mailbox).control(Control::Part(Box::new(Parting { done, onward })));
     if can_move.await != Ok(true) {
         ended_all(std::slice::from_ref(handle)).await;
     }
@@ -165,26 +173,30 @@ pub(super) async fn give_away(
     let sessions = sessions_of(&slots);
     let quiet = sessions
         .iter()
-        .map(|one| timeout(patience, held(one, onward.clone())));
+        .map(|one| timeout(patience, at_rest(one, onward.clone())));
     for (handle, quiet) in sessions.iter().zip(join_all(quiet).await) {
         if quiet.is_err() {
             slots.remove(&slot(handle));
         }
     }
-    let go_on_but = |slots: &Slots| {
+    let stay_but = |slots: &Slots| {
         for handle in sessions.iter().filter(|one| !slots.contains(&slot(one))) {
-            let _ = handle.mailbox.control(Control::GoOn);
+            let _ = handle.mailbox.control(Control::Stay);
         }
     };
-    go_on_but(&slots);
+    stay_but(&slots);
     peers.flush(patience).await;
     if !(peers.close(&slots, PATIENCE).await && parts.writer.settled().await) {
         slots.clear();
-        go_on_but(&slots);
+        stay_but(&slots);
         return slots;
     }
     parts.router.rooms().close_slots(&slots).await;
-    ended_all(&sessions_of(&slots)).await;
+    // Those that wait are saved with what the others have paid to the last.
+    let (connected, waiting): (Vec<_>, Vec<_>) =
+        (sessions_of(&slots).into_iter()).partition(|one| one.has_stream());
+    ended_all(&connected).await;
+    ended_all(&waiting).await;
     parts
         .sessions
         .forget_left(|name| slots.contains(&peers.slot(name)));

@@ -23,9 +23,9 @@ pub enum Control {
     /// The server stops: end resumable, or with `system-shutdown`.
     Drain,
     /// Its slot is about to go: read no more.
-    Hold(Box<Hold>),
+    Part(Box<Parting>),
     /// Its slot stays after all.
-    GoOn,
+    Stay,
     /// The configuration was replaced, or its slot has another heir.
     Reconfigured,
     /// The session shall look at owed messages again.
@@ -46,8 +46,8 @@ pub enum Resume {
     Carried(GoesOn),
 }
 
-/// See [`Control::Hold`].
-pub struct Hold {
+/// See [`Control::Part`].
+pub struct Parting {
     /// Is told, once all that was read is handled, whether the session can move.
     pub done: Option<oneshot::Sender<bool>>,
     /// Takes its stream then.

@@ -224,14 +224,30 @@ impl Sessions {
     /// along; what it knew of paid debts is handed to `save` under the lock. Whether it was the last,
     /// and surely nothing is owed to the account.
     pub fn remove(&self, handle: &SessionHandle, save: impl FnOnce(Acknowledged)) -> bool {
+        self.take_out(handle, save, |entry| {
+            entry.ledger.release(handle.key);
+            entry.pass_on();
+        })
+    }
+
+    /// The same for one that goes on at another home: what it holds, and what it had no room for, stays owed to it.
+    pub fn remove_moved(&self, handle: &SessionHandle, save: impl FnOnce(Acknowledged)) {
+        self.take_out(handle, save, |_| {});
+    }
+
+    fn take_out(
+        &self,
+        handle: &SessionHandle,
+        save: impl FnOnce(Acknowledged),
+        settle: impl FnOnce(&mut Entry),
+    ) -> bool {
         let mut shard = self.shard(handle.bare.as_str()).lock();
         let mut is_settled = false;
         let Some(entry) = shard.entries.get_mut(handle.bare.as_str()) else {
             return is_settled;
         };
         entry.sessions.retain(|other| other.key != handle.key);
-        entry.ledger.release(handle.key);
-        entry.pass_on();
+        settle(entry);
         if let Some(acknowledged) = entry.ledger.take_dirty() {
             save(acknowledged);
         }

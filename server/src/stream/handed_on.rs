@@ -1,6 +1,7 @@
 //! A stream after login as one member hands it to another: all that is known of it, without its socket
 
 use std::borrow::Cow;
+use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -16,10 +17,14 @@ use rustls::ProtocolVersion;
 use rustls::crypto::aws_lc_rs::ALL_CIPHER_SUITES;
 use serde::{Deserialize, Serialize};
 
+use super::wire::poll_read_into;
 use super::{Authenticated, Grounds, Identity, Revocations, Transport, limits_after_login};
 use crate::access::{Meter, Policy};
 use crate::config::Config;
 use crate::tls::TlsFacts;
+
+/// Some clients end their stream's header with a new line; more than so many blanks are left to the framer.
+const BLANK_BYTES: usize = 16;
 
 /// What a member says of a client that has logged in to it.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -70,6 +75,17 @@ pub struct Home<'a> {
 }
 
 impl Authenticated {
+    /// Done once its client has sent something, or is gone.
+    pub async fn has_spoken(&mut self) {
+        while self.buffered.iter().all(u8::is_ascii_whitespace) && self.buffered.len() < BLANK_BYTES
+        {
+            let read = poll_fn(|cx| poll_read_into(&mut self.transport, &mut self.buffered, cx));
+            if !matches!(read.await, Ok(1..)) {
+                return;
+            }
+        }
+    }
+
     /// What is to be said of it, with the bytes that its client has sent meanwhile; and its connection.
     pub fn hand_on(self) -> (Bytes, Transport) {
         let left = self.deadline.saturating_duration_since(Instant::now());

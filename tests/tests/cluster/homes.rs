@@ -1,10 +1,11 @@
 //! Sessions go on when their homes move, stop or die, and when the link to them breaks.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Cluster, Server, network};
-use eider_tests::scripts::client::{Client, PATIENCE, Received, SM};
+use eider_tests::scripts::client::{Client, PATIENCE, Received, SASL, SM};
 use eider_tests::scripts::run::PASSWORD;
 use eider_tests::scripts::xml;
 use tokio::task::block_in_place;
@@ -256,6 +257,107 @@ async fn streams_go_with_their_sessions() -> Result<()> {
     )
     .await?;
     ensure!(handled == "3", "{handled} are handled");
+    Ok(())
+}
+
+/// Sends messages with these ids to an account.
+async fn write(writer: &mut Client, jid: &str, ids: Range<u32>, body: &str) -> Result<()> {
+    for id in ids {
+        let message =
+            format!("<message type='chat' to='{jid}' id='{id}'><body>{body}</body></message>");
+        writer.send(message.as_bytes()).await?;
+    }
+    writer.barrier().await
+}
+
+/// The next messages of a client are those; it acknowledges them where it can.
+async fn reads(client: &mut Client, ids: Range<u32>) -> Result<()> {
+    for id in ids {
+        let got = client.until(|node| node.name == "message").await;
+        let got = got.with_context(|| format!("{}, message {id}", client.jid))?;
+        let got = got.attr("id").unwrap_or_default();
+        ensure!(got == id.to_string(), "{}: {got} for {id}", client.jid);
+    }
+    if client.management.enabled {
+        let h = format!("<a xmlns='{SM}' h='{}'/>", client.management.h);
+        client.send(h.as_bytes()).await?;
+    }
+    client.barrier().await
+}
+
+/// A phone that is away gets all that its desktop has taken meanwhile, also what its queue had no room for, however often their
+/// account moves.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_session_that_waits_misses_nothing_by_moves() -> Result<()> {
+    let cluster = Cluster::start(2, "")?;
+    let (users, here) = (at_home(&cluster, 0, 2).await?, &cluster.members[0]);
+    here.add_accounts(&users, PASSWORD).await?;
+    let jid = format!("{}@localhost", users[0]);
+    let mut writer = log_in(here, &users[1], PASSWORD).await?;
+    let mut phone = log_in(here, &users[0], PASSWORD).await?;
+    let mut desktop = authenticated(here, &users[0], PASSWORD).await?;
+    desktop.bind("desktop").await?;
+    for client in [&mut phone, &mut desktop] {
+        client.manage(true, true).await?;
+        client.send(b"<presence/>").await?;
+        client.barrier().await?;
+    }
+    phone.cut();
+    let (large, rounds) = ("x".repeat(30_000), 6);
+    for round in 0..rounds {
+        pin(&cluster, &jid, (round as usize + 1) % 2).await?;
+        desktop.barrier().await?;
+        let (ids, body) = (
+            round * 8..round * 8 + 8,
+            if round < 2 { "hi" } else { &large },
+        );
+        write(&mut writer, &jid, ids.clone(), body).await?;
+        reads(&mut desktop, ids).await?;
+    }
+    pin(&cluster, &jid, 1).await?;
+    let (mut phone, _) = resumed(here, &users[0], &phone).await?;
+    reads(&mut phone, 0..rounds * 8).await?;
+    write(&mut writer, &jid, 100..101, "nothing has come twice").await?;
+    reads(&mut desktop, 100..101).await?;
+    reads(&mut phone, 100..101).await
+}
+
+/// Neither has a session that the database could keep.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn who_is_anonymous_or_not_bound_yet_moves_too() -> Result<()> {
+    let cluster = Cluster::start(2, "hosts = [{ name = 'localhost', anonymous = true }]")?;
+    let (user, here) = (at_home(&cluster, 0, 1).await?, &cluster.members[0]);
+    here.add_accounts(&user, PASSWORD).await?;
+    let mut writer = authenticated(here, &user[0], PASSWORD).await?;
+    pin(&cluster, &format!("{}@localhost", user[0]), 1).await?;
+    writer.bind("late").await?;
+    let mut guest = Client::connect(here, "guest", false).await?;
+    guest.open().await?;
+    guest.start_tls().await?;
+    let auth = format!("<auth xmlns='{SASL}' mechanism='ANONYMOUS'/>");
+    guest.send(auth.as_bytes()).await?;
+    guest.until(|node| node.is("success", SASL)).await?;
+    guest.open().await?;
+    guest.bind("web").await?;
+    let join = "<presence to='hall@conference.localhost/g'><x xmlns='http://jabber.org/protocol/muc'/></presence>";
+    writer.send(join.replace("/g'", "/w'").as_bytes()).await?;
+    let unlock = "<iq type='set' id='u' to='hall@conference.localhost'>\
+        <query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'/></query></iq>";
+    writer.send(unlock.as_bytes()).await?;
+    writer.until(|node| node.attr("id") == Some("u")).await?;
+    guest.send(join.as_bytes()).await?;
+    guest.until(|node| node.name == "message").await?;
+    let full = guest.jid.clone();
+    for (id, member) in (0..).zip([0, 1, 0]) {
+        pin(&cluster, full.trim_end_matches("/web"), member).await?;
+        write(&mut writer, &full, id..id + 1, "hi").await?;
+        reads(&mut guest, id..id + 1).await?;
+        let said =
+            "<message to='hall@conference.localhost' type='groupchat'><body>hi</body></message>";
+        guest.send(said.as_bytes()).await?;
+        let heard = guest.until(|node| node.name == "message").await?;
+        ensure!(heard.attr("type") == Some("groupchat"), "{heard}");
+    }
     Ok(())
 }
 

@@ -119,8 +119,10 @@ async fn who_logs_in_again_after_a_restart_is_seen_after_the_old_session_has_gon
     let saved = |full: &str, expires_at| {
         let sm = StreamManagement::new(Some(full.to_owned()), Duration::from_secs(600));
         let session = available(full, server.account);
-        let saved = saved::save(&session, &sm, "PLAIN", (0, 0), Vec::new(), None)
-            .expect("it can be resumed");
+        let saved = saved::Saved::whole(&session, &sm, "PLAIN", (0, 0), Vec::new(), None);
+        let saved = saved
+            .stored(full.to_owned(), server.account)
+            .expect("texts and numbers");
         SavedSession {
             expires_at: Timestamp(expires_at),
             ..saved

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 
 use super::Session;
 use super::resume::{refuse, write_again};
@@ -36,15 +36,20 @@ impl Session {
         self.sm.as_ref().is_some_and(|sm| sm.id.is_some())
     }
 
+    /// Whether that holds at another home or in the next run too. Nobody logs in as the same anonymous user again.
+    pub(super) fn outlasts_stream(&self) -> bool {
+        self.account().is_some() && self.is_resumable()
+    }
+
     /// Whether it can go on at another home, with its stream or without.
     pub(super) fn can_move(&self) -> bool {
-        self.account().is_some() && (self.is_resumable() || self.onward().is_some())
+        self.outlasts_stream() || self.onward().is_some()
     }
 
     /// What carries its stream, where its slot goes and that can be done.
     fn onward(&self) -> Option<Arc<dyn Onward>> {
-        let (onward, wire) = (&self.held.as_ref()?.onward, self.wire.as_ref()?);
-        (self.account().is_some() && onward.can_carry(wire)).then(|| onward.clone())
+        let (onward, wire) = (&self.parting.as_ref()?.onward, self.wire.as_ref()?);
+        onward.can_carry(wire).then(|| onward.clone())
     }
 
     /// Parts with a stream that is to be carried, and becomes a session that can be saved.
@@ -54,8 +59,7 @@ impl Session {
         if !self.paid_when_written.is_empty()
             && let Ok(Ok(())) = timeout(WRITING, poll_fn(|cx| wire.poll_write(cx))).await
         {
-            let paid = std::mem::take(&mut self.paid_when_written);
-            self.pay(paid.into_iter().map(|(_, debt)| debt));
+            self.pay_all_written();
         }
         self.meter = Some(Box::new(wire.meter().clone()));
         let (is_managed, is_resumable) = (self.sm.is_some(), self.is_resumable());
@@ -86,17 +90,16 @@ impl Session {
             goes_on,
             onward,
         } = aside;
-        let (identity, deadline) = (self.identity.clone(), Instant::now() + WAY);
-        let tls = *self.handle.about.tls.lock();
+        let (identity, tls) = (self.identity.clone(), *self.handle.about.tls.lock());
         onward.carry(Box::pin(async move {
-            let written = timeout_at(deadline, poll_fn(|cx| wire.poll_write(cx)));
+            let written = timeout(WAY, poll_fn(|cx| wire.poll_write(cx)));
             written.await.ok()?.ok()?;
-            Some(wire.going_on(identity, tls, goes_on, deadline))
+            Some(wire.going_on(identity, tls, goes_on, Instant::now() + WAY))
         }));
     }
 
     /// Its stream has come after it: that gets what came meanwhile, and the session is again what it was.
-    pub(super) fn go_on(&mut self, mut wire: Wire, how: GoesOn) {
+    pub(super) fn take_carried(&mut self, mut wire: Wire, how: GoesOn) {
         let Some(sm) = self.sm.as_mut().filter(|_| self.wire.is_none()) else {
             return refuse(wire, None);
         };

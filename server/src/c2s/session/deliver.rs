@@ -36,7 +36,7 @@ impl Session {
             self.after_presence();
         }
         if self.catch_up.is_some() && self.comes_after_owed(&delivery) {
-            self.behind_owed.push_back(Queued::Stanza(delivery));
+            self.put_behind_owed(delivery);
         } else {
             self.pass(delivery);
         }
@@ -201,12 +201,17 @@ impl Session {
                 if std::mem::take(&mut self.acknowledging) {
                     fault::reached(Point::AcknowledgementSent);
                 }
-                let paid = std::mem::take(&mut self.paid_when_written);
-                self.pay(paid.into_iter().map(|(_, debt)| debt));
+                self.pay_all_written();
                 Move::Some
             }
             Poll::Ready(Err(_)) => self.lost("connection broken"),
         }
+    }
+
+    /// All that was gathered has been written.
+    pub(super) fn pay_all_written(&mut self) {
+        let paid = std::mem::take(&mut self.paid_when_written);
+        self.pay(paid.into_iter().map(|(_, debt)| debt));
     }
 
     /// Pays the debts whose messages end at or before this byte of the stream.

@@ -9,15 +9,21 @@ use tokio::time::Instant;
 
 use super::{Session, SessionParts};
 use crate::c2s::bind;
-use crate::c2s::saved;
+use crate::c2s::saved::Saved;
+use crate::peers::Parcel;
+use crate::peers::parcel::Moving;
 use crate::sessions::SessionHandle;
 use crate::sessions::control::Control;
-use crate::sessions::mailbox::{Delivery, Mail, Origin, Queued};
+use crate::sessions::ledger::Acknowledged;
+use crate::sessions::mailbox::{Delivery, Mail, Queued};
 use crate::stream::Kick;
 use crate::xep::stream_management::Sent;
 
 /// How long the client of a session that moves is kept waiting for that at most.
 const MOVE: Duration = Duration::from_secs(5);
+
+/// How long such a session waits for a database that is away. Its slot cannot go meanwhile either.
+const SAVING: Duration = Duration::from_secs(60);
 
 /// Why a session ended.
 #[derive(Debug, Clone)]
@@ -84,7 +90,7 @@ impl Session {
     /// Ends the session: saved for the next start where the server drains, else for good.
     pub(super) async fn finish(mut self: Box<Self>, end: End) {
         let is_drained = matches!(end, End::Drained);
-        let moves = is_drained && self.held.is_some() && self.can_move();
+        let moves = is_drained && self.parting.is_some() && self.can_move();
         note_end(
             &self.parts,
             &self.handle,
@@ -127,7 +133,8 @@ impl Session {
     /// Saves the session for the next run, or for the next home of its slot; false where it cannot go on.
     async fn go_elsewhere(&mut self) -> bool {
         let aside = self.set_stream_aside().await;
-        if !(self.is_resumable() && self.save().await) {
+        let goes_on = aside.is_some() || self.outlasts_stream();
+        if !(goes_on && self.save().await) {
             self.wire = self.wire.take().or(aside.map(|aside| aside.wire));
             return false;
         }
@@ -172,10 +179,7 @@ impl Session {
         for queued in behind_owed.into_iter().chain(mail.stanzas) {
             match queued {
                 Queued::Owed(_) => catching_up = true,
-                Queued::Stanza(delivery)
-                    if catching_up
-                        && delivery.debt.is_some()
-                        && delivery.origin == Origin::Direct => {}
+                Queued::Stanza(delivery) if catching_up && self.leave_owed(&delivery) => {}
                 Queued::Stanza(delivery) => self.put(delivery),
             }
         }
@@ -190,17 +194,39 @@ impl Session {
                 entry.map(|entry| entry.ledger.left_by(self.handle.key))
             });
         let (sent, left) = (sent.unwrap_or_default(), left.unwrap_or_default());
-        match saved::save(
-            &self.handle,
-            sm,
-            mechanism,
-            sent,
-            left,
-            self.orphaned_lately(),
-        ) {
-            Some(saved) => self.parts.saver.save(saved).await,
-            None => false,
+        let orphaned = self.orphaned_lately();
+        let saved = Saved::whole(&self.handle, sm, mechanism, sent, left, orphaned);
+        let id = sm.id.clone().unwrap_or_default();
+        self.put_away(id, &saved).await
+    }
+
+    /// Into the database; a session without an account has no place there, and goes to all members.
+    async fn put_away(&mut self, id: String, saved: &Saved) -> bool {
+        let (parts, peers) = (&self.parts, &self.parts.sessions.peers);
+        let Some(account) = self.account() else {
+            let Ok(state) = serde_json::to_string(saved) else {
+                return false;
+            };
+            let name = self.handle.bare.as_str();
+            let (slot, epoch) = (peers.slot(name), peers.epoch(name));
+            let moving = Moving {
+                slot,
+                epoch,
+                id,
+                state,
+            };
+            return peers.give_all(&Parcel::Anonymous(moving)).await;
+        };
+        let (moves, until) = (self.parting.is_some(), Instant::now() + SAVING);
+        while let Some(stored) = saved.stored(id.clone(), account) {
+            if parts.saver.save(stored).await {
+                return true;
+            }
+            if !moves || parts.draining.is_cancelled() || until < Instant::now() {
+                break;
+            }
         }
+        false
     }
 
     /// It is saved for the next home of its slot. A client whose stream stays here is cut off once that home is known, so that it
@@ -213,7 +239,7 @@ impl Session {
         if !handle.has_stream() {
             parts.metrics.sessions_waiting.dec();
         }
-        take_out(parts, handle);
+        (parts.sessions).remove_moved(handle, write_paid(parts, handle));
         handle.ended().cancel();
         let peers = &parts.sessions.peers;
         let slot = peers.slot(handle.bare.as_str());
@@ -258,13 +284,13 @@ pub async fn after_panic(parts: &SessionParts, handle: &Arc<SessionHandle>) {
     handle.ended().cancel();
 }
 
-/// Takes a session out of its account; see [`Sessions::remove`](crate::sessions::Sessions::remove).
-fn take_out(parts: &SessionParts, handle: &SessionHandle) -> bool {
-    parts.sessions.remove(handle, |acknowledged| {
+/// What writes the paid debts of a session's account when that is taken out.
+fn write_paid(parts: &SessionParts, handle: &SessionHandle) -> impl FnOnce(Acknowledged) {
+    move |acknowledged| {
         if let Some(account) = handle.account {
             parts.writer.paid(account, acknowledged);
         }
-    })
+    }
 }
 
 /// Unavailable to everyone who saw it, out of the account, then what becomes of each untaken stanza.
@@ -283,7 +309,7 @@ async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut untaken: V
     metrics.refused_times("session_queue_bytes", refused);
     untaken.extend(stanzas.into_iter().filter_map(Queued::into_stanza));
     // What was not paid is owed again; without stream management that is what did not leave.
-    if take_out(parts, handle) {
+    if parts.sessions.remove(handle, write_paid(parts, handle)) {
         parts.catch_up.settled(handle.bare.as_str());
     }
     for delivery in &untaken {

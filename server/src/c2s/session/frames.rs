@@ -28,7 +28,7 @@ impl Session {
         let mut moved = false;
         loop {
             // A client that does not read is not read either: each frame may ask for an answer.
-            let ends = self.draining || self.held.is_some();
+            let ends = self.draining || self.parting.is_some();
             let waits = ends || self.is_inbox_full() || self.is_congested();
             if waits || self.is_paused() {
                 break;

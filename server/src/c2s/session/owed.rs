@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::{Move, Session};
 use crate::c2s::catch_up::{CatchUp, Owed, Page};
 use crate::sessions::control::Control;
-use crate::sessions::mailbox::{Delivery, Queued};
+use crate::sessions::mailbox::{Delivery, Origin, Queued};
 use crate::sessions::{Entry, SessionHandle};
 use crate::xep::pep::has_expired;
 
@@ -48,6 +48,49 @@ impl Session {
             Some(catch_up) => catch_up.again = true,
             None => drop(self.start_catch_up()),
         }
+    }
+
+    /// A stanza comes live that must not pass what is owed.
+    pub(super) fn put_behind_owed(&mut self, delivery: Delivery) {
+        let has_begun =
+            |all: &CatchUp| all.cursor > 0 || all.reading.is_some() || all.page.is_some();
+        if self.wire.is_some() || self.catch_up.as_deref().is_none_or(has_begun) {
+            return self.behind_owed.push_back(Queued::Stanza(delivery));
+        }
+        // Without a stream nothing is read, perhaps for long, and what waits here is in no mirror.
+        let look = |entry: Option<&mut Entry>| {
+            let ledger = &entry?.ledger;
+            Some((
+                ledger.has_left(self.handle.key),
+                ledger.has_unserved(|_| true),
+            ))
+        };
+        let found = self.parts.sessions.with(self.handle.bare.as_str(), look);
+        let is_left = |queued: &Queued| matches!(queued, Queued::Owed(_));
+        match (found, delivery.debt) {
+            (Some((true, _)), Some(debt)) if self.leave_owed(&delivery) => self.left_owed(debt),
+            // Another session of its account has read all.
+            (Some((false, false)), _) if !self.behind_owed.iter().any(is_left) => {
+                (self.catch_up, self.owed_retry_at) = (None, None);
+                self.pass_all_behind_owed();
+                self.pass(delivery);
+            }
+            _ => self.behind_owed.push_back(Queued::Stanza(delivery)),
+        }
+    }
+
+    fn pass_all_behind_owed(&mut self) {
+        let behind = std::mem::take(&mut self.behind_owed);
+        for delivery in behind.into_iter().filter_map(Queued::into_stanza) {
+            self.pass(delivery);
+        }
+    }
+
+    /// Leaves a message in storage, to be read in its turn; false where it would not be found there.
+    pub(super) fn leave_owed(&self, delivery: &Delivery) -> bool {
+        let debt = delivery.debt.filter(|_| delivery.origin == Origin::Direct);
+        let leave = |entry: Option<&mut Entry>| Some(entry?.ledger.leave(debt?, self.handle.key));
+        self.parts.sessions.with(self.handle.bare.as_str(), leave) == Some(true)
     }
 
     /// Since and until when the session waits for its client; 0 once that is back. Who has a stream then reads what waits
@@ -234,10 +277,7 @@ impl Session {
         if catch_up.again && self.start_catch_up() {
             return;
         }
-        let behind = std::mem::take(&mut self.behind_owed);
-        for delivery in behind.into_iter().filter_map(Queued::into_stanza) {
-            self.pass(delivery);
-        }
+        self.pass_all_behind_owed();
         self.request_acknowledgement();
         // Debts are dropped for as long as there are too many: nothing waits for the end of that.
         if !is_complete {

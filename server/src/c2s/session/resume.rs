@@ -58,7 +58,7 @@ impl Session {
                 return Move::End(End::Lost("mirror behind its client"));
             }
             (wire, Resume::Asked { previd, h }) => self.resume(wire, previd, h),
-            (wire, Resume::Carried(how)) => self.go_on(wire, how),
+            (wire, Resume::Carried(how)) => self.take_carried(wire, how),
         }
         Move::Some
     }

@@ -30,8 +30,8 @@ impl Session {
             }
             moved = true;
         }
-        let held = self.held.as_mut().filter(|_| self.inbox.is_empty());
-        if let Some(done) = held.and_then(|held| held.done.take()) {
+        let parting = self.parting.as_mut().filter(|_| self.inbox.is_empty());
+        if let Some(done) = parting.and_then(|parting| parting.done.take()) {
             let _ = done.send(self.can_move());
         }
         if self.inbox.is_empty() && self.draining {
@@ -61,7 +61,10 @@ impl Session {
 
     /// Whether its stream is about to go: what has begun has to come to its end, whatever the client takes.
     pub(super) fn hurries(&self) -> bool {
-        self.draining || self.held.is_some() || self.pending_resume.is_some() || self.wire.is_none()
+        self.draining
+            || self.parting.is_some()
+            || self.pending_resume.is_some()
+            || self.wire.is_none()
     }
 
     /// Routes every item whose turn to begin has come. Over the bound, requests are refused.
