@@ -1,5 +1,6 @@
 //! One client's stream in the loss test: logs in, resumes or binds, and reads stanzas with a deadline.
 
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -111,11 +112,18 @@ pub async fn open(
     manner: &Manner,
     old: Option<&Management>,
 ) -> Result<Channel> {
-    tokio::time::timeout(
-        STEP,
-        open_now(&doors.next(account), doors.first + account, manner, old),
-    )
-    .await?
+    let mut left = doors.addresses.len();
+    loop {
+        let clients = doors.next(account);
+        let opened = open_now(&clients, doors.first + account, manner, old);
+        let opened = tokio::time::timeout(STEP, opened).await?;
+        left -= 1;
+        // As a balancer does with a member that does not run.
+        let error = opened.as_ref().err().and_then(|error| error.downcast_ref());
+        if left == 0 || error.map(io::Error::kind) != Some(io::ErrorKind::ConnectionRefused) {
+            return opened;
+        }
+    }
 }
 
 async fn open_now(
