@@ -31,7 +31,7 @@ impl Session {
 
     /// One stanza from the mailbox, on its way to the client.
     pub(super) fn deliver(&mut self, delivery: Delivery) {
-        if delivery.origin == Origin::Direct {
+        if delivery.origin == Origin::Direct || delivery.debt.is_some() {
             // It may have come on a presence that is still being told to contacts: what is owed goes first.
             self.after_presence();
         }
