@@ -405,6 +405,15 @@ impl Spread {
         }
     }
 
+    /// This run has left, and answers nothing more: what others have sent it meanwhile need not wait until its lease is over.
+    pub async fn end(&self) {
+        let has_left = |sight: Sight| sight.table.leaving.contains(&self.run);
+        if self.sight().is_some_and(has_left) {
+            let ends = |table: &mut Table| _ = table.fenced.insert(self.run);
+            self.change(TURN, ends).await;
+        }
+    }
+
     /// Gives some slots to who should have them; whether that went well. `None`: there are none.
     async fn give(&self) -> Option<bool> {
         let Giving { patience, settled } = &mut *self.giving.lock().await;

@@ -22,7 +22,7 @@ pub struct Table {
     pub pins: BTreeMap<Slot, (u64, String)>,
     /// Runs that are about to end, and take nothing.
     pub leaving: BTreeSet<Run>,
-    /// Runs that the database refuses, while the store still takes them for alive.
+    /// Runs that the database refuses, or that have ended in order, while the store still takes them for alive.
     pub fenced: BTreeSet<Run>,
 }
 

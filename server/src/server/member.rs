@@ -375,6 +375,7 @@ impl Member {
             super::drain(&config, &begun.lifecycle, core, &*self.storage).await;
         }
         homes.give_away().await;
+        spread.end().await;
         self.records.leave().await;
         if let Err(error) = store.drain(tokio::time::Instant::now() + LEADERSHIP).await {
             tracing::warn!("this member led, and the others have to choose who does next: {error}");

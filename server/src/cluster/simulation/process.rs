@@ -215,6 +215,7 @@ impl Process {
         self.drained.store(true, Ordering::SeqCst);
         self.world.database.hang_up(self.run);
         homes.give_away().await;
+        spread.end().await;
         let _ = self.store.drain(Instant::now() + LEADERSHIP).await;
         self.store.clone().shutdown().await;
         self.over("it was told to");
