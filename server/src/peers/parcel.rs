@@ -30,7 +30,7 @@ pub struct Who {
 /// beginning, and since when.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Doubt {
-    /// The session that has it: the next one of its client has its own.
+    /// The session that has it: the next one of its client has its own. No session has the keys 0 and 1.
     pub by: u64,
     pub since: i64,
     pub failed: Vec<(u64, i64)>,

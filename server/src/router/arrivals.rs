@@ -36,17 +36,12 @@ impl Arrivals for Router {
                 .flatten();
             let name = said.as_ref().and_then(Stanza::from).unwrap_or(to);
             let Some(slot) = self.sessions.peers.apart(name) else {
+                if self.sessions.peers.is_member() {
+                    self.resends.elsewhere.untell(from);
+                }
                 return self.arrive_here(stanza).await;
             };
-            let doubt = self
-                .resends
-                .elsewhere
-                .suspects(from, to)
-                .map(|failed| Doubt {
-                    by: 0,
-                    since: failed[0].since.0,
-                    failed: Vec::new(),
-                });
+            let doubt = self.resends.elsewhere.to_tell(from, to);
             let parcel = Parcel::Arrived(stanza.clone(), doubt);
             if let Reply::Failed = self.sessions.peers.ask(slot, &parcel).get().await {
                 self.not_stored(&self.outside.visitor(from), &stanza);
@@ -103,7 +98,11 @@ impl Router {
     /// A stanza that the keeper has passed on to the home of its addressee.
     pub async fn arrive_apart(&self, stanza: Stanza, keeper: Run, doubt: Option<Doubt>) {
         if let Some(from) = stanza.from().filter(|_| stanza.kind() == Kind::Message) {
-            self.resends.elsewhere.tell(from, keeper, doubt.as_ref());
+            let is_repeated = doubt.as_ref().is_some_and(|doubt| !doubt.failed.is_empty());
+            match self.sessions.peers.is_own(keeper) && !is_repeated {
+                true => self.resends.elsewhere.untell(from),
+                false => _ = self.resends.elsewhere.tell(from, keeper, doubt.as_ref()),
+            }
         }
         self.arrive_here(stanza).await;
     }

@@ -293,7 +293,7 @@ impl Resends {
     /// Slots have come here: nothing is known of what their accounts did before.
     pub fn suspect_all(&self, is_new: impl Fn(&str) -> bool) {
         *self.suspects.lock() = Suspects::new(Instant::now(), crate::clock::timestamp());
-        self.elsewhere.forget_told(is_new);
+        self.elsewhere.forget_read(is_new);
     }
 
     /// What a new session of the account has to do; `failed` is what its stream could not resume.

@@ -362,3 +362,11 @@ async fn nothing_is_lost_when_members_end() -> Result<()> {
         "loss --members=3 --rooms --together --rate=80 --hits=1 --blind=1 --drains=1 --freezes=1";
     loss::run(loss::Options::try_parse_from(arguments.split(' '))?).await
 }
+
+/// The same with people of another server, which is killed too.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nothing_is_lost_between_members_and_another_server() -> Result<()> {
+    let arguments =
+        "loss --members=3 --remote --together --rate=80 --hits=0 --blind=1 --drains=1 --freezes=0";
+    loss::run(loss::Options::try_parse_from(arguments.split(' '))?).await
+}

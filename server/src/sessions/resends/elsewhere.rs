@@ -29,6 +29,10 @@ const WINDOWS_MAX: usize = 10_000;
 /// Domains that are remembered; beyond them all are in doubt.
 const DOMAINS_MAX: usize = 100_000;
 
+/// Stand for the session in a [`parcel::Doubt`] of one stream, and of several.
+const BY_STREAM: u64 = 0;
+const BY_STREAMS: u64 = 1;
+
 /// What one account has from one sender, lately.
 type Window = HashSet<Key, RandomState>;
 
@@ -85,9 +89,13 @@ struct Told {
 
 impl State {
     fn doubt(&mut self, from: &Jid, to: &Jid, now: Instant) -> Option<&mut Doubt> {
-        if let Some(told) = self.told.get_mut(from) {
-            return Some(&mut told.doubt).filter(|told| now <= told.until);
+        if !self.told.contains_key(from) {
+            return self.doubt_of_streams(from, to, now);
         }
+        Some(&mut self.told.get_mut(from)?.doubt).filter(|told| now <= told.until)
+    }
+
+    fn doubt_of_streams(&mut self, from: &Jid, to: &Jid, now: Instant) -> Option<&mut Doubt> {
         let mut pairs = self.domains.get_mut(from.domain())?.iter_mut();
         let pair = pairs.find(|pair| pair.ours == to.domain())?;
         // One of several streams may be dead at any time, and what it has brought come again by another.
@@ -224,8 +232,8 @@ impl Doubts {
                 let (by, since) = (told.by, Timestamp(told.since));
                 let doubt = Doubt {
                     since,
-                    // Else it is the doubt of a stream with another server.
-                    is_of_homes: by != 0 || !told.failed.is_empty(),
+                    is_shared: by == BY_STREAMS,
+                    is_of_homes: by > BY_STREAMS || !told.failed.is_empty(),
                     ..Doubt::new(1, (now, since))
                 };
                 all.insert(from.clone(), Told { run, by, doubt });
@@ -234,10 +242,33 @@ impl Doubts {
         true
     }
 
-    /// What was read for such doubts may lack what other homes have stored for these accounts since.
-    pub fn forget_told(&self, is_new: impl Fn(&str) -> bool) {
-        for told in self.state.lock().told.values_mut() {
-            told.doubt.windows.retain(|_, (to, _)| !is_new(to.as_str()));
+    /// What the home of the addressee is told with a stanza that has come by a stream here.
+    pub fn to_tell(&self, from: &Jid, to: &Jid) -> Option<parcel::Doubt> {
+        let mut state = self.state.lock();
+        let doubt = state.doubt_of_streams(from, to, Instant::now())?;
+        Some(parcel::Doubt {
+            by: if doubt.is_shared {
+                BY_STREAMS
+            } else {
+                BY_STREAM
+            },
+            since: doubt.since.0,
+            failed: Vec::new(),
+        })
+    }
+
+    /// This sender's streams end here: what was told of it earlier would stand before what they say.
+    pub fn untell(&self, from: &Jid) {
+        self.state.lock().told.remove(from);
+    }
+
+    /// What was read may lack what other homes have stored for these accounts since.
+    pub fn forget_read(&self, is_new: impl Fn(&str) -> bool) {
+        let State { told, domains, .. } = &mut *self.state.lock();
+        let pairs = domains.values_mut().flatten();
+        let of_streams = pairs.filter_map(|pair| pair.doubt.as_mut());
+        for doubt in of_streams.chain(told.values_mut().map(|told| &mut told.doubt)) {
+            doubt.windows.retain(|_, (to, _)| !is_new(to.as_str()));
         }
     }
 
