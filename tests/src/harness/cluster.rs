@@ -219,7 +219,7 @@ impl Cluster {
         let shares = up.iter().map(|one| one["slots"].as_u64().unwrap_or(0));
         let shares: Vec<u64> = shares.collect();
         let is_against = |one: &&serde_json::Value| {
-            !one["about"].is_null() && one["about"]["part"]["spreads"] != true
+            one["configuration"].is_object() && one["part"]["spreads"] != true
         };
         let even = SLOTS / running.len() as u64;
         let is_even = shares.len() == running.len()
