@@ -97,3 +97,16 @@ section! {
         pub commands_per_session: u32 = 4,
     }
 }
+
+impl Limits {
+    /// No more stanzas of one sender are begun and not handled.
+    pub fn under_way(&self) -> usize {
+        (self.session_inbox_stanzas as usize).max(256)
+    }
+
+    /// No more are stored and not counted by its mirror: those, as many that the mirror is not told of yet, and a margin for
+    /// what is on the way there. A session that has handled so many is also through with what its client had to send again.
+    pub fn uncounted(&self) -> usize {
+        4 * self.under_way()
+    }
+}

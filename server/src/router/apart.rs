@@ -17,8 +17,8 @@ use crate::peers::parcel::{Doubt, Kept};
 use crate::peers::{Parcel, Receipt, Reply};
 use crate::pipeline::{Ends, Next};
 use crate::sessions::SessionHandle;
+use crate::sessions::resends::arrival_key;
 use crate::sessions::resends::elsewhere::Seen;
-use crate::sessions::resends::{self, arrival_key};
 use crate::sessions::resumable::{Lineage, Resumable};
 use crate::slots::{Run, Slot};
 
@@ -129,7 +129,7 @@ impl Router {
         let owner = self.known_by(&mut message).await;
         if let Some(owner) = owner.filter(|_| is_doubtful) {
             let look = || doubts.look(&message.stanza, (owner, true), |seen| seen);
-            let (mut seen, under_way) = (look(), resends::under_way(&self.config.borrow()));
+            let (mut seen, under_way) = (look(), self.config.borrow().limits.under_way());
             while seen == Seen::Unknown {
                 let is_read = self.writer.settled().await;
                 if !is_read || doubts.load(from, to, owner, under_way).await.is_err() {

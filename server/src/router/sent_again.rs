@@ -11,7 +11,7 @@ use crate::account::message::Message;
 use crate::account::writer::Writer;
 use crate::sessions::SessionHandle;
 use crate::sessions::resends::elsewhere::Seen;
-use crate::sessions::resends::{Suspicion, Watch, under_way};
+use crate::sessions::resends::{Suspicion, Watch};
 use crate::sessions::resumable::Lineage;
 
 impl Router {
@@ -75,7 +75,7 @@ impl Router {
             Seen::Unknown => {
                 let (resends, writer) = (self.resends.clone(), self.writer.clone());
                 let (sender, to) = (message.from, message.to);
-                let under_way = under_way(&self.config.borrow());
+                let under_way = self.config.borrow().limits.under_way();
                 read_first(from, stanza, move || {
                     let (resends, writer) = (resends.clone(), writer.clone());
                     let (sender, to) = (sender.clone(), to.clone());

@@ -15,9 +15,9 @@ use crate::c2s::saved::{self, Restored};
 use crate::c2s::session::{Session, SessionParts};
 use crate::clock;
 use crate::peers::parcel::Moving;
+use crate::sessions::SessionHandle;
 use crate::sessions::control::{Control, Onward, Parting};
 use crate::sessions::ledger::Acknowledged;
-use crate::sessions::{SessionHandle, resends};
 use crate::slots::Slots;
 
 /// Saved sessions read or written at once.
@@ -106,7 +106,7 @@ pub(super) fn restore_anonymous(parts: &Arc<SessionParts>, all: Vec<Moving>) {
 /// Puts a session in its place; false where another has that.
 fn enter(parts: &SessionParts, id: &str, restored: &Restored, paid: &Acknowledged) -> bool {
     let (handle, sessions) = (&restored.handle, &parts.sessions);
-    let is_young = (restored.sm.handled as usize) < resends::uncounted(&parts.config.borrow());
+    let is_young = (restored.sm.handled as usize) < parts.config.borrow().limits.uncounted();
     if let Some(account) = handle.account.filter(|_| is_young) {
         let (lineage, now) = (parts.resumables.read(id), clock::timestamp());
         *handle.resends.lock() =

@@ -27,7 +27,6 @@ pub use self::likeness::{arrival_key, resend_key};
 
 use self::elsewhere::Doubts;
 use self::likeness::{Key, Likeness, Sent, is_comparable};
-use crate::config::Config;
 use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
 
 /// Messages of an account that are remembered, newest first: of each some 50 bytes. Only who sends seven a second for
@@ -48,17 +47,6 @@ const FOREBEARS_COUNT: Duration = Duration::from_secs(900);
 const SUSPECTS_MAX: usize = 100_000;
 /// Lost sessions remembered of one account.
 const LOST_SESSIONS_MAX: usize = 16;
-
-/// No more stanzas of one sender are begun and not handled.
-pub fn under_way(config: &Config) -> usize {
-    (config.limits.session_inbox_stanzas as usize).max(256)
-}
-
-/// No more are stored and not counted by its mirror: those, as many that the mirror is not told of yet, and a margin for
-/// what is on the way there. A session that has handled so many is also through with what its client had to send again.
-pub fn uncounted(config: &Config) -> usize {
-    4 * under_way(config)
-}
 
 /// What a session has to do about messages sent again.
 #[derive(Debug, Default)]

@@ -12,7 +12,6 @@ use crate::c2s::saved::{self, Orphaned, Saved};
 use crate::peers::parcel::MirrorNews;
 use crate::peers::{Heir, Parcel};
 use crate::sessions::mailbox::Missed;
-use crate::sessions::resends;
 use crate::slots::{NOBODY, Run, Slot};
 
 /// Between two looks whether an heir is reached again.
@@ -79,7 +78,7 @@ impl Session {
         let (parts, now) = (&self.parts, crate::clock::timestamp());
         let lineage = parts.resumables.read(id);
         let mut watch = parts.resends.watch(account, lineage, Instant::now(), now);
-        let uncounted = resends::uncounted(&parts.config.borrow());
+        let uncounted = parts.config.borrow().limits.uncounted();
         if (self.sm.as_ref()).is_some_and(|sm| sm.handled as usize >= uncounted) {
             watch.narrow(uncounted);
         }

@@ -314,8 +314,8 @@ impl Doubts {
         }
     }
 
-    /// Reads what the account at `to` has of `from`, once all that was on its way there is stored. `under_way`: see
-    /// [`under_way`](super::under_way).
+    /// Reads what the account at `to` has of `from`, once all that was on its way there is stored. `under_way`: so many
+    /// stanzas of one sender can be between two homes.
     ///
     /// # Errors
     /// Storage's.
