@@ -18,6 +18,7 @@ fn config(port: u16, tls: TlsMode) -> Config {
     let mut config = Config::default();
     config.listeners.http.enabled = false;
     config.listeners.web = Vec::new();
+    config.listeners.s2s = Vec::new();
     let address = "127.0.0.1".to_owned();
     config.listeners.c2s = vec![C2sListener {
         address,
