@@ -130,7 +130,9 @@ impl Task {
                     .filter(|to| to.bare_str() == self.jid.as_str());
                 let address: Option<&Jid> = here.next();
                 let mut out = Effects::default();
-                if address.is_some() {
+                // Without a seat it was about to enter when its home died, and its client says that again.
+                let is_member = self.shared.sessions.peers.is_member();
+                if address.is_some() && (!is_member || client.is_seated(self.jid.as_str())) {
                     out.send(client, not_inside(address));
                 }
                 return out;
