@@ -92,8 +92,7 @@ scenarios! {
     random 8 Plan::Trouble(faults::ALL);
 }
 
-// Slots are spread. These hold the fence before a dead home's slots are taken, the compare-and-set of the table, and that
-// only slots go which are closed.
+// Slots are spread.
 scenarios! {
     true:
     spread_in_turn 3 Plan::InTurn;
