@@ -196,7 +196,7 @@ metrics! {
     pub cluster_members_up: MemberLevel = family,
     /// Members of the cluster that may end at once while the accounts are still served.
     pub cluster_deaths_borne: MemberLevel = family,
-    /// Whether this member is the keeper, which serves other servers and the slots that are not spread. The sum over all is 1.
+    /// Whether this member is the keeper, which serves components and the slots that are not spread. The sum over all is 1.
     pub cluster_serves: MemberLevel = family,
     /// Slots whose home this member is. The sum over all members is 4,096.
     pub cluster_slots: MemberLevel = family,

@@ -1,8 +1,14 @@
 //! Work that ends with a session, and work that goes on without who began it.
 
+use std::time::Duration;
+
 use parking_lot::Mutex;
 use tokio::task::AbortHandle;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
+
+/// Between two looks whether work has ended.
+const LOOK: Duration = Duration::from_millis(1);
 
 /// The place of one kind of work beside a session's inbox: one piece at a time, no longer than the session.
 #[derive(Debug, Default)]
@@ -52,6 +58,16 @@ pub fn to_its_end<T: Send + 'static>(
             },
         }
     }
+}
+
+/// Waits until something holds of work that nobody tells the end of; false where it does not in time.
+pub async fn until(patience: Duration, holds: impl Fn() -> bool) -> bool {
+    let waiting = async {
+        while !holds() {
+            sleep(LOOK).await;
+        }
+    };
+    timeout(patience, waiting).await.is_ok()
 }
 
 #[cfg(test)]

@@ -50,7 +50,7 @@ const IMPORTS: [(&str, &str); 29] = [
     ("pipeline", "account config destination sessions spec"),
     (
         "s2s",
-        "access ban_lists config destination dns sessions spec stream tls",
+        "access ban_lists config destination dns peers sessions slots spec stream tls",
     ),
     (
         "component",

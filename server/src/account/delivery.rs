@@ -312,6 +312,10 @@ impl Deliver for LocalDelivery {
             entry.map_or(0, |entry| entry.ledger.up_to())
         })
     }
+
+    fn number(&self, domain: &str) -> i64 {
+        self.outside.number(domain)
+    }
 }
 
 fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza) -> bool {

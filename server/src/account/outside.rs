@@ -20,7 +20,7 @@ use crate::account::strangers::Strangers;
 use crate::account::writer::{SERVICE_WEIGHT, Stored, WeakWriter, Writer};
 use crate::config::ConfigWatch;
 use crate::destination::Destination;
-use crate::peers::{Parcel, Peers, Receipt, Reply};
+use crate::peers::{Parcel, Peers, Receipt, Reply, Stay};
 use crate::sessions::SessionHandle;
 use crate::sessions::answers::Answers;
 use crate::sessions::elsewhere::{Elsewhere, Outbound};
@@ -58,7 +58,9 @@ pub struct Outside {
     answers: Arc<Answers>,
     asking: Semaphore,
     strangers: Strangers,
-    /// The keeper alone has streams with other servers.
+    /// The last number of the outbox that was given or seen here.
+    last: Mutex<i64>,
+    /// The home of a domain alone has its queue.
     peers: Peers,
 }
 
@@ -73,6 +75,7 @@ impl Outside {
             answers: Arc::default(),
             asking: Semaphore::new(ASKED_MAX),
             strangers: Strangers::default(),
+            last: Mutex::default(),
             peers,
         }
     }
@@ -130,6 +133,28 @@ impl Outside {
         assert!(set && self.writer.set(writer.weak()).is_ok(), "set once");
     }
 
+    /// Numbers of the outbox go on above this one: an earlier run, or the last home of a domain, has come so far.
+    pub fn number_above(&self, given: i64) {
+        let mut last = self.last.lock();
+        *last = given.max(*last);
+    }
+
+    /// The number by which the outbox keeps the next message to this domain.
+    pub fn number(&self, domain: &str) -> i64 {
+        let (slot, mut last) = (self.peers.slot_of_domain(domain), self.last.lock());
+        *last = match self.peers.is_member() {
+            true => slot.number_after(*last),
+            false => *last + 1,
+        };
+        *last
+    }
+
+    /// Keeps the slot of a stanza's addressee here.
+    fn enter(&self, stanza: &Stanza) -> Result<Stay, Slot> {
+        let domain = stanza.to().map(Jid::domain).unwrap_or_default();
+        self.peers.enter_slot(self.peers.slot_of_domain(domain))
+    }
+
     /// Whether an address is of another server.
     pub fn has(&self, jid: &Jid) -> bool {
         matches!(
@@ -163,7 +188,7 @@ impl Outside {
         self.deliver_by(outbound, |way, outbound| self.send_by(way, outbound))
     }
 
-    /// The same at the keeper, for what has waited for its turn already.
+    /// The same at the home of the domain, for what has waited for its turn already.
     ///
     /// # Errors
     /// See [`Outside::deliver`].
@@ -172,12 +197,14 @@ impl Outside {
     }
 
     fn send_by(&self, way: &dyn Elsewhere, outbound: Outbound) -> Result<(), Refused> {
-        let Err(keeper) = self.peers.enter_slot(Slot::KEEPER) else {
-            return way.send(outbound);
-        };
-        let parcel = Parcel::Outward(outbound.stanza, false);
-        self.peers.send(keeper, &parcel, drop);
-        Ok(())
+        match self.enter(&outbound.stanza) {
+            Ok(_stay) => way.send(outbound),
+            Err(slot) => {
+                let parcel = Parcel::Outward(outbound.stanza, false);
+                self.peers.send(slot, &parcel, drop);
+                Ok(())
+            }
+        }
     }
 
     fn deliver_by(
@@ -224,13 +251,13 @@ impl Outside {
         if let Some(condition) = self.forbids(from, to) {
             return Err(StanzaError::new(condition));
         }
-        let is_stored = match self.peers.enter_slot(Slot::KEEPER) {
-            Ok(_) => match self.submit(stanza, None) {
+        let is_stored = match self.enter(&stanza) {
+            Ok(_stay) => match self.submit(stanza, None) {
                 Some(stored) => matches!(stored.await, Ok(Ok(_))),
                 None => false,
             },
-            Err(keeper) => {
-                let answer = self.peers.ask(keeper, &Parcel::Outward(stanza, true));
+            Err(slot) => {
+                let answer = self.peers.ask(slot, &Parcel::Outward(stanza, true));
                 matches!(answer.get().await, Reply::Done)
             }
         };
@@ -240,7 +267,7 @@ impl Outside {
             .ok_or(not_stored.kind(ErrorType::Wait))
     }
 
-    /// The same at the keeper, for another home.
+    /// The same at the home of the domain, for another home.
     pub fn keep_here(&self, stanza: Stanza, receipt: Receipt) {
         drop(self.submit(stanza, Some(receipt)));
     }
@@ -328,9 +355,10 @@ impl Elsewhere for Outside {
 
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            if !self.peers.serves(Slot::KEEPER) {
+            let slot = self.peers.slot_of_domain(domain);
+            if !self.peers.serves(slot) {
                 let asked = Parcel::HalfEmpty(domain.to_owned());
-                self.peers.ask(Slot::KEEPER, &asked).get().await;
+                self.peers.ask(slot, &asked).get().await;
             } else if let Some(way) = self.way(domain) {
                 way.half_empty(domain).await;
             }

@@ -72,6 +72,8 @@ pub trait Deliver: Send + Sync {
     fn paid(&self) -> Vec<(AccountId, Acknowledged)>;
     /// Up to where the account of this bare JID and number has acknowledged all it was owed; 0: not known.
     fn acknowledged(&self, bare: &str, account: AccountId) -> i64;
+    /// The number by which the outbox keeps the next message to this domain.
+    fn number(&self, domain: &str) -> i64;
 }
 
 impl Submission {
@@ -124,8 +126,6 @@ pub struct WriterTask {
     /// Not written yet because a commit failed; earlier than what the ledgers know.
     paid: Vec<(AccountId, Acknowledged)>,
     ledger_period: Duration,
-    /// The last number given to a message for another server; `None`: not read yet.
-    last_outward: Option<i64>,
     pulse: Arc<Pulse>,
     queue: Arc<Queue>,
     metrics: Arc<Metrics>,
@@ -147,7 +147,6 @@ impl Writer {
             deliver,
             paid: Vec::new(),
             ledger_period: LEDGER_PERIOD,
-            last_outward: None,
             pulse: pulse.clone(),
             queue: queue.clone(),
             metrics: metrics.clone(),
@@ -257,12 +256,7 @@ impl WriterTask {
     }
 
     async fn write(&mut self, mut batch: Batch) {
-        if let Err(error) = self.number(&mut batch.messages).await {
-            warn!(%error, "the outbox cannot be read");
-            refuse(batch.messages, &error);
-            self.paid.extend(batch.paid);
-            return;
-        }
+        self.number(&mut batch.messages);
         let commit = self.commit_of(&batch);
         if commit.is_empty() {
             self.deliver_batch(batch.messages, &[]);
@@ -304,18 +298,12 @@ impl WriterTask {
     }
 
     /// Numbers what the outbox is to keep: in the order in which it is committed and sent.
-    async fn number(&mut self, messages: &mut [Submission]) -> Result<(), eider_storage::Error> {
-        let outward = messages.iter_mut();
-        let outward = outward.filter_map(|submission| submission.message.outward.as_mut());
-        for number in outward.filter_map(Outward::number) {
-            let last = match self.last_outward {
-                Some(last) => last,
-                None => self.storage.outbox_last().await?,
-            };
-            *number = last + 1;
-            self.last_outward = Some(*number);
+    fn number(&self, messages: &mut [Submission]) {
+        for Submission { message, .. } in messages {
+            if let Some(number) = message.outward.as_mut().and_then(Outward::number) {
+                *number = self.deliver.number(message.to.domain());
+            }
         }
-        Ok(())
     }
 
     fn commit_of(&self, batch: &Batch) -> Commit {

@@ -38,6 +38,9 @@ pub struct Part {
     pub spreads: bool,
     /// Whether it has been ready for long enough to take its share.
     pub takes: bool,
+    /// Whether it can be the home of other servers' domains.
+    #[serde(default)]
+    pub domains: bool,
     /// Where clients reach it.
     #[serde(default)]
     pub client_address: Option<String>,

@@ -11,7 +11,7 @@ pub struct ClusterStatus {
     pub cluster: String,
     /// The member that is asked.
     pub member: String,
-    /// The keeper: it serves other servers, components and all slots that are not spread. `None`: nobody now.
+    /// The keeper: it serves components, pubsub services and all slots that are not spread. `None`: nobody now.
     pub home: Option<String>,
     /// Who leads; `None`: nobody that is known.
     pub leader: Option<String>,
@@ -23,7 +23,7 @@ pub struct ClusterStatus {
     pub members: Vec<ClusterMember>,
 }
 
-/// Where an account or a room is served.
+/// Where an account, a room or another server is served.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameHome {
     /// Its bare JID.
@@ -39,9 +39,12 @@ pub struct NameHome {
 pub struct ClusterMember {
     /// Its id.
     pub member: String,
-    /// Of how many slots it is the home.
+    /// Of how many slots of accounts and rooms it is the home.
     #[serde(default)]
     pub slots: u32,
+    /// The same for slots of other servers.
+    #[serde(default)]
+    pub domain_slots: u32,
     /// Names whose home it is to be.
     #[serde(default)]
     pub pinned: Vec<String>,

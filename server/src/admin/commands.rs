@@ -455,26 +455,25 @@ impl Commands {
             let what = "this server talks to no others";
             Failure::new(FailureKind::Failed, what).hint("set federation.enabled = true")
         })?;
-        let count = |count: usize| {
-            json(Count {
-                count: count as u64,
-            })
-        };
-        match wanted {
-            FederationRequest::List => json(federation.list()),
+        let peers = &self.live()?.accounts.sessions.peers;
+        let done = |wanted| federation::everywhere(federation, peers, wanted);
+        let named = |domain: String| federation::named(&config, &domain);
+        let counted = match wanted {
+            FederationRequest::List => return json(done(wanted).await.pairs),
             FederationRequest::Test { domain, from } => {
-                let domain = federation::named(&config, &domain)?;
                 let first = config.hosts.first().map(|host| host.name.clone());
                 let from = from.or(first).unwrap_or_default();
-                json(federation.test(&from, &domain).await)
+                return json(federation.test(&from, &named(domain)?).await);
             }
-            FederationRequest::Retry { domain } => {
-                count(federation.retry(&federation::named(&config, &domain)?))
-            }
-            FederationRequest::Close { domain } => {
-                count(federation.end(&federation::named(&config, &domain)?))
-            }
-        }
+            FederationRequest::Retry { domain } => FederationRequest::Retry {
+                domain: named(domain)?,
+            },
+            FederationRequest::Close { domain } => FederationRequest::Close {
+                domain: named(domain)?,
+            },
+        };
+        let count = done(counted).await.count as u64;
+        json(Count { count })
     }
 
     /// Changes an account; answers how many of its sessions ended.

@@ -5,12 +5,15 @@ use serde::{Deserialize, Serialize};
 
 use super::protocol::{Failure, FailureKind};
 use crate::config::Config;
+use crate::peers::{Parcel, Peers, Reply};
+use crate::s2s::Federation;
+use crate::s2s::operators::PairInfo;
 
 /// What administrators want of streams with other servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "wanted", rename_all = "kebab-case")]
 pub enum FederationRequest {
-    /// Lists them; answered with a list of [`PairInfo`](crate::s2s::operators::PairInfo).
+    /// Lists them; answered with a list of [`PairInfo`].
     List,
     /// Walks the way to a domain; answered with a list of [`Step`](crate::s2s::operators::Step).
     Test {
@@ -29,6 +32,63 @@ pub enum FederationRequest {
         /// Theirs.
         domain: String,
     },
+}
+
+impl FederationRequest {
+    /// For another member.
+    pub fn parcel(&self) -> Parcel {
+        Parcel::Federation(serde_json::to_string(self).expect("texts"))
+    }
+}
+
+/// What came of a request.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Done {
+    /// What was listed.
+    pub pairs: Vec<PairInfo>,
+    /// What was tried or ended.
+    pub count: usize,
+}
+
+/// A test is walked by the member that is asked for it alone.
+fn here(federation: &Federation, wanted: &FederationRequest) -> Done {
+    let mut done = Done::default();
+    match wanted {
+        FederationRequest::List => done.pairs = federation.list(),
+        FederationRequest::Retry { domain } => done.count = federation.retry(domain),
+        FederationRequest::Close { domain } => done.count = federation.end(domain),
+        FederationRequest::Test { .. } => {}
+    }
+    done
+}
+
+/// Answers [`Parcel::Federation`].
+pub fn asked(federation: &Federation, wanted: &str) -> Reply {
+    let done = |wanted| Reply::saying(&here(federation, &wanted));
+    serde_json::from_str(wanted).map_or(Reply::Failed, done)
+}
+
+/// Has every member do it.
+pub async fn everywhere(federation: &Federation, peers: &Peers, wanted: FederationRequest) -> Done {
+    let mut all = here(federation, &wanted);
+    let replies = peers.ask_all(&wanted.parcel()).await;
+    for done in replies.iter().filter_map(Reply::said::<Done>) {
+        all.pairs.extend(done.pairs);
+        all.count += done.count;
+    }
+    // A stream of theirs may end at another member than their home. That one has more to say, and comes first.
+    let is_only_heard = |one: &PairInfo| one.proof.is_none() && one.waiting == 0;
+    let order = |one: &PairInfo| (one.to.clone(), one.from.clone(), is_only_heard(one));
+    all.pairs.sort_by_cached_key(order);
+    all.pairs.dedup_by(|next, first| {
+        let is_same = (&next.to, &next.from) == (&first.to, &first.from);
+        if is_same {
+            first.their_proof = first.their_proof.take().or(next.their_proof.take());
+            first.failure = first.failure.take().or(next.failure.take());
+        }
+        is_same
+    });
+    all
 }
 
 /// A domain as it was typed.

@@ -158,6 +158,10 @@ mod tests {
         fn acknowledged(&self, _: &str, _: AccountId) -> i64 {
             0
         }
+
+        fn number(&self, _: &str) -> i64 {
+            unreachable!("nothing is for another server")
+        }
     }
 
     fn writer(storage: &Arc<dyn Storage>) -> (Writer, WriterTask) {

@@ -31,13 +31,13 @@ pub enum Cluster {
         /// Its id, as `eider cluster status` shows it; without one, this member
         member: Option<String>,
     },
-    /// Shows which member is the home of accounts or rooms
+    /// Shows which member is the home of accounts, rooms or other servers
     Home {
         /// Their addresses
         #[arg(required = true)]
         names: Vec<String>,
     },
-    /// Has one member be the home of a busy account or room, and of the few names that share its slot
+    /// Has one member be the home of a busy account, room or other server, and of the few names that share its slot
     Pin {
         /// Its address
         name: String,

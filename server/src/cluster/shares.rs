@@ -27,6 +27,8 @@ pub struct Living {
     pub member: u64,
     pub standing: Standing,
     pub version: Version,
+    /// Whether it says that it can be the home of other servers' domains.
+    pub knows_domains: bool,
 }
 
 /// What a member sees at one moment.
@@ -54,6 +56,13 @@ impl Sight {
         keeper.is_some_and(|keeper| keeper.standing == Standing::Older)
     }
 
+    /// Runs that have said what they can, and know no slots of domains.
+    fn before_domains(&self) -> impl Iterator<Item = Run> {
+        let is_before = |one: &Living| one.standing != Standing::Unknown && !one.knows_domains;
+        let before = self.living.iter().filter(move |(_, one)| is_before(one));
+        before.map(|(run, _)| *run)
+    }
+
     /// Who serves a slot. A keeper that knows no slots serves those of the dead too.
     pub fn home(&self, slot: Slot) -> Run {
         match self.table.entry(slot) {
@@ -74,6 +83,8 @@ impl Sight {
         Choice {
             sight: self,
             is_spread: self.is_spread(),
+            are_domains_known: self.living.values().all(|one| one.knows_domains),
+            is_any_before_domains: self.before_domains().next().is_some(),
             willing: willing.collect(),
         }
     }
@@ -92,6 +103,7 @@ impl Sight {
             homes: Slot::all().map(|slot| self.home(slot)).collect(),
             heirs: Slot::all().map(|slot| choice.heir(slot, next)).collect(),
             runs: runs.map(|(run, _)| *run).chain([own]).collect(),
+            before_domains: self.before_domains().collect(),
         }
     }
 }
@@ -100,6 +112,8 @@ impl Sight {
 pub struct Choice<'a> {
     sight: &'a Sight,
     is_spread: bool,
+    are_domains_known: bool,
+    is_any_before_domains: bool,
     /// Each with its member, and whether it takes its share.
     willing: Vec<(Run, u64, bool)>,
 }
@@ -115,6 +129,14 @@ struct Rank {
 }
 
 impl Choice<'_> {
+    /// Whether a slot has a home of its own, and is not the keeper's. Domains leave that once all members say that they know
+    /// their slots, and go back once one says otherwise.
+    pub fn spreads(&self, slot: Slot) -> bool {
+        let has_left = self.sight.table.entry(slot) != KEEPERS;
+        let may_domains = self.are_domains_known || (has_left && !self.is_any_before_domains);
+        self.is_spread && (may_domains || !slot.is_of_domains())
+    }
+
     fn ranks(&self, slot: Slot, but: Run) -> impl Iterator<Item = Rank> {
         let pinned = self.sight.table.pins.get(&slot).map(|(member, _)| *member);
         let of_slot = mixed(slot.index() as u64 + 1);
@@ -135,7 +157,7 @@ impl Choice<'_> {
 
     /// What the table should say of a slot whose home lives.
     pub fn wanted(&self, slot: Slot) -> Run {
-        if !self.is_spread {
+        if !self.spreads(slot) {
             return KEEPERS;
         }
         let table = &self.sight.table;
@@ -151,7 +173,7 @@ impl Choice<'_> {
     /// Who takes a slot when its home dies.
     fn heir(&self, slot: Slot, next_keeper: Run) -> Run {
         let home = self.sight.table.entry(slot);
-        match (home == KEEPERS, self.is_spread) {
+        match (home == KEEPERS, self.spreads(slot)) {
             (true, _) => next_keeper,
             (false, true) => self.ranks(slot, home).max().map_or(NOBODY, |one| one.run),
             (false, false) => self.sight.keeper,
@@ -171,6 +193,7 @@ mod tests {
                 member: mixed(run),
                 standing: *standing,
                 version: Version::default(),
+                knows_domains: true,
             };
             (run, living)
         });
@@ -180,9 +203,9 @@ mod tests {
             keeper: 1,
             living: living.collect(),
         };
-        sight.table.homes = Slot::of_names()
-            .map(|slot| sight.choice().wanted(slot))
-            .collect();
+        for slot in Slot::movable() {
+            sight.table.homes[slot.index()] = sight.choice().wanted(slot);
+        }
         sight
     }
 
@@ -192,12 +215,14 @@ mod tests {
             let before = settled(&vec![Standing::Takes; members - 1]);
             let now = settled(&vec![Standing::Takes; members]);
             for run in 1..=members as Run {
-                let share = now.table.homes.iter().filter(|home| **home == run).count();
+                let share = Slot::of_names()
+                    .filter(|slot| now.home(*slot) == run)
+                    .count();
                 let even = SLOTS / members;
                 assert!(share.abs_diff(even) * 100 <= even * 15, "{share} of {even}");
             }
             let stays = |slot| [before.home(slot), members as Run].contains(&now.home(slot));
-            assert!(Slot::of_names().all(stays));
+            assert!(Slot::movable().all(stays));
         }
     }
 
@@ -221,6 +246,30 @@ mod tests {
         assert!(Slot::of_names().all(|slot| sight.choice().wanted(slot) == KEEPERS));
         sight.living.retain(|run, _| *run == 1);
         assert!(Slot::all().all(|slot| sight.home(slot) == 1));
+    }
+
+    #[test]
+    fn domains_are_the_keepers_beside_a_member_that_knows_no_slots_of_them() {
+        let mut sight = settled(&[Standing::Takes; 3]);
+        let are_kept = |sight: &Sight| {
+            assert!(Slot::of_names().all(|slot| sight.choice().wanted(slot) != KEEPERS));
+            Slot::of_domains().all(|slot| sight.choice().wanted(slot) == KEEPERS)
+        };
+        let says = |sight: &mut Sight, standing, knows_domains| {
+            let third = sight.living.get_mut(&3).expect("it lives");
+            (third.standing, third.knows_domains) = (standing, knows_domains);
+        };
+        says(&mut sight, Standing::Unknown, false);
+        assert!(!are_kept(&sight), "it may be as new as the others");
+        says(&mut sight, Standing::Takes, false);
+        assert!(are_kept(&sight));
+        let slot = Slot::of_domain(1, "far.example");
+        assert_eq!(sight.view(1).slot_for(3, slot), Slot::KEEPER);
+        Slot::of_domains().for_each(|slot| sight.table.homes[slot.index()] = KEEPERS);
+        says(&mut sight, Standing::Unknown, false);
+        assert!(are_kept(&sight), "it may be as old as before");
+        says(&mut sight, Standing::Waits, true);
+        assert!(!are_kept(&sight));
     }
 
     #[test]

@@ -32,6 +32,9 @@ pub trait Serving: Home {
     /// What a member says of its part in the work.
     fn standing(&self, member: MemberId) -> Standing;
 
+    /// Whether it says that it can be the home of other servers' domains.
+    fn knows_domains(&self, member: MemberId) -> bool;
+
     /// Gets ready to serve these slots, whose last homes cannot write any more. `runs`: those that live. False where it
     /// ends instead.
     async fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> bool;
@@ -40,7 +43,7 @@ pub trait Serving: Home {
     async fn follow(self: Arc<Self>, view: View, opened: Slots);
 
     /// Ends serving these slots: all is written, and nothing more will be. Which that is done for: those that did not come
-    /// to rest with `patience` are opened again.
+    /// to rest with `patience` are opened again. They are all of names, or all of domains.
     async fn close(self: Arc<Self>, slots: Slots, patience: Duration) -> Slots;
 }
 
@@ -147,6 +150,7 @@ impl Spread {
             member: member.0,
             standing: self.serving.standing(member),
             version: self.serving.version(member),
+            knows_domains: self.serving.knows_domains(member),
         };
         (run.0, living)
     }
@@ -245,9 +249,9 @@ impl Spread {
         }
         let mut view = sight.view(self.run);
         // What a member says of itself may be missing for a moment: only death ends a channel.
-        let known = own.view.runs.iter();
-        view.runs
-            .extend(known.filter(|run| sight.living.contains_key(run)));
+        let lives = |run: &&Run| sight.living.contains_key(run);
+        view.runs.extend(own.view.runs.iter().filter(lives));
+        (view.before_domains).extend(own.view.before_domains.iter().filter(lives));
         self.note_heirs(&view);
         let is_new = |slot: &Slot| view.home(*slot) == self.run && !own.served.contains(slot);
         let mut opened: Slots = Slot::all().filter(is_new).collect();
@@ -262,7 +266,21 @@ impl Spread {
             self.serving.clone().follow(view.clone(), opened).await;
             own.view = view;
         }
-        own.seen = Some(sight);
+        own.seen = self.close_lost(&mut own).await.then_some(sight);
+    }
+
+    /// A member that knows no slots of domains gives them all to the keeper when it writes the table, without asking their
+    /// homes. Whether none of these is left here.
+    async fn close_lost(&self, own: &mut Own) -> bool {
+        let is_lost = |slot: &Slot| ![self.run, NOBODY].contains(&own.view.home(*slot));
+        let served = Slot::of_domains().filter(|slot| own.served.contains(slot));
+        let lost: Slots = served.filter(is_lost).collect();
+        if lost.is_empty() {
+            return true;
+        }
+        let closed = self.serving.clone().close(lost.clone(), REST[0]).await;
+        own.served.retain(|slot| !closed.contains(slot));
+        closed == lost
     }
 
     /// Only of homes that are heard: one that has just died counts as living for a while, and moves no mirror any more.
@@ -338,9 +356,9 @@ impl Spread {
         }
         while let Some((mut sight, revision)) = self.see() {
             let slots = self.due(&sight, run, turns);
-            let entry = if sight.is_spread() { self.run } else { KEEPERS };
             for slot in &slots {
-                sight.table.homes[slot.index()] = entry;
+                let spreads = sight.choice().spreads(*slot);
+                sight.table.homes[slot.index()] = if spreads { self.run } else { KEEPERS };
             }
             sight.table.fenced.insert(run);
             if slots.is_empty() || self.write(sight, revision).await {
@@ -366,12 +384,12 @@ impl Spread {
                 0
             };
             let mut allowed = order.iter().take((turns + 1).saturating_sub(waits));
-            match sight.is_spread() {
+            match choice.spreads(*slot) {
                 true => heir == self.run || allowed.any(|one| *one == self.run),
                 false => sight.keeper == self.run,
             }
         };
-        let slots = Slot::of_names().filter(|slot| sight.table.entry(*slot) == run);
+        let slots = Slot::movable().filter(|slot| sight.table.entry(*slot) == run);
         slots.filter(is_due).collect()
     }
 
@@ -466,7 +484,7 @@ impl Spread {
     /// Slots of this run of which the table should say something else, with that.
     fn misplaced(&self, sight: &Sight) -> Vec<(Slot, Run)> {
         let choice = sight.choice();
-        let own = Slot::of_names().filter(|slot| sight.home(*slot) == self.run);
+        let own = Slot::movable().filter(|slot| sight.home(*slot) == self.run);
         let wanted = own.map(|slot| (slot, choice.wanted(slot)));
         let wrong = wanted.filter(|(slot, wanted)| *wanted != sight.table.entry(*slot));
         wrong.collect()
@@ -476,9 +494,12 @@ impl Spread {
     fn movable(&self, sight: &Sight, wanted: Vec<(Slot, Run)>, served: &Slots) -> (Slots, Slots) {
         let (mut stay, mut go) = (Slots::new(), Slots::new());
         for (slot, entry) in wanted.into_iter().filter(|(slot, _)| served.contains(slot)) {
+            let is_alike = |other: &Slot| other.is_of_domains() == slot.is_of_domains();
             match self.target(sight, entry) {
                 Some(target) if target == self.run => _ = stay.insert(slot),
-                Some(_) if go.len() < AT_ONCE => _ = go.insert(slot),
+                Some(_) if go.len() < AT_ONCE && go.first().is_none_or(is_alike) => {
+                    go.insert(slot);
+                }
                 _ => {}
             }
         }

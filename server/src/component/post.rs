@@ -94,7 +94,7 @@ impl Post {
     /// The slot, where that is another home.
     pub fn enter(&self, to: &Jid, destination: Destination<'_>) -> Result<Stay, Slot> {
         match destination {
-            Destination::Elsewhere => self.peers.enter_slot(Slot::KEEPER),
+            Destination::Elsewhere => self.peers.enter_slot(self.slot(to, destination)),
             _ => self.peers.enter(to),
         }
     }
@@ -102,7 +102,7 @@ impl Post {
     /// That slot, of an account or of another server.
     pub fn slot(&self, to: &Jid, destination: Destination<'_>) -> Slot {
         match destination {
-            Destination::Elsewhere => Slot::KEEPER,
+            Destination::Elsewhere => self.peers.slot_of_domain(to.domain()),
             _ => self.peers.slot(to.bare_str()),
         }
     }

@@ -4,32 +4,21 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::doors::State;
 use super::{Peer, Peers, Shared, parcel};
 use crate::slots::{NOBODY, Run, Slot, Slots, View};
+use crate::tasks::until;
 
 /// Between two looks at what waits for too long.
 const SWEEP: Duration = Duration::from_secs(1);
 /// Between two tries to reach a run.
 const RETRY: Duration = Duration::from_millis(50);
-/// Between two looks whether work has ended.
-const LOOK: Duration = Duration::from_millis(1);
 /// No parcel that is repeated was first sent longer before its slot came here, whatever clocks differ by.
 const REPEATED_SECONDS: u64 = 180;
 /// Room of the connection of a run with itself.
 const LOOP_BYTES: usize = 64 * 1024;
-
-/// Waits until something holds; false where it does not in time.
-async fn until(patience: Duration, holds: impl Fn() -> bool) -> bool {
-    let waiting = async {
-        while !holds() {
-            sleep(LOOK).await;
-        }
-    };
-    timeout(patience, waiting).await.is_ok()
-}
 
 impl Peers {
     /// Goes by this view from now on, by which the slots `opened` have come here.

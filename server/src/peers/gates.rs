@@ -116,7 +116,7 @@ impl Gates {
             && let Some(pending) = self.pending.get_mut(&number)
         {
             let address = Address {
-                slot,
+                slot: view.slot_for(home, slot),
                 // That of those before it: a home that has refused one of them refuses this too.
                 revision: gate.revision,
                 is_repeated: pending.is_repeated,

@@ -35,7 +35,7 @@ pub use parcel::{Parcel, Reply};
 pub use receiving::{Arrival, Push, Receipt, Taker};
 
 use crate::config::ConfigWatch;
-use crate::destination::Destination;
+use crate::destination::{Destination, is_served};
 use crate::metrics::Metrics;
 use crate::slots::{NOBODY, Run, Slot, View};
 use crate::spec::Component;
@@ -230,6 +230,25 @@ impl Peers {
         shared.map_or(Slot::KEEPER, |shared| Slot::of(shared.key, name))
     }
 
+    /// The slot of a domain that is elsewhere: at another server, or at a component.
+    pub fn slot_of_domain(&self, domain: &str) -> Slot {
+        match &self.0 {
+            Some(shared) if shared.config.borrow().component(domain).is_none() => {
+                Slot::of_domain(shared.key, domain)
+            }
+            _ => Slot::KEEPER,
+        }
+    }
+
+    /// The slot of what an administrator names: an account, a room, or the domain of another server.
+    pub fn slot_named(&self, name: &Jid) -> Option<Slot> {
+        if name.localpart().is_some() {
+            return Some(self.slot(name.bare_str()));
+        }
+        let config = self.0.as_ref()?.config.borrow().clone();
+        (!is_served(&config, name)).then(|| self.slot_of_domain(name.domain()))
+    }
+
     /// The slot whose home answers for an address of ours; `None` where any member does.
     fn slot_at(&self, to: &Jid) -> Option<Slot> {
         let shared = self.0.as_ref()?;
@@ -262,6 +281,12 @@ impl Peers {
         let stay = shared.doors.enter(slot);
         let is_busy = shared.doors.of(slot).is_busy.load(Ordering::SeqCst);
         stay.filter(|_| !is_busy).ok_or(slot)
+    }
+
+    /// Keeps a slot here for what passes no parcel; `None` where it is not served here.
+    pub fn stay(&self, slot: Slot) -> Option<Stay> {
+        let shared = self.0.as_ref();
+        shared.map_or(Some(Stay::default()), |shared| shared.doors.enter(slot))
     }
 
     /// The slot of an address, where what is for it has to go there as a parcel.
@@ -405,17 +430,22 @@ impl Peers {
 
     /// Tells all runs, this one too; whether all have taken it at once.
     pub async fn give_all(&self, parcel: &Parcel) -> bool {
-        let own = self.0.as_ref().map(|shared| shared.own);
-        let give = |run| timeout(COURTESY, self.ask_run(run, parcel).get());
-        let replies = join_all(self.others().into_iter().chain(own).map(give)).await;
-        replies.iter().all(|reply| matches!(reply, Ok(Reply::Done)))
+        let mut runs = self.others();
+        runs.extend(self.0.as_ref().map(|shared| shared.own));
+        let replies = self.ask_each(runs, parcel, COURTESY).await;
+        replies.iter().all(|reply| matches!(reply, Reply::Done))
     }
 
-    /// What all other runs answer in time.
+    /// What all other runs answer.
     pub async fn ask_all(&self, parcel: &Parcel) -> Vec<Reply> {
-        let ask = |run| timeout(ALL_PATIENCE, self.ask_run(run, parcel).get());
-        let replies = join_all(self.others().into_iter().map(ask)).await;
-        replies.into_iter().flatten().collect()
+        self.ask_each(self.others(), parcel, ALL_PATIENCE).await
+    }
+
+    /// Who does not answer in time has failed.
+    async fn ask_each(&self, runs: Vec<Run>, parcel: &Parcel, patience: Duration) -> Vec<Reply> {
+        let ask = |run| timeout(patience, self.ask_run(run, parcel).get());
+        let replies = join_all(runs.into_iter().map(ask)).await.into_iter();
+        replies.map(|one| one.unwrap_or(Reply::Failed)).collect()
     }
 
     /// The way to the mailboxes of a run that lives.

@@ -170,6 +170,8 @@ pub enum Parcel {
     HalfEmpty(String),
     /// For whoever gets its slot.
     Anonymous(Moving),
+    /// What an administrator wants of a run's streams with other servers, as JSON.
+    Federation(String),
 }
 
 impl Parcel {

@@ -95,13 +95,13 @@ impl Arrivals for Router {
 }
 
 impl Router {
-    /// A stanza that the keeper has passed on to the home of its addressee.
-    pub async fn arrive_apart(&self, stanza: Stanza, keeper: Run, doubt: Option<Doubt>) {
+    /// A stanza that the run with its stream has passed on to the home of its addressee.
+    pub async fn arrive_apart(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
         if let Some(from) = stanza.from().filter(|_| stanza.kind() == Kind::Message) {
             let is_repeated = doubt.as_ref().is_some_and(|doubt| !doubt.failed.is_empty());
-            match self.sessions.peers.is_own(keeper) && !is_repeated {
+            match self.sessions.peers.is_own(run) && !is_repeated {
                 true => self.resends.elsewhere.untell(from),
-                false => _ = self.resends.elsewhere.tell(from, keeper, doubt.as_ref()),
+                false => _ = self.resends.elsewhere.tell(from, run, doubt.as_ref()),
             }
         }
         self.arrive_here(stanza).await;

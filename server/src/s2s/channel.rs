@@ -20,6 +20,8 @@ use crate::stream::wire::poll_read_into;
 
 /// More than this waiting to be written is written first.
 pub const WRITE_HIGH_BYTES: usize = 32 * 1024;
+/// No header is looked for behind so much white space.
+const PEEK_BYTES: usize = 16 * 1024;
 /// The other side has so long to take the end of a stream.
 const CLOSING: Duration = Duration::from_secs(2);
 
@@ -88,6 +90,29 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
                 Err(error) => return Err(End::Broken(error)),
             }
         }
+    }
+
+    /// Bytes that were read of the connection before, and come first.
+    pub fn unread(&mut self, bytes: &[u8]) {
+        self.buffered.extend_from_slice(bytes);
+    }
+
+    /// The header that comes next, which is left to be read; `None` where none does.
+    pub async fn peek_header(&mut self) -> Option<StreamHeader> {
+        let mut framer = Framer::new(*self.framer.limits());
+        let (mut copy, mut copied) = (BytesMut::new(), 0);
+        while copied < PEEK_BYTES {
+            copy.extend_from_slice(&self.buffered[copied..]);
+            copied = self.buffered.len();
+            match framer.next(&mut copy).ok()? {
+                Some(Frame::Open(header)) => return Some(header),
+                Some(_) => break,
+                None => {}
+            }
+            let read = poll_fn(|cx| poll_read_into(&mut self.half, &mut self.buffered, cx)).await;
+            self.bytes += read.ok().filter(|read| *read > 0)? as u64;
+        }
+        None
     }
 
     /// The header that begins their stream.
@@ -295,12 +320,18 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Channel<T> {
         }
     }
 
+    /// The connection, and what has come by it and is not read yet.
+    pub fn into_parts(self) -> (T, BytesMut) {
+        let connection = self.reader.half.unsplit(self.writer.half);
+        (connection, self.reader.buffered)
+    }
+
     /// The connection, for TLS. Nothing may have come that belongs behind that: it was said in the clear.
     pub fn into_connection(self) -> Result<T, End> {
         if !self.reader.buffered.is_empty() {
             let text = "nothing may follow before TLS has begun";
             return Err(StreamError::with_text(StreamCondition::PolicyViolation, text).into());
         }
-        Ok(self.reader.half.unsplit(self.writer.half))
+        Ok(self.into_parts().0)
     }
 }

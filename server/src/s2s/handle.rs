@@ -16,6 +16,7 @@ pub struct StreamHandle {
     pub news: Notify,
     is_doubted: AtomicBool,
     is_to_end: AtomicBool,
+    is_over: AtomicBool,
 }
 
 impl StreamHandle {
@@ -39,5 +40,15 @@ impl StreamHandle {
     /// Whether it was told that.
     pub fn is_to_end(&self) -> bool {
         self.is_to_end.load(Ordering::Relaxed)
+    }
+
+    /// It has ended, and all that it brought is handled.
+    pub fn set_over(&self) {
+        self.is_over.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether that is so.
+    pub fn is_over(&self) -> bool {
+        self.is_over.load(Ordering::Relaxed)
     }
 }

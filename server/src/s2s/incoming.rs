@@ -1,5 +1,6 @@
 //! RFC 6120 §4 to §6: streams that other servers open to us
 
+use std::future::ready;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,11 +13,13 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::dialback;
 use eider_xmpp::sasl;
 use eider_xmpp::stream::StreamHeader;
+use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Shared;
 use super::channel::{Channel, End};
+use super::handed::{Onward, Secured};
 use super::outgoing::Secure;
 use super::proofs::{How, Peer, Proof, too_many};
 use super::stream::Stream;
@@ -52,34 +55,57 @@ pub struct Login {
     failures: u32,
 }
 
-/// Serves a connection to its end.
-pub async fn serve(shared: Arc<Shared>, accepted: Accepted) {
-    let (peer, _permit) = (accepted.peer, accepted.permit);
+/// Serves a connection to its end, unless its domain has another home.
+pub async fn serve(shared: Arc<Shared>, accepted: Accepted) -> Option<Onward> {
+    let (peer, permit) = (accepted.peer, accepted.permit);
+    let secured = Box::pin(secure(&shared, (accepted.socket, peer), accepted.mode));
+    let onward = serve_once(&shared, peer, secured).await?;
+    Some(Onward { permit, ..onward })
+}
+
+/// The same for one that another member has handed on.
+pub async fn serve_handed(
+    shared: Arc<Shared>,
+    secured: Secured,
+    connection: Secure,
+) -> Option<Onward> {
+    let peer = secured.address;
+    serve_once(&shared, peer, Box::pin(ready(Ok((secured, connection))))).await
+}
+
+/// The same once it is secured.
+async fn serve_once(
+    shared: &Arc<Shared>,
+    peer: SocketAddr,
+    secured: BoxFuture<'_, Result<(Secured, Secure), End>>,
+) -> Option<Onward> {
     let seconds = shared.config.borrow().federation.attempt_seconds;
     let until = Instant::now() + Duration::from_secs(seconds.into());
     // Boxed: an idle stream has no room for what its beginning has needed.
-    let beginning = Box::pin(begin(&shared, accepted.socket, accepted.mode, until));
-    match shared
-        .stop
-        .run_until_cancelled(timeout_at(until, beginning))
-        .await
-    {
-        Some(Ok(Ok(stream))) => stream.serve().await,
-        Some(Ok(Err(end))) => tracing::info!(%peer, "another server came no further: {end}"),
-        Some(Err(_)) => tracing::info!(%peer, "another server took too long to begin"),
-        None => {}
+    let beginning = Box::pin(async {
+        let (secured, connection) = secured.await?;
+        match secured.place(shared, connection).await {
+            Ok((channel, peer)) => begin(shared, channel, peer, until).await.map(Ok),
+            Err(onward) => Ok(Err(onward)),
+        }
+    });
+    let beginning = timeout_at(until, beginning);
+    match shared.stop.run_until_cancelled(beginning).await? {
+        Ok(Ok(Ok(stream))) => stream.serve().await,
+        Ok(Ok(Err(onward))) => return Some(*onward),
+        Ok(Err(end)) => tracing::info!(%peer, "another server came no further: {end}"),
+        Err(_) => tracing::info!(%peer, "another server took too long to begin"),
     }
+    None
 }
 
 /// Up to the features behind TLS.
 async fn begin(
     shared: &Arc<Shared>,
-    socket: Box<dyn Bytes>,
-    mode: TlsMode,
+    channel: Channel<Secure>,
+    peer: Peer,
     until: Instant,
 ) -> Result<Box<Stream>, End> {
-    let config = shared.config.borrow().clone();
-    let (channel, peer) = secure(shared, &config, socket, mode).await?;
     let mut stream = Box::new(Stream::new(shared, channel, peer));
     stream.login = Some(Login {
         until,
@@ -101,10 +127,10 @@ async fn begin(
 /// TLS, from the first byte or after it was asked for.
 async fn secure(
     shared: &Shared,
-    config: &Config,
-    mut socket: Box<dyn Bytes>,
+    (mut socket, address): (Box<dyn Bytes>, SocketAddr),
     mode: TlsMode,
-) -> Result<(Channel<Secure>, Peer), End> {
+) -> Result<(Secured, Secure), End> {
+    let config = &shared.config.borrow().clone();
     let mut host = None;
     if mode == TlsMode::Starttls {
         let mut channel = Channel::new(socket, limits_before_login(config));
@@ -124,8 +150,7 @@ async fn secure(
     let tls = tls
         .await
         .map_err(|error| End::Broken(std::io::Error::other(error)))?;
-    let channel = Channel::new(tls.stream, limits_before_login(config));
-    Ok((channel, Peer::new(tls.shown, tls.version)))
+    Ok((Secured::new(address, &tls), Box::new(tls.stream)))
 }
 
 /// RFC 6120 §5: a stream in the clear, which offers nothing else. The host that it is to.
@@ -145,6 +170,12 @@ async fn starttls(
     channel.writer.send(proceed.as_bytes());
     channel.writer.flush().await?;
     Ok(to)
+}
+
+/// The domain that an attribute of a header names.
+pub fn domain_in(attribute: Option<&str>) -> Option<String> {
+    let jid = Jid::parse(attribute?).ok().filter(Jid::is_domain)?;
+    Some(jid.domain().to_owned())
 }
 
 fn new_id() -> String {
@@ -187,9 +218,7 @@ impl Stream {
         self.id = new_id();
         let config = self.shared.config.borrow().clone();
         let (header, to) = answer_header(&config, &mut self.channel, &self.id).await?;
-        let claimed = header.from.as_deref().map(Jid::parse);
-        let claimed = claimed.and_then(Result::ok).filter(Jid::is_domain);
-        let claimed = claimed.map(|from| from.domain().to_owned());
+        let claimed = domain_in(header.from.as_deref());
         let mut offered = Vec::new();
         if !self.is_proven() {
             if let Some(claimed) = &claimed
@@ -207,6 +236,15 @@ impl Stream {
         }
         features(&mut self.channel, offered);
         self.channel.writer.flush().await
+    }
+
+    /// Whether it came here for this domain, whose slot has gone while it showed who it is.
+    pub(super) fn has_lost_its_home(&self, theirs: &str) -> bool {
+        let claimed = self
+            .login
+            .as_ref()
+            .and_then(|login| login.claimed.as_deref());
+        claimed == Some(theirs) && !self.shared.serves(theirs)
     }
 
     /// XEP-0178 §3: EXTERNAL, by the certificate of the stream.

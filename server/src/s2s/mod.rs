@@ -1,15 +1,18 @@
 //! Other XMPP servers (RFC 6120 §3, §4.4, §13.7): streams to them and from them, and what waits for them
 //!
 //! Each pair of a domain here and one there has a queue ([`pair`]), and one [`stream`] at a time that sends what waits in it: one
-//! that we open ([`outgoing`]), or one that they have opened ([`incoming`]) and want to go both ways.
+//! that we open ([`outgoing`]), or one that they have opened ([`incoming`]) and want to go both ways. In a cluster all
+//! that is at the home of their domain: streams are [`handed`] on to it, and [`moving`] says how domains come and go.
 
 pub mod channel;
 mod dialback;
 mod failure;
+mod handed;
 mod handle;
 mod incoming;
 pub mod intake;
 mod lanes;
+mod moving;
 pub mod operators;
 pub mod outbox;
 mod outgoing;
@@ -28,7 +31,6 @@ use std::sync::atomic::AtomicUsize;
 
 use eider_storage::Storage;
 use eider_xmpp::jid::Jid;
-use eider_xmpp::stanza::Stanza;
 use foldhash::fast::RandomState;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
@@ -46,11 +48,15 @@ use crate::ban_lists::BanLists;
 use crate::config::{ConfigWatch, Direction};
 use crate::fault::{self, Point};
 use crate::metrics::Metrics;
+use crate::peers::{Peers, parcel};
 use crate::sessions::answers::Answers;
 use crate::sessions::elsewhere::{Arrivals, Elsewhere, Outbound};
 use crate::sessions::mailbox::Refused;
+use crate::slots::Slot;
+use crate::stream::Bytes;
 use crate::tls::TlsContext;
 
+pub use handed::Onward;
 pub use incoming::Accepted;
 
 /// What federation is built over.
@@ -71,6 +77,10 @@ pub struct FederationParts {
     pub ban_lists: Arc<BanLists>,
     /// Who waits for answers.
     pub answers: Arc<Answers>,
+    /// The way to any domain, whichever member is its home.
+    pub way: Arc<dyn Elsewhere>,
+    /// Which member that is.
+    pub peers: Peers,
 }
 
 /// Pairs that something waits for, or that were used lately.
@@ -90,6 +100,18 @@ impl Pairs {
 
     fn find(&self, from: &str, to: &str) -> Option<&Arc<Pair>> {
         self.to(to).iter().find(|pair| pair.from == from)
+    }
+
+    /// This one, and no later one of its domains.
+    fn remove(&mut self, pair: &Pair) {
+        let Some(to_it) = self.by_domain.get_mut(&pair.to) else {
+            return;
+        };
+        let is_it = |one: &mut Arc<Pair>| std::ptr::eq(&**one, pair);
+        self.count -= to_it.extract_if(.., is_it).count();
+        if to_it.is_empty() {
+            self.by_domain.remove(&pair.to);
+        }
     }
 
     fn all(&self) -> Vec<Arc<Pair>> {
@@ -114,6 +136,8 @@ struct Shared {
     bytes: Arc<AtomicUsize>,
     ban_lists: Arc<BanLists>,
     answers: Arc<Answers>,
+    way: Arc<dyn Elsewhere>,
+    peers: Peers,
     stop: CancellationToken,
     tasks: TaskTracker,
 }
@@ -122,13 +146,12 @@ struct Shared {
 pub struct Federation(Arc<Shared>);
 
 impl Federation {
-    /// Nobody is connected yet; what an earlier run has left for other servers is on its way.
+    /// Nobody is connected yet.
     ///
     /// # Errors
     /// Storage's.
     pub async fn start(parts: FederationParts) -> Result<Federation, eider_storage::Error> {
         let secrets = Secrets::open(&*parts.storage).await?;
-        let left = parts.storage.outbox_pairs().await?;
         let name_server = parts.config.borrow().federation.name_server();
         let shared = Arc::new(Shared {
             config: parts.config,
@@ -145,29 +168,26 @@ impl Federation {
             bytes: Arc::default(),
             ban_lists: parts.ban_lists,
             answers: parts.answers,
+            way: parts.way,
+            peers: parts.peers,
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
         });
-        let config = shared.config.borrow().clone();
-        for (from, to) in left {
-            if config.federation.enabled && config.component(&to).is_none() {
-                let _ = shared.pair(&from, &to, |pair| {
-                    pair.take_up();
-                    Ok(())
-                });
-            }
-        }
         operators::show_in_metrics(&shared);
         shared.tasks.spawn(shared.clone().look_after());
         Ok(Federation(shared))
     }
 
-    /// Serves a connection of another server to its end.
-    pub async fn accept(&self, accepted: Accepted) {
-        self.0
-            .tasks
-            .track_future(incoming::serve(self.0.clone(), accepted))
-            .await;
+    /// Serves a connection of another server to its end, unless its domain has another home.
+    pub async fn accept(&self, accepted: Accepted) -> Option<Onward> {
+        let serving = incoming::serve(self.0.clone(), accepted);
+        self.0.tasks.track_future(serving).await
+    }
+
+    /// The same for one of which [`Onward::said`] was said, here or at another member.
+    pub async fn accept_handed(&self, said: &[u8], connection: Box<dyn Bytes>) -> Option<Onward> {
+        let serving = incoming::serve_handed(self.0.clone(), parcel::decode(said)?, connection);
+        self.0.tasks.track_future(serving).await
     }
 
     /// Ends all streams; what others have by then is not sent again.
@@ -203,7 +223,8 @@ impl Shared {
     /// What goes on beside all streams.
     async fn look_after(self: Arc<Self>) {
         let storage = &*self.storage;
-        let all = async { tokio::join!(self.cleared.run(storage), self.secrets.rotate(storage)) };
+        let secrets = (self.secrets).follow(storage, || self.peers.serves(Slot::KEEPER));
+        let all = async { tokio::join!(self.cleared.run(storage), secrets) };
         self.stop.run_until_cancelled(all).await;
     }
 
@@ -239,7 +260,7 @@ impl Shared {
             self.metrics.refused("federation.pairs");
             return Err(Refused::Full);
         }
-        let pair = Arc::new(Pair::new(from, to, self.bytes.clone()));
+        let pair = Arc::new(Pair::new(from, to, self));
         pairs.count += 1;
         pairs
             .by_domain
@@ -250,15 +271,29 @@ impl Shared {
         ask(&pair)
     }
 
-    /// Sends what nobody misses.
-    fn tell(self: &Arc<Self>, stanza: Stanza) {
-        let _ = self.send(Outbound::fleeting(stanza));
+    /// Whether this server is the home of a domain of theirs.
+    fn serves(&self, domain: &str) -> bool {
+        self.peers.serves(self.peers.slot_of_domain(domain))
     }
 
     /// Somebody may send to us by this stream.
     fn enter(&self, stream: &Arc<StreamHandle>) {
         let key = Arc::as_ptr(stream).addr();
         self.streams.lock().insert(key, stream.clone());
+    }
+
+    /// The streams that send for these pairs, and those by which some domains may send to us.
+    fn streams_with(
+        &self,
+        pairs: &[Arc<Pair>],
+        is_meant: impl Fn(&str) -> bool,
+    ) -> Vec<Arc<StreamHandle>> {
+        let mut streams: Vec<_> = self.streams.lock().values().cloned().collect();
+        streams.retain(|stream| stream.proven.lock().iter().any(|one| is_meant(&one.theirs)));
+        streams.extend(pairs.iter().flat_map(|pair| pair.streams()));
+        streams.sort_by_key(Arc::as_ptr);
+        streams.dedup_by_key(|stream| Arc::as_ptr(stream));
+        streams
     }
 
     /// A server that speaks to us is back: what waits for it need not wait longer.
@@ -274,13 +309,7 @@ impl Shared {
         if pair.has_stream() || !pair.queue.close_if_idle() {
             return false;
         }
-        pairs.count -= 1;
-        if let Some(to_it) = pairs.by_domain.get_mut(&pair.to) {
-            to_it.retain(|other| other.from != pair.from);
-            if to_it.is_empty() {
-                pairs.by_domain.remove(&pair.to);
-            }
-        }
+        pairs.remove(pair);
         true
     }
 }

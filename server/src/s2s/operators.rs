@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::failure::{Cause, Failure};
-use super::handle::StreamHandle;
 use super::outgoing::{self, Opened};
 use super::rules;
 use super::{Federation, Shared};
@@ -116,13 +115,7 @@ impl Federation {
     /// Ends all streams with a domain; what waits goes by new ones. How many they were.
     pub fn end(&self, domain: &str) -> usize {
         let pairs = self.0.pairs.lock().to(domain).to_vec();
-        let mut streams: Vec<_> = pairs.iter().flat_map(|pair| pair.streams()).collect();
-        let is_its = |stream: &&Arc<StreamHandle>| {
-            stream.proven.lock().iter().any(|one| one.theirs == domain)
-        };
-        streams.extend(self.0.streams.lock().values().filter(is_its).cloned());
-        streams.sort_by_key(Arc::as_ptr);
-        streams.dedup_by_key(|stream| Arc::as_ptr(stream));
+        let streams = self.0.streams_with(&pairs, |theirs| theirs == domain);
         streams.iter().for_each(|stream| stream.end());
         streams.len()
     }

@@ -89,6 +89,7 @@ pub async fn give_back(
 pub struct Cleared {
     numbers: Mutex<Vec<i64>>,
     news: Notify,
+    writes: tokio::sync::Mutex<()>,
 }
 
 impl Cleared {
@@ -114,6 +115,7 @@ impl Cleared {
 
     /// The same for those there are. They stay until it is done: whoever is cut off in this leaves them to the next.
     pub async fn write(&self, storage: &dyn Storage) {
+        let _alone = self.writes.lock().await;
         let numbers = self.numbers.lock().clone();
         for some in numbers.chunks(CLEARED_MAX) {
             if let Err(error) = storage.outbox_clear(&[], some).await {

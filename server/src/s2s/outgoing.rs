@@ -9,7 +9,6 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::dialback::{self, Dialback, Says};
 use eider_xmpp::sasl;
 use tokio::time::timeout;
-use tokio_rustls::TlsStream;
 
 use super::Shared;
 use super::channel::{Channel, End};
@@ -23,8 +22,8 @@ use crate::clock;
 use crate::config::{Config, Direction, ServerProof};
 use crate::stream::{Bytes, limits_after_login};
 
-/// A connection with another server, behind TLS. Its socket may be at another member.
-pub type Secure = TlsStream<Box<dyn Bytes>>;
+/// A connection with another server, behind TLS. That, or its socket, may be at another member.
+pub type Secure = Box<dyn Bytes>;
 
 /// A stream behind TLS on which the other server has said what it offers.
 struct Offered {
@@ -195,7 +194,7 @@ async fn secure(
         Err(_) if terms.proof == ServerProof::UnprovenDialback => How::Unproven,
         Err(error) => return Err(Failure::new(Cause::Certificate, error)),
     };
-    let mut channel = Channel::new(tls.stream, limits);
+    let mut channel = Channel::new(Box::new(tls.stream) as Secure, limits);
     let (header, features) = channel.begin(from, to).await?;
     let (theirs, ours) = (to.to_owned(), from.to_owned());
     Ok(Offered {

@@ -4,12 +4,12 @@
 //! the pair's task does what needs the database or the DNS.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio_util::sync::CancellationToken;
 
 use super::failure::{Cause, Failure};
 use super::handle::StreamHandle;
@@ -41,6 +41,8 @@ struct State {
     outcome: Option<Outcome>,
     /// Why the last attempt failed.
     failure: Option<String>,
+    /// Whether senders are being told of what the outbox still has.
+    gives_back: bool,
 }
 
 /// See the module's documentation.
@@ -51,6 +53,8 @@ pub struct Pair {
     pub to: String,
     /// What waits.
     pub queue: Queue,
+    /// The server stops, or the domain goes to another home.
+    pub over: CancellationToken,
     state: Mutex<State>,
     /// Its task has something to do.
     news: Notify,
@@ -59,11 +63,12 @@ pub struct Pair {
 
 impl Pair {
     /// Nothing waits.
-    pub fn new(from: &str, to: &str, all_bytes: Arc<AtomicUsize>) -> Pair {
+    pub fn new(from: &str, to: &str, shared: &Shared) -> Pair {
         Pair {
             from: from.to_owned(),
             to: to.to_owned(),
-            queue: Queue::new(all_bytes),
+            queue: Queue::new(shared.bytes.clone()),
+            over: shared.stop.child_token(),
             state: Mutex::default(),
             news: Notify::new(),
             retry: Notify::new(),
@@ -144,6 +149,20 @@ impl Pair {
         (proof, state.failure.clone())
     }
 
+    /// Since when something has waited for an attempt that follows no failed one.
+    pub fn connects_since(&self) -> Option<Instant> {
+        let state = self.state.lock();
+        let is_first = state.streams.is_empty() && state.failure.is_none();
+        self.queue.depth().1.filter(|_| is_first)
+    }
+
+    /// Whether to wait for it would gain nothing: all is confirmed, or the other server is away.
+    pub fn is_at_rest(&self) -> bool {
+        let state = self.state.lock();
+        let is_away = state.streams.is_empty() && state.failure.is_some();
+        !state.gives_back && (is_away || self.queue.depth().0 == 0)
+    }
+
     /// Ends the pause before the next attempt.
     pub fn retry(&self) {
         self.retry.notify_waiters();
@@ -158,7 +177,7 @@ impl Pair {
     /// Sees to it that what waits is sent or returned, for as long as something does and the server runs.
     pub async fn run(self: Arc<Pair>, shared: Arc<Shared>) {
         let (mut failures, mut breaks) = (0, 0);
-        while !shared.stop.is_cancelled() {
+        while !self.over.is_cancelled() {
             // Boxed, as what follows: most pairs only wait, and have no room for these.
             Box::pin(self.read_outbox(&shared)).await;
             let outcome = self.state.lock().outcome.take();
@@ -173,7 +192,7 @@ impl Pair {
                 }
                 None if self.has_stream() || !self.queue.has_work() => {
                     let waiting = timeout(LINGER, self.news.notified());
-                    let waited = shared.stop.run_until_cancelled(waiting).await;
+                    let waited = self.over.run_until_cancelled(waiting).await;
                     if matches!(waited, Some(Err(_))) && shared.forget(&self) {
                         return;
                     }
@@ -190,7 +209,9 @@ impl Pair {
             failures += 1;
             let gives_up_first = breaks == TRIES_OF_ONE;
             breaks %= TRIES_OF_ONE;
+            self.state.lock().gives_back = true;
             Box::pin(self.give_up(&shared, &failure, gives_up_first)).await;
+            self.state.lock().gives_back = false;
             self.queue
                 .send_singly(if breaks > 0 { SUSPECTS } else { 0 });
             Box::pin(self.pause(&shared, failures)).await;
@@ -212,7 +233,7 @@ impl Pair {
                 Err(failure) => return Some(failure),
             },
             () = meanwhile => {}
-            () = shared.stop.cancelled() => {}
+            () = self.over.cancelled() => {}
         }
         None
     }
@@ -284,7 +305,7 @@ impl Pair {
             () = sleep_until(end) => {}
             () = urgent => {}
             () = retry => {}
-            () = shared.stop.cancelled() => {}
+            () = self.over.cancelled() => {}
         }
     }
 }

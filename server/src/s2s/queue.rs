@@ -153,6 +153,9 @@ impl Queue {
     /// What was read from the outbox below the number `next`; `complete`: there was no more then.
     pub fn refill(&self, read: Vec<Waiting>, next: i64, complete: bool) {
         let mut inner = self.inner.lock();
+        if inner.closed {
+            return;
+        }
         inner.read_up_to = inner.read_up_to.max(next - 1);
         let is_all = complete && inner.stored_last < next;
         inner.stored_from = Some(next).filter(|_| !is_all);
@@ -246,10 +249,28 @@ impl Queue {
         is_idle
     }
 
+    /// Takes nothing more, and leaves to the outbox what that has and nothing else waits behind.
+    pub fn part(&self) {
+        let mut inner = self.inner.lock();
+        (inner.closed, inner.stored_from) = (true, None);
+        let is_fleeting = |one: &Waiting| one.outbound.kept.is_none();
+        let first = inner.waiting.iter().rposition(is_fleeting);
+        let left = inner.waiting.split_off(first.map_or(0, |last| last + 1));
+        let bytes = left.iter().map(Waiting::bytes).sum();
+        self.uncount(&mut inner, left.len(), bytes);
+    }
+
     /// How many stanzas wait, and since when the oldest does.
     pub fn depth(&self) -> (usize, Option<Instant>) {
         let inner = self.inner.lock();
         (inner.stanzas, inner.waiting.front().map(|one| one.since))
+    }
+}
+
+impl Drop for Queue {
+    fn drop(&mut self) {
+        let left = self.inner.get_mut().bytes;
+        self.all_bytes.fetch_sub(left, Ordering::Relaxed);
     }
 }
 
@@ -335,6 +356,24 @@ mod tests {
         assert!(queue.take().is_none());
         queue.done(&first);
         assert_eq!(ids(&queue), ["2"]);
+    }
+
+    #[test]
+    fn a_queue_that_parts_sends_no_more_than_what_the_outbox_lacks() {
+        let (queue, bound) = (
+            queue(),
+            Bound {
+                stanzas: 9,
+                ..BOUND
+            },
+        );
+        for (id, kept) in [(1, true), (2, false), (3, true), (4, true)] {
+            assert!(queue.push(outbound(id, kept), bound).is_ok());
+        }
+        queue.part();
+        assert_eq!(queue.push(outbound(5, true), bound), Err(Refused::Closed));
+        assert_eq!(ids(&queue), ["1", "2"]);
+        assert_eq!(queue.depth(), (0, None));
     }
 
     #[test]

@@ -14,7 +14,7 @@ const NAME: &str = "dialback_secrets";
 const SECRET_BYTES: usize = 32;
 /// How long one is used.
 const LIFE_SECONDS: u64 = 86_400;
-/// Between two looks at its age.
+/// Between two looks at them.
 const LOOK: Duration = Duration::from_secs(600);
 
 type Secret = [u8; SECRET_BYTES];
@@ -32,6 +32,15 @@ impl Kept {
         let filled = SystemRandom::new().fill(secrets.as_flattened_mut());
         filled.expect("the system has randomness");
         Kept { since, secrets }
+    }
+
+    /// The one to make keys from first. A new one is that only once every member has looked.
+    fn in_order(&self, now: Timestamp) -> [Secret; 2] {
+        let [new, old] = self.secrets;
+        match self.since <= now.minus_seconds(2 * LOOK.as_secs()) {
+            true => [new, old],
+            false => [old, new],
+        }
     }
 
     /// What follows it, where its time is over.
@@ -66,30 +75,39 @@ impl Secrets {
     /// # Errors
     /// Storage's.
     pub async fn open(storage: &dyn Storage) -> Result<Secrets, Error> {
-        let fresh = Kept::fresh(clock::timestamp()).to_bytes();
-        let kept = Kept::parse(&storage.meta_init(NAME, &fresh).await?);
-        let kept = kept.ok_or_else(|| Error::Corrupt(format!("{NAME} has a wrong length")))?;
-        Ok(Secrets(Mutex::new(kept)))
+        Ok(Secrets(Mutex::new(read(storage).await?)))
     }
 
-    /// What keys are made from now, and what they were made from before.
+    /// What keys are made from now, and what else they may have been made from.
     pub fn both(&self) -> [Secret; 2] {
-        self.0.lock().secrets
+        self.0.lock().in_order(clock::timestamp())
     }
 
-    /// Changes them whenever that is due. A new one is used once it is stored.
-    pub async fn rotate(&self, storage: &dyn Storage) {
+    /// Reads them now and then, and changes them when that is due, while this server `is_keeper`.
+    pub async fn follow(&self, storage: &dyn Storage, is_keeper: impl Fn() -> bool) {
         loop {
-            let next = self.0.lock().next(clock::timestamp());
-            if let Some(next) = next {
-                match storage.meta_set(NAME, &next.to_bytes()).await {
-                    Ok(()) => *self.0.lock() = next,
-                    Err(error) => tracing::warn!(%error, "the secret of dialback changes later"),
-                }
+            if let Err(error) = self.look(storage, is_keeper()).await {
+                tracing::warn!(%error, "the secret of dialback changes later");
             }
             tokio::time::sleep(LOOK).await;
         }
     }
+
+    async fn look(&self, storage: &dyn Storage, changes: bool) -> Result<(), Error> {
+        let mut kept = read(storage).await?;
+        if let Some(next) = kept.next(clock::timestamp()).filter(|_| changes) {
+            storage.meta_set(NAME, &next.to_bytes()).await?;
+            kept = next;
+        }
+        *self.0.lock() = kept;
+        Ok(())
+    }
+}
+
+async fn read(storage: &dyn Storage) -> Result<Kept, Error> {
+    let fresh = Kept::fresh(clock::timestamp()).to_bytes();
+    let kept = Kept::parse(&storage.meta_init(NAME, &fresh).await?);
+    kept.ok_or_else(|| Error::Corrupt(format!("{NAME} has a wrong length")))
 }
 
 #[cfg(test)]
@@ -105,6 +123,8 @@ mod tests {
         let second = first.next(days(11)).expect("due");
         assert_ne!(second.secrets[0], first.secrets[0]);
         assert_eq!(second.secrets[1], first.secrets[0]);
+        assert_eq!(second.in_order(days(11))[0], first.secrets[0]);
+        assert_eq!(second.in_order(days(12)), second.secrets);
         let third = second.next(days(12)).expect("due");
         assert!(!third.secrets.contains(&first.secrets[0]));
     }

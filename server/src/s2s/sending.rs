@@ -81,10 +81,12 @@ impl Sending {
         }
     }
 
-    /// Sends for these two domains too. `proof`: how the other server knows us.
+    /// Sends for these two domains too, where theirs has its home here. `proof`: how the other server knows us.
     pub fn carry(&mut self, (ours, theirs): (&str, &str), proof: &'static str) {
         let is_known = |pair: &Arc<Pair>| pair.from == ours && pair.to == theirs;
-        if self.pairs.len() < PAIRS_MAX && !self.pairs.iter().any(is_known) {
+        let peers = &self.shared.peers;
+        let stay = peers.stay(peers.slot_of_domain(theirs));
+        if stay.is_some() && self.pairs.len() < PAIRS_MAX && !self.pairs.iter().any(is_known) {
             // Where there are too many pairs, nothing waits for this one.
             let _ = self.shared.pair(ours, theirs, |pair| {
                 pair.offer(&self.handle, proof);

@@ -30,7 +30,7 @@ use super::{Shared, rules};
 use crate::config::{Config, Direction};
 use crate::fault::{self, Point};
 use crate::metrics::Counted;
-use crate::sessions::elsewhere::StreamNews;
+use crate::sessions::elsewhere::{Outbound, StreamNews};
 use crate::stream::limits_after_login;
 
 /// Keys that are looked at at once on one stream; a further one waits.
@@ -71,6 +71,8 @@ pub struct Stream {
     acknowledge_at: Option<u64>,
     /// Nothing is sent before.
     sends_from: Option<Instant>,
+    /// Then it ends, so that the next one goes to the home of its domain.
+    ends_at: Option<Instant>,
     last_used: Instant,
     /// When all was written for the last time, or there began to be something.
     last_written: Instant,
@@ -104,6 +106,7 @@ impl Stream {
             counted_from: None,
             acknowledge_at: None,
             sends_from: None,
+            ends_at: None,
             last_used: now,
             last_written: now,
             leaving: None,
@@ -147,6 +150,10 @@ impl Stream {
         );
         self.count("incoming", proof.how);
         self.shared.retry(theirs, ours);
+        if self.has_lost_its_home(theirs) {
+            // Not at once: that would count as a failed attempt there.
+            self.ends_at = Some(Instant::now() + LAST_WORDS);
+        }
         let may = self.peer.allowed(&self.shared, &proof, Direction::Outgoing);
         if self.is_both_ways && may.is_some() {
             if self.counted_from.is_none() && self.sends_by.is_empty() {
@@ -249,7 +256,10 @@ impl Stream {
             let is_unused = self.last_used + seconds(settings.idle_seconds) <= now;
             if self.shared.stop.is_cancelled() {
                 self.leaving = Some((now + LAST_WORDS, Some(StreamCondition::SystemShutdown)));
-            } else if is_unused || self.handle.is_to_end() {
+            } else if is_unused
+                || self.handle.is_to_end()
+                || self.ends_at.is_some_and(|at| at <= now)
+            {
                 self.leaving = Some((now + LAST_WORDS, None));
             }
         }
@@ -271,6 +281,7 @@ impl Stream {
             Some(self.leaving.map_or(unused_at, |(until, _)| until)),
             login.map(|login| login.until),
             self.sends_from,
+            self.ends_at.filter(|_| self.leaving.is_none()),
             self.sending.wake_at(patience),
             self.intake.paused_until(),
         ];
@@ -352,7 +363,7 @@ impl Stream {
             tracing::debug!(%from, %to, "a rule keeps this out");
             let error = StanzaError::new(StanzaCondition::NotAllowed);
             if let Some(reply) = error_reply(&stanza, &error) {
-                self.shared.tell(reply);
+                let _ = self.shared.way.send(Outbound::fleeting(reply));
             }
             self.intake.lanes.skip();
         }
@@ -507,6 +518,7 @@ impl Drop for Stream {
                 .arrivals
                 .stream(&proof.theirs, &proof.ours, StreamNews::Broke);
         }
+        self.handle.set_over();
     }
 }
 

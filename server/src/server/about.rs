@@ -123,6 +123,7 @@ impl OwnRecord {
             part: Some(Part {
                 spreads: config.cluster.spread,
                 takes: self.settled <= Instant::now(),
+                domains: true,
                 client_address: config.cluster.client_address.clone(),
             }),
         }

@@ -15,18 +15,19 @@ use crate::account::outside::Outside;
 use crate::account::roster::Rosters;
 use crate::account::writer::SERVICE_WEIGHT;
 use crate::admin::reload::Reloader;
-use crate::admin::{components, sessions};
+use crate::admin::{components, federation, sessions};
 use crate::c2s::anonymous::Anonymous;
 use crate::c2s::mirrors::Mirrors;
 use crate::c2s::session::SessionParts;
 use crate::component::muc::is_farewell;
 use crate::peers::{Arrival, Parcel, Push, Receipt, Reply, Taker};
+use crate::s2s::Federation;
 use crate::sessions::control::Control;
 use crate::sessions::elsewhere::{Elsewhere as _, Outbound};
 use crate::sessions::guests::origin;
 use crate::sessions::mailbox::Origin;
 use crate::sessions::resends::elsewhere::doubt_of;
-use crate::slots::{Run, Slot, Slots};
+use crate::slots::{NOBODY, Run, Slot, Slots};
 use crate::stream::Kick;
 use crate::xep::pep::Pep;
 
@@ -39,6 +40,7 @@ pub(super) struct Between {
     pub facts: Arc<AccountFacts>,
     pub rosters: Arc<Rosters>,
     pub outside: Arc<Outside>,
+    pub servers: Arc<Federation>,
     pub pep: Arc<Pep>,
     pub changes: AccountChanges,
     pub mirrors: Arc<Mirrors>,
@@ -124,23 +126,13 @@ impl Taker for Between {
                 dead.into_iter().for_each(|run| mirrors.forget(run));
             });
         }
-        let before = sessions
-            .peers
-            .views()
-            .map(|view| view.borrow().home(Slot::KEEPER));
-        if before.is_some_and(|keeper| dead.contains(&keeper)) {
-            self.parts.router.rooms().visitors_have_missed();
-        }
+        self.streams_ended(homes, dead);
         if homes.is_empty() {
             return Vec::new();
         }
         // Who has them now has taken what it could: later they would come back as ghosts.
         let is_dead = |run| dead.contains(&run) || sessions.peers.mailboxes(run).is_none();
         drop(self.mirrors.inherit(is_dead, homes));
-        if homes.contains(&Slot::KEEPER) {
-            // Streams with other servers have ended with the last one.
-            self.parts.presence.gap_everywhere();
-        }
         self.seats(|room, own| homes.contains(&room) || homes.contains(&own))
     }
 
@@ -155,6 +147,27 @@ impl Taker for Between {
 }
 
 impl Between {
+    /// Makes good what may be lost with other servers and components whose last home has not given them away.
+    fn streams_ended(&self, homes: &Slots, dead: &[Run]) {
+        let Some(views) = self.parts.sessions.peers.views() else {
+            return;
+        };
+        let before = views.borrow().clone();
+        let elsewhere = Slot::of_domains().chain([Slot::KEEPER]);
+        let died = elsewhere.filter(|slot| dead.contains(&before.home(*slot)));
+        let died: Slots = died.collect();
+        let keeper = (homes.contains(&Slot::KEEPER)).then(|| before.home(Slot::KEEPER));
+        let has_ended = |slot: &Slot| {
+            let home = before.home(*slot);
+            died.contains(slot) || home == NOBODY || keeper == Some(home)
+        };
+        let moved = Slot::of_domains().filter(|slot| homes.contains(slot));
+        self.parts.presence.gap_in(moved.filter(has_ended));
+        if !died.is_empty() {
+            self.parts.router.rooms().visitors_have_missed(died);
+        }
+    }
+
     /// What rooms are told of sessions here that sit in them, where that is wanted for the slots of room and session.
     fn seats(&self, is_wanted: impl Fn(Slot, Slot) -> bool) -> Vec<(Slot, Parcel)> {
         let (sessions, mut all) = (&self.parts.sessions, Vec::new());
@@ -324,7 +337,13 @@ impl Between {
                 }
             }
             Parcel::Gap(domain) => parts.presence.gap(&domain),
-            Parcel::Met(domain) => parts.presence.met(&domain),
+            Parcel::Met(domain) => {
+                parts.resends.elsewhere.stream_elsewhere(&domain);
+                parts.presence.met(&domain);
+            }
+            Parcel::Federation(wanted) => {
+                return receipt.answer(&federation::asked(&self.servers, &wanted));
+            }
             Parcel::FactsChanged(account) => {
                 self.facts.forget_here(account.as_str());
                 guests.may_block(&account);

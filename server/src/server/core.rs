@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use eider_storage::{SessionRecord, Storage};
+use futures_util::future::OptionFuture;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -42,6 +43,7 @@ use crate::sessions::elsewhere::Elsewhere;
 use crate::sessions::resends::Resends;
 use crate::sessions::resumable::Resumables;
 use crate::sessions::{SessionHandle, Sessions};
+use crate::slots::{Slot, Slots};
 use crate::stream::Revocations;
 pub use crate::tls::TlsContext;
 use crate::trace::Tracer;
@@ -130,8 +132,8 @@ impl Core {
         let (parts, between) = (between.parts.clone(), Arc::new(between));
         let ways = Arc::new(Ways {
             config,
-            ban_lists: parts.router.rooms().ban_lists().clone(),
-            ends: OnceLock::new(),
+            servers: between.servers.clone(),
+            components: OnceLock::new(),
         });
         outside.open(&(ways.clone() as Arc<dyn Elsewhere>), &parts.writer);
         ground.peers.open(&(between.clone() as Arc<dyn Taker>));
@@ -146,7 +148,7 @@ impl Core {
         })
     }
 
-    /// Opens the ways to other servers and to components: a server of its own does, and in a cluster the keeper.
+    /// Opens the ways to components, and on a server of its own to other servers: the keeper's slot has both there.
     ///
     /// # Errors
     /// Storage's.
@@ -161,24 +163,25 @@ impl Core {
             policy: parts.policy.clone(),
             metrics: parts.metrics.clone(),
         }));
-        let federation = Federation::start(FederationParts {
-            config: parts.config.clone(),
-            tls: self.tls.clone(),
-            storage: storage.clone(),
-            arrivals: parts.router.clone(),
-            policy: parts.policy.clone(),
-            metrics: parts.metrics.clone(),
-            ban_lists: self.ways.ban_lists.clone(),
-            answers: self.between.outside.answers().clone(),
-        });
         // First: what an earlier run has left goes before anything new.
-        let servers = Arc::new(federation.await?);
+        self.take_up_domains(&Slots::from([Slot::KEEPER])).await?;
         components.take_up().await?;
-        let _ = self.ways.ends.set((components.clone(), servers.clone()));
+        let _ = self.ways.components.set(components.clone());
+        let servers = self.between.servers.clone();
         Ok(Hosts {
             servers,
             components,
         })
+    }
+
+    /// Goes on for the domains of these slots where their last home has ended.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub(super) async fn take_up_domains(&self, slots: &Slots) -> Result<(), eider_storage::Error> {
+        let last = self.parts.storage.outbox_last().await?;
+        self.between.outside.number_above(last);
+        self.between.servers.take_up(slots).await
     }
 
     /// Takes up the sessions that a drained run of a server of its own saved; how many wait for their clients.
@@ -190,7 +193,7 @@ impl Core {
         moving::take(&self.parts, |_| true, &mut Vec::new(), &mut taken).await?;
         let waiting = moving::restore(&self.parts, taken);
         self.tell_of_left(self.parts.presence.left_records(|_| true).await?);
-        self.parts.presence.gap_everywhere();
+        self.parts.presence.gap_in([Slot::KEEPER]);
         self.look_after().await;
         self.parts.router.pubsub().start();
         Ok(waiting)
@@ -235,19 +238,18 @@ impl Core {
         self.close_ways().await;
     }
 
-    /// What serves other servers and components, where that is here.
+    /// What serves other servers and components, where this server is the keeper.
     pub(super) fn hosts(&self) -> Option<Hosts> {
-        let (components, servers) = self.ways.ends.get()?.clone();
         Some(Hosts {
-            servers,
-            components,
+            servers: self.ways.servers.clone(),
+            components: self.ways.components.get()?.clone(),
         })
     }
 
     /// Last, for who ends tells people elsewhere too.
     async fn close_ways(&self) {
-        let Some(hosts) = self.hosts() else { return };
-        let closing = async { tokio::join!(hosts.servers.close(), hosts.components.close()) };
+        let components = OptionFuture::from(self.ways.components.get().map(|all| all.close()));
+        let closing = async { tokio::join!(self.ways.servers.close(), components) };
         let closed = tokio::time::timeout(SERVICES_PATIENCE, closing);
         if closed.await.is_err() {
             tracing::warn!("streams with other servers or components did not end in time");
@@ -383,7 +385,8 @@ async fn parts(
     let delivery = LocalDelivery::new(sessions.clone(), base.ids.clone(), outside.clone());
     let delivery = Arc::new(delivery);
     let (writer, task) = archive_writer(ground, &delivery);
-    let resends = Arc::new(Resends::new(storage.clone(), crate::clock::timestamp()));
+    let (now, is_member) = (crate::clock::timestamp(), ground.peers.is_member());
+    let resends = Arc::new(Resends::new(storage.clone(), now, is_member));
     let (extensions, rooms, pubsub, routes) =
         extend(&presence, base, &delivery, &writer, outside).await?;
     let router = Arc::new(Router::new(RouterParts {
@@ -419,7 +422,32 @@ async fn parts(
         draining: CancellationToken::new(),
         resends,
     });
-    let between = Between {
+    let between = between(ground, parts, (facts, rosters), outside, &extensions).await?;
+    Ok((between, extensions, task))
+}
+
+/// What other homes and other servers reach.
+async fn between(
+    ground: &Ground,
+    parts: Arc<SessionParts>,
+    (facts, rosters): (Arc<AccountFacts>, Arc<Rosters>),
+    outside: &Arc<Outside>,
+    extensions: &Extensions,
+) -> Result<Between, eider_storage::Error> {
+    let servers = Federation::start(FederationParts {
+        config: parts.config.clone(),
+        tls: ground.tls.clone(),
+        storage: parts.storage.clone(),
+        arrivals: parts.router.clone(),
+        policy: parts.policy.clone(),
+        metrics: parts.metrics.clone(),
+        ban_lists: parts.router.rooms().ban_lists().clone(),
+        answers: outside.answers().clone(),
+        way: outside.clone(),
+        peers: ground.peers.clone(),
+    });
+    Ok(Between {
+        servers: Arc::new(servers.await?),
         parts,
         facts,
         rosters,
@@ -429,8 +457,7 @@ async fn parts(
         mirrors: Arc::default(),
         anonymous: Anonymous::default(),
         reloader: ground.reloader.clone(),
-    };
-    Ok((between, extensions, task))
+    })
 }
 
 async fn rooms_over(

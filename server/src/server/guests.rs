@@ -1,28 +1,41 @@
-//! Other servers and external components come in at every member, and are served where the accounts are
+//! Other servers and external components come in at every member, and are served at the home of their domain
 
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::asked;
 use super::entrance::Guest;
+use super::member::Member;
 use crate::access::ConnectionPermit;
-use crate::cluster::{End, Homes, Place};
+use crate::admin::federation::FederationRequest;
+use crate::cluster::{self, End, Link, Place};
 use crate::component::external::{self, Components};
 use crate::config::{TlsMode, WebTls};
 use crate::listener::Admitted;
-use crate::s2s::{self, Federation};
+use crate::s2s::{self, Federation, Onward};
+use crate::slots::Run;
 use crate::stream;
 
-/// What a wire is for, in its first byte: another server, whose TLS ends at the home.
-pub(super) const SERVER: u8 = b's';
-/// The same for a component.
+/// What a wire is for, in its first byte: a component, whose TLS ends at the keeper.
 pub(super) const COMPONENT: u8 = b'k';
+/// The same for another server, where one of both members knows no slots of domains.
+pub(super) const SERVER: u8 = b's';
+/// Another server behind TLS.
+pub(super) const SERVER_HANDED: u8 = b'S';
+/// Between two tries to find the home of a domain.
+const LOOK: Duration = Duration::from_millis(50);
+/// How long the home of a stream is given to end it when the member with its socket stops.
+const LAST_WORDS: Duration = Duration::from_secs(3);
 
-/// What the home is told of a connection.
+/// What the keeper is told of a connection.
 #[derive(Serialize, Deserialize)]
 struct Said {
     peer: SocketAddr,
@@ -44,86 +57,171 @@ impl Hosts {
     pub(super) fn meet(self) -> impl Fn(Admitted, Guest) -> BoxFuture<'static, ()> + Clone + use<> {
         move |connection, guest| {
             let hosts = self.clone();
-            Box::pin(async move { hosts.accept(connection, guest).await })
+            let (servers, components) = (hosts.servers, Some(hosts.components));
+            Box::pin(
+                async move { drop(serve(&servers, components, connection.into(), guest).await) },
+            )
         }
     }
+}
 
+/// A connection that a listener has let in, here or at another member.
+struct Connection {
+    socket: Box<dyn stream::Bytes>,
+    peer: SocketAddr,
+    permit: Option<ConnectionPermit>,
+}
+
+impl From<Admitted> for Connection {
+    fn from(admitted: Admitted) -> Connection {
+        Connection {
+            socket: Box::new(admitted.socket),
+            peer: admitted.peer,
+            permit: Some(admitted.permit),
+        }
+    }
+}
+
+/// Serves a guest to its end, unless it is a server whose domain has another home.
+async fn serve(
+    servers: &Federation,
+    components: Option<Arc<Components>>,
+    connection: Connection,
+    guest: Guest,
+) -> Option<Onward> {
+    let Connection {
+        socket,
+        peer,
+        permit,
+    } = connection;
+    match guest {
+        Guest::Server(mode) => {
+            let accepted = s2s::Accepted {
+                socket,
+                peer,
+                permit,
+                mode,
+            };
+            servers.accept(accepted).await
+        }
+        Guest::Component(tls) => {
+            let accepted = external::Accepted {
+                socket,
+                peer,
+                permit,
+                has_tls: tls == WebTls::Direct,
+            };
+            components?.accept(accepted).await;
+            None
+        }
+    }
+}
+
+impl Member {
     /// Serves who has connected to a listener here.
-    async fn accept(&self, connection: Admitted, guest: Guest) {
-        let (socket, permit) = (Box::new(connection.socket), Some(connection.permit));
-        self.serve(socket, (connection.peer, permit), guest).await;
-    }
-
-    async fn serve(
-        &self,
-        socket: Box<dyn stream::Bytes>,
-        (peer, permit): (SocketAddr, Option<ConnectionPermit>),
-        guest: Guest,
-    ) {
-        match guest {
-            Guest::Server(mode) => {
-                let accepted = s2s::Accepted {
-                    socket,
-                    peer,
-                    permit,
-                    mode,
-                };
-                self.servers.accept(accepted).await;
+    pub async fn meet(&self, connection: Admitted, guest: Guest) -> Option<()> {
+        let (place, views) = (self.homes.get()?.found().await, self.peers.views()?);
+        let is_keepers = |keeper: &Link| match guest {
+            Guest::Server(_) => !views.borrow().knows_domains(keeper.peer.0),
+            Guest::Component(_) => true,
+        };
+        match place {
+            Place::There(keeper) if is_keepers(&keeper) => {
+                self.relay(connection, guest, &keeper).await
             }
-            Guest::Component(tls) => {
-                let accepted = external::Accepted {
-                    socket,
-                    peer,
-                    permit,
-                    has_tls: tls == WebTls::Direct,
-                };
-                self.components.accept(accepted).await;
-            }
+            Place::Here | Place::There(_) => self.serve_guest(connection.into(), guest).await,
+            Place::Nowhere => None,
         }
     }
 
-    /// A connection that another member has accepted.
-    pub(super) async fn serve_relayed(&self, kind: u8, said: &Bytes, socket: End) {
-        let Ok(said) = serde_json::from_slice::<Said>(said) else {
-            return;
-        };
-        let guest = match (kind, said.direct) {
+    /// The same for a wire of one of the kinds above.
+    pub async fn meet_relayed(&self, kind: u8, said: &Bytes, wire: End) -> Option<()> {
+        let socket = Box::new(wire);
+        if kind == SERVER_HANDED {
+            let servers = self.core()?.between.servers.clone();
+            // One that is not served here is dropped, and its member looks anew.
+            return servers.accept_handed(said, socket).await.map(drop);
+        }
+        let Said { peer, direct } = serde_json::from_slice(said).ok()?;
+        let guest = match (kind, direct) {
             (COMPONENT, true) => Guest::Component(WebTls::Direct),
             (COMPONENT, false) => Guest::Component(WebTls::None),
             (_, true) => Guest::Server(TlsMode::Direct),
             (_, false) => Guest::Server(TlsMode::Starttls),
         };
-        self.serve(Box::new(socket), (said.peer, None), guest).await;
+        let connection = Connection {
+            socket,
+            peer,
+            permit: None,
+        };
+        self.serve_guest(connection, guest).await
     }
-}
 
-/// The same at a member: what comes by the socket goes to the home as it is.
-pub(super) async fn relay(
-    homes: &Homes,
-    here: impl Fn() -> Option<Hosts>,
-    mut connection: Admitted,
-    guest: Guest,
-) {
-    match homes.found().await {
-        Place::Here => {
-            if let Some(hosts) = here() {
-                hosts.accept(connection, guest).await;
+    async fn serve_guest(&self, connection: Connection, guest: Guest) -> Option<()> {
+        let core = self.core()?;
+        let servers = core.between.servers.clone();
+        let components = core.hosts().map(|hosts| hosts.components);
+        // The writer ends once nobody holds it.
+        drop(core);
+        let onward = serve(&servers, components, connection, guest).await?;
+        self.hand_on(&servers, onward).await
+    }
+
+    /// What comes by the socket goes to the keeper as it is. However that ends, both see a stream that broke, and begin a new one.
+    async fn relay(&self, mut connection: Admitted, guest: Guest, keeper: &Link) -> Option<()> {
+        let (kind, direct) = match guest {
+            Guest::Server(mode) => (SERVER, mode == TlsMode::Direct),
+            Guest::Component(tls) => (COMPONENT, tls == WebTls::Direct),
+        };
+        let peer = connection.peer;
+        let said = serde_json::to_vec(&Said { peer, direct }).ok()?;
+        let mut wire = keeper.open(asked::purpose(kind, &said));
+        let relaying = tokio::io::copy_bidirectional(&mut connection.socket, &mut wire);
+        let stop = self.begun.lifecycle.soft_stop();
+        stop.run_until_cancelled(relaying).await.map(drop)
+    }
+
+    /// Finds the home of a server's domain, which may be on its way from one member to another.
+    async fn hand_on(&self, servers: &Federation, mut onward: Onward) -> Option<()> {
+        let seconds = self.begun.reloader.current().federation.attempt_seconds;
+        let deadline = Instant::now() + Duration::from_secs(seconds.into());
+        let (slot, _permit) = (
+            self.peers.slot_of_domain(&onward.domain),
+            onward.permit.take(),
+        );
+        let stop = self.begun.lifecycle.soft_stop();
+        while Instant::now() < deadline && !stop.is_cancelled() {
+            if self.peers.serves(slot) {
+                onward = servers
+                    .accept_handed(&onward.said, onward.connection)
+                    .await?;
+                continue;
             }
+            let home = self.peers.views()?.borrow().home(slot);
+            if let Some(link) = self.homes.get()?.link(home) {
+                let mut wire = link.open(asked::purpose(SERVER_HANDED, &onward.said));
+                // Who takes it answers its header.
+                if let Ok(first) = timeout_at(deadline, wire.read_u8()).await.ok()? {
+                    onward.connection.write_u8(first).await.ok()?;
+                    return self.relay_handed(onward, (home, wire)).await;
+                }
+            }
+            sleep(LOOK).await;
         }
-        Place::There(link) => {
-            let (kind, direct) = match guest {
-                Guest::Server(mode) => (SERVER, mode == TlsMode::Direct),
-                Guest::Component(tls) => (COMPONENT, tls == WebTls::Direct),
-            };
-            let said = Said {
-                peer: connection.peer,
-                direct,
-            };
-            let said = serde_json::to_vec(&said).unwrap_or_default();
-            let mut home = link.open(asked::purpose(kind, &said));
-            // However it ends, the other side sees a stream that broke, and begins a new one.
-            let _ = tokio::io::copy_bidirectional(&mut connection.socket, &mut home).await;
+        None
+    }
+
+    /// Passes its bytes on. The home ends the stream cleanly when this member stops.
+    async fn relay_handed(&self, onward: Onward, (home, wire): (Run, End)) -> Option<()> {
+        drop(onward.said);
+        let mut relaying = pin!(cluster::relay(onward.connection, wire));
+        let stop = self.begun.lifecycle.soft_stop();
+        if stop.run_until_cancelled(&mut relaying).await.is_none() {
+            let domain = onward.domain;
+            let close = FederationRequest::Close { domain };
+            self.peers.tell_run(home, &close.parcel());
+            timeout(LAST_WORDS, relaying).await.ok()?;
         }
-        Place::Nowhere => {}
+        Some(())
     }
 }

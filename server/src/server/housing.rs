@@ -10,6 +10,7 @@ use raft_store::ids::MemberId;
 use tokio::sync::OnceCell;
 
 use super::clients::{CLIENT, CLIENT_SINCE};
+use super::core::Core;
 use super::member::{EXIT_FENCED, Member};
 use super::{Begun, about, asked, moving};
 use crate::cluster::{self, End, Homes, Serving, Standing, Version};
@@ -109,10 +110,36 @@ impl Member {
     async fn take_slots(&self, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
         let _begins = self.begins.lock().await;
         let core = self.core()?;
+        self.persist(|| self.storage.claim()).await?;
+        let (domains, names): (Slots, Slots) = slots.iter().partition(|slot| slot.is_of_domains());
+        let (domains, names) = (
+            self.take_domains(&core, &domains),
+            self.take_names(&core, &names, runs),
+        );
+        let (domains, names) = tokio::join!(domains, names);
+        domains.and(names)
+    }
+
+    async fn take_domains(&self, core: &Core, slots: &Slots) -> Option<()> {
+        if !slots.is_empty() {
+            let is_new = |name: &str| {
+                let domain = name.rsplit('@').next().unwrap_or(name);
+                slots.contains(&self.peers.slot_of_domain(domain))
+            };
+            core.parts.resends.elsewhere.forget_read(is_new);
+            self.persist(|| core.take_up_domains(slots)).await?;
+            tracing::info!(slots = slots.len(), "slots of domains have come here");
+        }
+        Some(())
+    }
+
+    async fn take_names(&self, core: &Core, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
+        if slots.is_empty() {
+            return Some(());
+        }
         let (parts, peers) = (&core.parts, &self.peers);
         let is_new =
             |name: &str| slots.contains(&peers.slot(name.split('/').next().unwrap_or(name)));
-        self.persist(|| self.storage.claim()).await?;
         core.between.facts.forget_where(is_new);
         core.between.rosters.forget_all();
         core.extensions.avatars.forget_all();
@@ -198,6 +225,11 @@ impl Serving for Member {
         }
     }
 
+    fn knows_domains(&self, member: MemberId) -> bool {
+        let part = about::of(&self.store, member).and_then(|about| about.part);
+        part.is_some_and(|part| part.domains)
+    }
+
     async fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> bool {
         let this = self.clone();
         let taken = async move { this.take_slots(&slots, &runs).await };
@@ -220,11 +252,16 @@ impl Serving for Member {
     }
 
     async fn close(self: Arc<Self>, slots: Slots, patience: Duration) -> Slots {
-        let Some(parts) = self.core().map(|core| core.parts) else {
+        let Some(core) = self.core() else {
             return Slots::new();
         };
         let onward = self.clone();
-        let giving = async move { moving::give_away(&parts, slots, patience, onward).await };
+        let giving = async move {
+            match slots.iter().all(|slot| slot.is_of_domains()) {
+                true => moving::give_domains(&core.parts, &core.between.servers, slots).await,
+                false => moving::give_away(&core.parts, slots, patience, onward).await,
+            }
+        };
         self.with_clients(giving).await
     }
 }

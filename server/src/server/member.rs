@@ -16,7 +16,7 @@ use super::asked::{self, AtHome, BOSH, COMMAND, OtherMembers, REGISTRATION, Regi
 use super::clients::Redirects;
 use super::core::{Core, secret};
 use super::failed_logins::{self, FAILED_LOGINS};
-use super::guests::{self, COMPONENT, Hosts, SERVER};
+use super::guests::{COMPONENT, SERVER, SERVER_HANDED};
 use super::housing::{self, PARCELS};
 use super::joining::join;
 use super::machine::Machine;
@@ -105,13 +105,10 @@ pub(super) async fn run(begun: Begun) -> Result<(), Error> {
     let bosh = member.bosh.get_or_init(async || bosh).await.clone();
     let router = begun.pages(&member.storage, member.files.as_ref(), bosh);
     let watched = open.subscribe();
-    let (meeting, found) = (member.clone(), homes.clone());
+    let meeting = member.clone();
     let meet = move |connection, guest| {
-        let (member, homes) = (meeting.clone(), found.clone());
-        async move {
-            let here = || member.hosts();
-            guests::relay(&homes, here, connection, guest).await;
-        }
+        let member = meeting.clone();
+        async move { _ = member.meet(connection, guest).await }
     };
     entrance::accept(
         bound,
@@ -404,11 +401,7 @@ impl Member {
                     asked::bosh(bosh, &said, asker).await;
                 }
             }
-            SERVER | COMPONENT => {
-                if let Some(hosts) = self.hosts() {
-                    hosts.serve_relayed(kind, &said, asker).await;
-                }
-            }
+            SERVER | SERVER_HANDED | COMPONENT => _ = self.meet_relayed(kind, &said, asker).await,
             PARCELS => {
                 if let Some(run) = said.first_chunk() {
                     self.peers
@@ -418,10 +411,5 @@ impl Member {
             }
             _ => {}
         }
-    }
-
-    /// What serves other servers and components, where this member is the keeper.
-    fn hosts(&self) -> Option<Hosts> {
-        self.core.lock().as_ref()?.hosts()
     }
 }

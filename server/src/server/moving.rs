@@ -15,6 +15,7 @@ use crate::c2s::saved::{self, Restored};
 use crate::c2s::session::{Session, SessionParts};
 use crate::clock;
 use crate::peers::parcel::Moving;
+use crate::s2s::Federation;
 use crate::sessions::SessionHandle;
 use crate::sessions::control::{Control, Onward, Parting};
 use crate::sessions::ledger::Acknowledged;
@@ -203,5 +204,19 @@ pub(super) async fn give_away(
     // Nothing of these slots may be written once they have another home.
     while !parts.writer.settled().await {}
     peers.flush(PATIENCE).await;
+    slots
+}
+
+/// The same for slots of domains, which have no sessions.
+pub(super) async fn give_domains(
+    parts: &SessionParts,
+    servers: &Federation,
+    slots: Slots,
+) -> Slots {
+    let slots = &slots - &servers.connecting();
+    if !(parts.sessions.peers.close(&slots, PATIENCE).await && parts.writer.settled().await) {
+        return Slots::new();
+    }
+    servers.give_away(&slots).await;
     slots
 }

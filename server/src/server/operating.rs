@@ -63,17 +63,6 @@ fn member_id(member: &str) -> Result<MemberId, Failure> {
     })
 }
 
-fn named(name: &str) -> Result<BareJid, Failure> {
-    let jid = BareJid::parse(name)
-        .ok()
-        .filter(|jid| jid.localpart().is_some());
-    jid.ok_or_else(|| {
-        let what =
-            format!("\"{name}\" is no account and no room: a name is like juliet@example.org");
-        Failure::new(FailureKind::Usage, what)
-    })
-}
-
 fn role(role: Role) -> &'static str {
     match role {
         Role::Leader => "leader",
@@ -163,19 +152,28 @@ impl Operating {
         homes.map(|homes| homes.links()).unwrap_or_default()
     }
 
+    /// A name as it was typed, and its slot.
+    fn named(&self, name: &str) -> Result<(String, Slot), Failure> {
+        let jid = BareJid::parse(name).ok();
+        let named = |jid: BareJid| Some((jid.to_string(), self.peers.slot_named(&jid.to_jid())?));
+        jid.and_then(named).ok_or_else(|| {
+            let what = format!(
+                "\"{name}\" is no account and no room, nor another server: a name is like juliet@example.org or example.net"
+            );
+            Failure::new(FailureKind::Usage, what)
+        })
+    }
+
     fn sight(&self) -> Option<Sight> {
         self.spread.get()?.sight()
     }
 
     fn seen(&self, status: &Status) -> ClusterStatus {
         let sight = self.sight();
-        let slots = |member: &MemberStatus| {
-            let (sight, (run, _)) = sight.as_ref().zip(member.run)?;
-            Some(
-                Slot::of_names()
-                    .filter(|slot| sight.home(*slot) == run.0)
-                    .count() as u32,
-            )
+        let count = |member: &MemberStatus, slots: &mut dyn Iterator<Item = Slot>| {
+            let has = sight.as_ref().zip(member.run);
+            let has = |slot: &Slot| has.is_some_and(|(sight, (run, _))| sight.home(*slot) == run.0);
+            slots.filter(has).count() as u32
         };
         let pinned = |member: MemberId| {
             let pins = sight.iter().flat_map(|sight| sight.table.pins.values());
@@ -199,7 +197,8 @@ impl Operating {
             up: is_up(member.run),
             behind: member.seen.as_ref().and_then(|seen| seen.behind_entries),
             about: about::of(&self.store, member.member),
-            slots: slots(member).unwrap_or(0),
+            slots: count(member, &mut Slot::of_names()),
+            domain_slots: count(member, &mut Slot::of_domains()),
             pinned: pinned(member.member),
         });
         let cluster = status.belonging.cluster;
@@ -257,14 +256,14 @@ impl ClusterCommands for Operating {
     }
 
     async fn pin(&self, name: &str, member: Option<&str>) -> Result<(), Failure> {
-        let (name, member) = (named(name)?, member.map(member_id).transpose()?);
+        let ((name, slot), member) = (self.named(name)?, member.map(member_id).transpose()?);
         let (spread, sight) = self
             .spread
             .get()
             .zip(self.sight())
             .ok_or_else(|| failure(STARTS))?;
         if let Some(member) = member {
-            if !sight.is_spread() {
+            if !sight.choice().spreads(slot) {
                 let what = "one member serves all: cluster.spread is off, or a member is of a version without it";
                 return Err(failure(what));
             }
@@ -276,9 +275,8 @@ impl ClusterCommands for Operating {
                 return Err(failure(format!("{PINS_MAX} names are pinned already")));
             }
         }
-        let slot = self.peers.slot(name.as_str());
         let changed = spread.change(BARRIER, |table| match member {
-            Some(member) => drop(table.pins.insert(slot, (member.0, name.to_string()))),
+            Some(member) => drop(table.pins.insert(slot, (member.0, name.clone()))),
             None => drop(table.pins.remove(&slot)),
         });
         let failed = || failure("the members have not agreed on it in time");
@@ -288,8 +286,7 @@ impl ClusterCommands for Operating {
     fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure> {
         let sight = self.sight().ok_or_else(|| failure(STARTS))?;
         let home = |name: &String| {
-            let name = named(name)?.to_string();
-            let slot = self.peers.slot(&name);
+            let (name, slot) = self.named(name)?;
             let home = sight.living.get(&sight.home(slot));
             Ok(NameHome {
                 name,

@@ -270,9 +270,9 @@ pub struct Resends {
 
 impl Resends {
     /// Every account is suspect after a start, which is now.
-    pub fn new(storage: Arc<dyn Storage>, time: Timestamp) -> Resends {
+    pub fn new(storage: Arc<dyn Storage>, time: Timestamp, is_member: bool) -> Resends {
         Resends {
-            elsewhere: Doubts::new(storage.clone()),
+            elsewhere: Doubts::new(storage.clone(), is_member),
             storage,
             suspects: Mutex::new(Suspects::new(Instant::now(), time)),
         }

@@ -195,6 +195,16 @@ pub enum Unproven {
 }
 
 impl Shown {
+    /// What [`Shown::chain`] has given, here or at another member: that handshake has seen the key.
+    pub fn of_chain(chain: Vec<Vec<u8>>) -> Shown {
+        Shown(chain.into_iter().map(CertificateDer::from).collect())
+    }
+
+    /// As it travels.
+    pub fn chain(&self) -> Vec<Vec<u8>> {
+        self.0.iter().map(|one| one.to_vec()).collect()
+    }
+
     /// Whether the certificate is valid for servers now, and for this domain, whoever opened the stream: authorities give
     /// servers no others.
     ///

@@ -13,8 +13,8 @@ use crate::{Archive, CommitError, Error, Timestamp};
 /// A message to keep until another server has it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OutboxRow {
-    /// Its number, which no other row has. The one who writes gives growing ones, each by one above the one before, and begins
-    /// above [`Outbox::outbox_last`].
+    /// Its number, which no other row has. Who writes for a pair gives growing ones, and begins above
+    /// [`Outbox::outbox_last`].
     pub seq: i64,
     /// Our domain.
     pub from: String,
@@ -77,8 +77,8 @@ pub trait Outbox: Archive + Sync {
         }
     }
 
-    /// No number above this one was ever given. It is the highest that waits or, where that is further, the time in
-    /// microseconds: nobody remembers what was cleared, and a database may have been set back under its server. So nobody
-    /// may give more than a million numbers a second.
+    /// Where numbers go on: the highest that waits or, where that is further, the time in microseconds. Nobody remembers
+    /// what was cleared, and a database may have been set back under its server: so no number comes twice while they grow by
+    /// less than a million a second.
     async fn outbox_last(&self) -> Result<i64, Error>;
 }

@@ -28,6 +28,7 @@ const DATABASE: [&str; 2] = ["fsync=off", "max_connections=300"];
 const VOTERS: usize = 3;
 /// Slots of a cluster.
 const SLOTS: u64 = eider::slots::SLOTS as u64;
+const DOMAIN_SLOTS: u64 = eider::slots::DOMAIN_SLOTS as u64;
 /// Digits in a member's name.
 const MEMBER_DIGITS: usize = 16;
 
@@ -221,8 +222,14 @@ impl Cluster {
         let is_against = |one: &&serde_json::Value| {
             one["configuration"].is_object() && one["part"]["spreads"] != true
         };
+        // Those of other servers go last, and are too few to be as even.
+        let knows_domains = up.iter().all(|one| one["part"]["domains"] == true);
+        let domains = up.iter().map(|one| one["domain_slots"].as_u64());
+        let has_domains = domains.clone().all(|share| share > Some(0))
+            && domains.flatten().sum::<u64>() == DOMAIN_SLOTS;
         let even = SLOTS / running.len() as u64;
         let is_even = shares.len() == running.len()
+            && (has_domains || !knows_domains)
             && shares.iter().sum::<u64>() == SLOTS
             && shares
                 .iter()
@@ -230,7 +237,7 @@ impl Cluster {
         Ok((is_even || up.iter().any(is_against)).then_some(shares))
     }
 
-    /// The ids of the members that are the homes of these accounts or rooms.
+    /// The ids of the members that are the homes of these accounts, rooms or other servers.
     pub async fn homes_of(&self, names: &[String]) -> Result<Vec<String>> {
         let asked = ["--json", "cluster", "home"].map(str::to_owned);
         let member = &self.members[*self.running().first().context("nobody runs")?];

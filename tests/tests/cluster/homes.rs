@@ -42,7 +42,7 @@ async fn id_of(cluster: &Cluster, member: usize) -> Result<String> {
 }
 
 /// Names of so many accounts whose home this member is.
-async fn at_home(cluster: &Cluster, member: usize, count: usize) -> Result<Vec<String>> {
+pub async fn at_home(cluster: &Cluster, member: usize, count: usize) -> Result<Vec<String>> {
     let users: Vec<String> = (0..100).map(|number| format!("tybalt-{number}")).collect();
     let jids: Vec<String> = users
         .iter()
@@ -155,7 +155,7 @@ async fn clients_are_led_to_a_pinned_home() -> Result<()> {
 }
 
 /// Gives a name to a member, and waits until that has it.
-async fn pin(cluster: &Cluster, jid: &str, member: usize) -> Result<()> {
+pub async fn pin(cluster: &Cluster, jid: &str, member: usize) -> Result<()> {
     let id = id_of(cluster, member).await?;
     command(&cluster.members[0], &format!("cluster pin {jid} {id}"), "").await?;
     let moved = async {
@@ -261,7 +261,7 @@ async fn streams_go_with_their_sessions() -> Result<()> {
 }
 
 /// Sends messages with these ids to an account.
-async fn write(writer: &mut Client, jid: &str, ids: Range<u32>, body: &str) -> Result<()> {
+pub async fn write(writer: &mut Client, jid: &str, ids: Range<u32>, body: &str) -> Result<()> {
     for id in ids {
         let message =
             format!("<message type='chat' to='{jid}' id='{id}'><body>{body}</body></message>");
@@ -271,7 +271,7 @@ async fn write(writer: &mut Client, jid: &str, ids: Range<u32>, body: &str) -> R
 }
 
 /// The next messages of a client are those; it acknowledges them where it can.
-async fn reads(client: &mut Client, ids: Range<u32>) -> Result<()> {
+pub async fn reads(client: &mut Client, ids: Range<u32>) -> Result<()> {
     for id in ids {
         let got = client.until(|node| node.name == "message").await;
         let got = got.with_context(|| format!("{}, message {id}", client.jid))?;

@@ -1,5 +1,6 @@
 //! Several members are one service, whichever of them clients connect to, and whichever ends.
 
+mod domains;
 mod homes;
 
 use std::path::PathBuf;

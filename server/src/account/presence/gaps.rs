@@ -22,6 +22,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::broadcast::probe;
 use super::{Presence, push, unavailable_of};
 use crate::sessions::SessionHandle;
+use crate::slots::{Slot, Slots};
 use crate::stream::random;
 
 /// Between two looks at all sessions.
@@ -48,8 +49,8 @@ struct Gap {
 struct State {
     /// Domains of which it is not known yet who has to do with them.
     lost: HashSet<String>,
-    /// Whether that holds of all.
-    are_all_lost: bool,
+    /// Slots of whose domains that holds.
+    lost_slots: Slots,
     /// Sessions of which it holds.
     moved: Vec<Weak<SessionHandle>>,
     gaps: HashMap<String, Gap>,
@@ -102,9 +103,9 @@ impl Presence {
         self.gaps.news.notify_one();
     }
 
-    /// The same of every server: the streams of an earlier run, or of another keeper, have ended.
-    pub fn gap_everywhere(&self) {
-        self.gaps.state.lock().are_all_lost = true;
+    /// The same of all domains in these slots: the streams of an earlier run, or of their last home, have ended.
+    pub fn gap_in(&self, slots: impl IntoIterator<Item = Slot>) {
+        self.gaps.state.lock().lost_slots.extend(slots);
         self.gaps.news.notify_one();
     }
 
@@ -135,12 +136,11 @@ impl Presence {
         let mut waiting = JoinSet::new();
         loop {
             let lost = std::mem::take(&mut self.gaps.state.lock().lost);
-            let are_all = std::mem::take(&mut self.gaps.state.lock().are_all_lost);
-            if are_all || !lost.is_empty() {
-                self.find_concerned(self.sessions.all(), |domain| {
-                    are_all || lost.contains(domain)
-                })
-                .await;
+            let slots = std::mem::take(&mut self.gaps.state.lock().lost_slots);
+            if !(slots.is_empty() && lost.is_empty()) {
+                let slot = |domain: &str| self.sessions.peers.slot_of_domain(domain);
+                let is_lost = |domain: &str| lost.contains(domain) || slots.contains(&slot(domain));
+                self.find_concerned(self.sessions.all(), is_lost).await;
             }
             let moved = std::mem::take(&mut self.gaps.state.lock().moved);
             let moved = moved.iter().filter_map(Weak::upgrade).collect();

@@ -57,6 +57,10 @@ impl Deliver for EndlessLoad {
     fn acknowledged(&self, _: &str, _: AccountId) -> i64 {
         0
     }
+
+    fn number(&self, _: &str) -> i64 {
+        unreachable!("nothing is for another server")
+    }
 }
 
 fn message(owner: AccountId) -> Message {

@@ -11,7 +11,7 @@ use raft_store::random::{Random, Seeded};
 use raft_store::simulation::Trace;
 use tokio::time::sleep;
 
-use crate::slots::{NOBODY, SLOTS, Slot, Slots};
+use crate::slots::{ALL_SLOTS, NOBODY, Slot, Slots};
 
 /// A member, by its place in the world.
 pub type Number = usize;
@@ -73,7 +73,7 @@ impl Database {
             random: Seeded::new(seed, "database"),
             trace,
             state: Mutex::new(State {
-                holders: vec![NOBODY; SLOTS + 1],
+                holders: vec![NOBODY; ALL_SLOTS],
                 ..State::default()
             }),
         }))
@@ -152,7 +152,7 @@ impl Database {
                     return self.0.trace.violated(what);
                 }
                 let heir = state.heirs.get(&before).map(|heirs| heirs[slot.index()]);
-                if let Some(heir) = heir.filter(|heir| *heir != run && *slot != Slot::KEEPER) {
+                if let Some(heir) = heir.filter(|heir| *heir != run && *slot < Slot::KEEPER) {
                     let what = format!("run {run} takes {slot:?}, whose mirrors run {heir} has");
                     return self.0.trace.violated(what);
                 }
@@ -162,7 +162,7 @@ impl Database {
         self.at_once((from, run), open).await
     }
 
-    /// A run is about to die while all others are well: nobody but these may take its slots, of which the keeper's has no sessions.
+    /// A run is about to die while all others are well: nobody but these may take those of its slots that have sessions.
     pub fn expect_heirs(&self, run: u64, heirs: Vec<u64>) {
         self.0.state.lock().heirs.insert(run, heirs);
     }

@@ -269,6 +269,10 @@ impl Serving for Process {
         })
     }
 
+    fn knows_domains(&self, member: MemberId) -> bool {
+        self.standing(member) != Standing::Unknown
+    }
+
     async fn open(self: Arc<Self>, slots: Slots, _: BTreeSet<u64>) -> bool {
         let _begins = self.begins.lock().await;
         let (world, number) = (&self.world, self.number);

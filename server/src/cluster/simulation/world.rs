@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::database::{Database, Number};
 use super::process::{self, Process};
 use crate::cluster::place::{KEY, Record, State};
-use crate::slots::SLOTS;
+use crate::slots::ALL_SLOTS;
 
 /// Directory of a member on its own disk.
 const DIR: &str = "member";
@@ -302,7 +302,7 @@ impl World {
 
     /// Whether all know who has each slot open, and everybody has its share within 15 %.
     fn has_spread(&self) -> bool {
-        let (holders, even) = (self.database.holders(), SLOTS / self.count());
+        let (holders, even) = (self.database.holders(), ALL_SLOTS / self.count());
         let processes: Vec<_> = self.processes().into_iter().flatten().collect();
         let share = |run| holders.iter().filter(|holder| **holder == run).count();
         let is_even = |run| share(run).abs_diff(even) * 100 <= even * 15;

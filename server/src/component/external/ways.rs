@@ -6,9 +6,8 @@ use eider_xmpp::jid::Jid;
 use futures_util::future::BoxFuture;
 
 use super::Components;
-use crate::ban_lists::BanLists;
-use crate::config::{ConfigWatch, Direction};
-use crate::s2s::{Federation, rules};
+use crate::config::ConfigWatch;
+use crate::s2s::Federation;
 use crate::sessions::elsewhere::{Elsewhere, Outbound};
 use crate::sessions::mailbox::Refused;
 
@@ -16,10 +15,10 @@ use crate::sessions::mailbox::Refused;
 pub struct Ways {
     /// The configuration valid now.
     pub config: ConfigWatch,
-    /// What rules may go by.
-    pub ban_lists: Arc<BanLists>,
-    /// External components and other servers, where this server is the keeper.
-    pub ends: OnceLock<(Arc<Components>, Arc<Federation>)>,
+    /// Other servers.
+    pub servers: Arc<Federation>,
+    /// External components, where this server is the keeper.
+    pub components: OnceLock<Arc<Components>>,
 }
 
 impl Ways {
@@ -30,27 +29,24 @@ impl Ways {
 
 impl Elsewhere for Ways {
     fn send(&self, outbound: Outbound) -> Result<(), Refused> {
-        let (components, servers) = self.ends.get().ok_or(Refused::Closed)?;
         let to = outbound.stanza.to();
-        match to.is_some_and(|to| self.is_component(to.domain())) {
-            true => components.0.send(outbound),
-            false => servers.send(outbound),
+        if !to.is_some_and(|to| self.is_component(to.domain())) {
+            return self.servers.send(outbound);
         }
+        let components = self.components.get().ok_or(Refused::Closed)?;
+        components.0.send(outbound)
     }
 
     fn allows(&self, from: &Jid, to: &Jid) -> bool {
-        let (config, lists) = (self.config.borrow(), &self.ban_lists);
-        config.component(to.domain()).is_some()
-            || rules::lets(&config, lists, from.bare_str(), to, Direction::Outgoing)
+        self.is_component(to.domain()) || self.servers.allows(from, to)
     }
 
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()> {
-        match self.ends.get() {
-            Some((components, _)) if self.is_component(domain) => {
+        match self.components.get() {
+            Some(components) if self.is_component(domain) => {
                 Box::pin(components.half_empty(domain))
             }
-            Some((_, servers)) => servers.half_empty(domain),
-            None => Box::pin(std::future::ready(())),
+            _ => self.servers.half_empty(domain),
         }
     }
 }

@@ -105,7 +105,7 @@ impl Task {
                 self.come_back(&client, &address, position)
             }
             What::Absent => self.give_up_absent(),
-            What::Missed(visitor) => self.lose_visitors(visitor.as_ref()),
+            What::Missed(visitors) => self.lose_visitors(&visitors),
             What::Event(_) | What::Again(..) | What::Close => Effects::default(),
         }
     }

@@ -18,6 +18,7 @@ use super::presence::not_inside;
 use super::room::{Ask, Effect, Effects, Event, Room};
 use super::service::{Rooms, Shared};
 use super::task::{Job, Known, Task, What};
+use super::visitors::Visitors;
 use crate::sessions::SessionHandle;
 use crate::slots::Slots;
 
@@ -210,16 +211,16 @@ impl Rooms {
 
     /// See [`Parcel::Missed`](crate::peers::Parcel::Missed).
     pub async fn has_missed(&self, room: &BareJid, visitor: Jid) {
-        let what = What::Missed(Some(visitor));
+        let what = What::Missed(Visitors::One(visitor));
         self.0.tell(room, Job { what, done: None }).await;
     }
 
-    /// The keeper has died with what was on its way to other servers.
-    pub fn visitors_have_missed(&self) {
-        let shared = self.0.clone();
+    /// The home of these slots has died with what was on its way to their domains.
+    pub fn visitors_have_missed(&self, slots: Slots) {
+        let (shared, slots) = (self.0.clone(), Arc::new(slots));
         tokio::spawn(async move {
             for room in shared.loaded(|_| true) {
-                let what = What::Missed(None);
+                let what = What::Missed(Visitors::In(slots.clone()));
                 shared.tell(&room, Job { what, done: None }).await;
             }
         });

@@ -25,6 +25,7 @@ use super::letters::Post;
 use super::moderation::Burial;
 use super::room::{Ask, Effect, Effects, Event, Frame, Room};
 use super::service::Shared;
+use super::visitors::Visitors;
 use crate::account::message::Message;
 use crate::account::writer::Stored;
 use crate::clock;
@@ -56,8 +57,8 @@ pub enum What {
     Back(Arc<SessionHandle>, Jid, i64),
     /// The time of some who have not come back may be over.
     Absent,
-    /// What was told to this client of another server, or to all of them, may not have got there.
-    Missed(Option<Jid>),
+    /// What was told to clients of other servers may not have got there.
+    Missed(Visitors),
     /// Its slot goes to another home.
     Close,
 }

@@ -16,11 +16,20 @@ use super::here;
 use super::room::{Effects, Event};
 use super::task::{Job, Known, Task, What};
 use crate::sessions::SessionHandle;
+use crate::slots::Slots;
 
 /// Visitors who come and go within this time are noted by one commit.
 const GATHER: Duration = Duration::from_secs(2);
 /// And this longer for each client: all are written, and the room waits for that.
 const GATHER_EACH: Duration = Duration::from_millis(4);
+
+/// Some clients of other servers or components.
+pub enum Visitors {
+    /// This one.
+    One(Jid),
+    /// All whose domains have these slots.
+    In(Arc<Slots>),
+}
 
 impl Task {
     /// Whether a client is of another server or a component.
@@ -103,12 +112,17 @@ impl Task {
     }
 
     /// See [`What::Missed`].
-    pub(super) fn lose_visitors(&mut self, only: Option<&Jid>) -> Effects {
+    pub(super) fn lose_visitors(&mut self, meant: &Visitors) -> Effects {
+        let peers = self.shared.sessions.peers.clone();
+        let is_meant = |client: &Jid| match meant {
+            Visitors::One(jid) => client == jid,
+            Visitors::In(slots) => slots.contains(&peers.slot_of_domain(client.domain())),
+        };
         let clients = self
             .room()
             .into_iter()
             .flat_map(|room| room.occupants().clients());
-        let meant = clients.filter(|(_, one)| only.is_none_or(|jid| one.handle.full == *jid));
+        let meant = clients.filter(|(_, one)| is_meant(&one.handle.full));
         for client in meant.map(|(_, one)| one.handle.clone()).collect::<Vec<_>>() {
             self.lose(&client);
         }

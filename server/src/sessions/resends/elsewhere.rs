@@ -6,6 +6,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use eider_storage::{AccountId, ArchiveFilter, Direction, PageRequest, Storage, Timestamp};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -28,6 +29,9 @@ const PAGE_MESSAGES: u32 = 500;
 const WINDOWS_MAX: usize = 10_000;
 /// Domains that are remembered; beyond them all are in doubt.
 const DOMAINS_MAX: usize = 100_000;
+
+/// Longer than any run.
+const ALWAYS: Duration = Duration::from_secs(20 * 365 * 86_400);
 
 /// Stand for the session in a [`parcel::Doubt`] of one stream, and of several.
 const BY_STREAM: u64 = 0;
@@ -72,7 +76,7 @@ struct Pair {
 }
 
 struct State {
-    /// Until then every stream is in doubt of whose forerunner nothing is known: an earlier run may have had it.
+    /// Until then every stream is in doubt of whose forerunner nothing is known: an earlier run, or another member, may have had it.
     unknown_until: Instant,
     domains: HashMap<String, Vec<Pair>, RandomState>,
     /// Senders whose last message came from another home with a doubt.
@@ -105,6 +109,18 @@ impl State {
         pair.doubt.as_mut()
     }
 
+    /// Nobody tells how that stream ends.
+    fn note_elsewhere(&mut self, theirs: &str, now: (Instant, Timestamp)) {
+        let Some(pairs) = self.domains.get_mut(theirs) else {
+            return;
+        };
+        pairs.retain(|pair| pair.streams > 0);
+        for pair in pairs {
+            pair.broken_until = self.unknown_until;
+            pair.doubt = Some(Doubt::new(pair.streams + 1, now));
+        }
+    }
+
     fn note(
         &mut self,
         theirs: &str,
@@ -115,7 +131,7 @@ impl State {
         if self.domains.len() >= DOMAINS_MAX && !self.domains.contains_key(theirs) {
             self.domains
                 .retain(|_, pairs| pairs.iter().any(|pair| pair.streams > 0));
-            self.unknown_until = now + REMEMBERED;
+            self.unknown_until = self.unknown_until.max(now + REMEMBERED);
         }
         let pairs = self.domains.entry(theirs.to_owned()).or_default();
         let at = pairs.iter().position(|pair| pair.ours == ours);
@@ -186,10 +202,10 @@ pub struct Doubts {
 }
 
 impl Doubts {
-    /// Every server may send something again after a start, which is now.
-    pub fn new(storage: Arc<dyn Storage>) -> Doubts {
+    /// Every server may send something again after a start, which is now; and a member at any time.
+    pub fn new(storage: Arc<dyn Storage>, is_member: bool) -> Doubts {
         let state = State {
-            unknown_until: Instant::now() + REMEMBERED,
+            unknown_until: Instant::now() + if is_member { ALWAYS } else { REMEMBERED },
             domains: HashMap::default(),
             told: HashMap::default(),
         };
@@ -203,6 +219,12 @@ impl Doubts {
     pub fn stream(&self, theirs: &str, ours: &str, news: StreamNews) {
         let now = (Instant::now(), crate::clock::timestamp());
         self.state.lock().note(theirs, ours, news, now);
+    }
+
+    /// A stream of that domain has begun at another member.
+    pub fn stream_elsewhere(&self, theirs: &str) {
+        let now = (Instant::now(), crate::clock::timestamp());
+        self.state.lock().note_elsewhere(theirs, now);
     }
 
     /// What the home `run` says of the message of this sender that is looked at next; whether it may have come before.
@@ -418,5 +440,10 @@ mod tests {
         assert!(after(&[began], start), "the other one may be dead");
         assert!(after(&[], start + 2 * WATCHED), "or die later");
         assert!(!after(&[closed, closed, began], start));
+        after(&[closed], start);
+        state.note_elsewhere("far", (start, Timestamp(0)));
+        state.note("far", "here", began, (start, Timestamp(0)));
+        let doubt = state.doubt(&jids[0], &jids[1], start);
+        assert!(doubt.is_some(), "the one at another member may have broken");
     }
 }

@@ -1,0 +1,94 @@
+//! Domains come to a home with their slots, or with its start, and leave it with their slots
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::failure::{Cause, Failure};
+use super::handle::StreamHandle;
+use super::pair::Pair;
+use super::queue::{Bound, Waiting};
+use super::{Federation, Shared, outbox};
+use crate::slots::Slots;
+use crate::tasks::until;
+
+/// How long new stanzas wait for the outbox to be read: until then only messages that it keeps are taken.
+const READ: Duration = Duration::from_millis(500);
+/// An attempt that has lasted so long keeps its slot here no more.
+const ATTEMPT: Duration = Duration::from_secs(5);
+/// How long other servers may take to confirm what was sent, and then to end their streams. Who writes there waits for both.
+const LAST_WORDS: [Duration; 2] = [Duration::from_millis(600), Duration::from_millis(300)];
+
+impl Federation {
+    /// Sends what the outbox has for the domains of these slots, before anything new.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn take_up(&self, slots: &Slots) -> Result<(), eider_storage::Error> {
+        let (shared, mut taken) = (&self.0, Vec::new());
+        let config = shared.config.borrow().clone();
+        for (from, to) in shared.storage.outbox_pairs().await? {
+            let is_server = config.federation.enabled && config.component(&to).is_none();
+            // Its slot was about to go, and has stayed.
+            let is_known = shared.pairs.lock().find(&from, &to).is_some();
+            if is_server && !is_known && shared.is_in(slots, &to) {
+                let _ = shared.pair(&from, &to, |pair| {
+                    pair.take_up();
+                    taken.push(pair.clone());
+                    Ok(())
+                });
+            }
+        }
+        let bound = Bound::of(&config.federation);
+        let is_read = |pair: &Arc<Pair>| pair.queue.stored_from(bound).is_none();
+        until(READ, || taken.iter().all(is_read)).await;
+        Ok(())
+    }
+
+    /// Slots in which something that the outbox lacks waits for a stream that is being opened.
+    pub fn connecting(&self) -> Slots {
+        let (pairs, now) = (self.0.pairs.lock().all(), Instant::now());
+        let connects = |pair: &&Arc<Pair>| {
+            let since = pair.connects_since();
+            since.is_some_and(|since| now < since + ATTEMPT) && pair.queue.is_urgent()
+        };
+        let slot = |pair: &Arc<Pair>| self.0.peers.slot_of_domain(&pair.to);
+        pairs.iter().filter(connects).map(slot).collect()
+    }
+
+    /// Ends all with the domains of these slots, which take nothing any more. Their next home sends what is left in the
+    /// outbox; whatever else is left goes back to its senders.
+    pub async fn give_away(&self, slots: &Slots) {
+        let shared = &self.0;
+        let mut pairs = shared.pairs.lock().all();
+        pairs.retain(|pair| shared.is_in(slots, &pair.to));
+        pairs.iter().for_each(|pair| pair.queue.part());
+        until(LAST_WORDS[0], || pairs.iter().all(|pair| pair.is_at_rest())).await;
+        for pair in &pairs {
+            pair.over.cancel();
+            shared.pairs.lock().remove(pair);
+        }
+        let streams = shared.streams_with(&pairs, |domain| shared.is_in(slots, domain));
+        streams.iter().for_each(|stream| stream.end());
+        let is_over = |stream: &Arc<StreamHandle>| stream.is_over();
+        until(LAST_WORDS[1], || streams.iter().all(is_over)).await;
+        let left = pairs
+            .iter()
+            .flat_map(|pair| pair.queue.give_up(|_, _| true));
+        let left = left.filter(|one| one.outbound.kept.is_none()).collect();
+        shared.tasks.spawn(shared.clone().give_back(left));
+        shared.cleared.write(&*shared.storage).await;
+    }
+}
+
+impl Shared {
+    fn is_in(&self, slots: &Slots, domain: &str) -> bool {
+        slots.contains(&self.peers.slot_of_domain(domain))
+    }
+
+    async fn give_back(self: Arc<Self>, left: Vec<Waiting>) {
+        let error = Failure::new(Cause::Silence, "that server was not reached in time").to_error();
+        outbox::give_back(&*self.arrivals, &self.cleared, left, &error).await;
+    }
+}

@@ -1,0 +1,144 @@
+//! Other servers have their homes at all members, and go from one to the next.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use eider_tests::federation::certificates::{Authority, Certificate};
+use eider_tests::harness::{Cluster, Kind, Server, free_port};
+use eider_tests::scripts::client::{Client, PATIENCE, Received};
+use eider_tests::scripts::elsewhere;
+use eider_tests::scripts::run::PASSWORD;
+use tokio::task::block_in_place;
+
+use super::homes::{at_home, pin, reads, write};
+use super::{command, log_in};
+
+const FAR: &str = "far.example";
+
+/// What a server is told to reach a domain there. Neither has a certificate that the other knows.
+fn reaching(domain: &str, door: SocketAddr) -> String {
+    format!(
+        "[federation]\npause_seconds = 1\npause_max_seconds = 1\n\
+         strangers_per_domain = 1000000\nstrangers_per_account = 1000000\n\
+         domains = [{{ name = '{domain}', address = '{}', port = {} }}]\n\
+         rules = [{{ proof = 'unproven-dialback' }}]\n",
+        door.ip(),
+        door.port()
+    )
+}
+
+fn door(server: &Server) -> Result<SocketAddr> {
+    server.server_address().context("it takes no servers")
+}
+
+/// Somebody whose socket and home are at this member.
+async fn somebody_at(cluster: &Cluster, member: usize) -> Result<Client> {
+    let user = at_home(cluster, member, 1).await?;
+    cluster.members[0].add_accounts(&user, PASSWORD).await?;
+    log_in(&cluster.members[member], &user[0], PASSWORD).await
+}
+
+/// Two write to each other until something is over, the first in turn what an outbox keeps and what none does. Each has all then,
+/// once and in order.
+async fn talk(mut both: [&mut Client; 2], until: impl Future<Output = Result<()>>) -> Result<()> {
+    let jids = [both[1].jid.clone(), both[0].jid.clone()];
+    let (mut until, mut written) = (Box::pin(until), 0);
+    let mut after = None;
+    // Some more, for the next home.
+    while after.is_none_or(|over| written < over + 20) {
+        let hint = ["", "<no-store xmlns='urn:xmpp:hints'/>"][written as usize % 2];
+        for ((client, to), hint) in both.iter_mut().zip(&jids).zip([hint, ""]) {
+            let message = format!(
+                "<message type='chat' to='{to}' id='{written}'><body>{}</body>{hint}</message>",
+                std::time::UNIX_EPOCH.elapsed()?.as_nanos()
+            );
+            client.send(message.as_bytes()).await?;
+        }
+        written += 1;
+        let pause = Duration::from_millis(10);
+        if after.is_some() {
+            tokio::time::sleep(pause).await;
+        } else if let Ok(over) = tokio::time::timeout(pause, &mut until).await {
+            after = over.map(|()| Some(written))?;
+        }
+    }
+    for client in both {
+        reads(client, 0..written).await?;
+        ensure!(
+            client.queue.is_empty(),
+            "{}: {:?}",
+            client.jid,
+            client.queue
+        );
+    }
+    Ok(())
+}
+
+/// From the home of who writes, and from the member where its streams come in; to them, and between two others.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_server_notices_no_move() -> Result<()> {
+    let host = format!("hosts = [{{ name = '{FAR}' }}]\n[federation]");
+    let far = Server::plan(Kind::Eider, &host)?;
+    let cluster = Cluster::start(3, &reaching(FAR, door(&far)?))?;
+    far.change_config(&reaching("localhost", door(&cluster.members[1])?))?;
+    block_in_place(|| far.run())?;
+    far.add_accounts(&["juliet".into()], PASSWORD).await?;
+    let mut juliet = log_in(&far, "juliet", PASSWORD).await?;
+    let mut romeo = somebody_at(&cluster, 0).await?;
+    for member in [0, 1, 2, 0, 2] {
+        let talked = talk([&mut romeo, &mut juliet], pin(&cluster, FAR, member)).await;
+        talked.with_context(|| format!("to member {member}"))?;
+        let asked = &cluster.members[(member + 1) % 3];
+        let listed = command(asked, "federation list", "").await?;
+        ensure!(listed.matches(FAR).count() == 1, "{listed}");
+    }
+    block_in_place(|| cluster.stands_a_death())?;
+    let stops = async {
+        let member = cluster.members[2].clone();
+        let code = tokio::task::spawn_blocking(move || member.terminate()).await??;
+        ensure!(code == Some(0), "it ended with {code:?}");
+        Ok(())
+    };
+    let talked = talk([&mut romeo, &mut juliet], stops).await;
+    talked.context("its home stops")
+}
+
+/// XEP-0288: nobody can connect to it, and its stream comes in at any member.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_server_is_answered_by_its_own_stream_from_any_home() -> Result<()> {
+    let authority = Authority::new()?;
+    let nowhere = SocketAddr::from(([127, 0, 0, 1], free_port()?));
+    let cluster = Cluster::start(3, &reaching(FAR, nowhere))?;
+    for member in &cluster.members {
+        let file = member.directory.join("others.pem");
+        std::fs::write(&file, &authority.pem)?;
+        member.change_config(&format!("federation.authorities = '{}'", file.display()))?;
+        command(member, "reload", "").await?;
+    }
+    block_in_place(|| cluster.stands_a_death())?;
+    let (mut romeo, juliet) = (somebody_at(&cluster, 0).await?, format!("juliet@{FAR}"));
+    let come = async |member: usize| {
+        let shown = elsewhere::shown(&authority, FAR, Certificate::Server)?;
+        elsewhere::both_ways(door(&cluster.members[member])?, shown, (FAR, "localhost")).await
+    };
+    pin(&cluster, FAR, 1).await?;
+    write(&mut romeo, &juliet, 0..3, "waits").await?;
+    // What waits goes with its domain.
+    pin(&cluster, FAR, 2).await?;
+    write(&mut romeo, &juliet, 3..6, "waits longer").await?;
+    let mut stream = come(1).await?;
+    reads(&mut stream, 0..6).await?;
+    pin(&cluster, FAR, 1).await?;
+    loop {
+        match stream.read(PATIENCE).await? {
+            Received::End => break,
+            Received::Node(node) if node.name != "message" => {}
+            other => anyhow::bail!("its stream does not end cleanly: {other:?}"),
+        }
+    }
+    write(&mut romeo, &juliet, 6..9, "outlives its home").await?;
+    cluster.members[1].kill();
+    write(&mut romeo, &juliet, 9..12, "comes behind").await?;
+    reads(&mut come(0).await?, 6..12).await
+}
