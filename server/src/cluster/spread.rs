@@ -278,7 +278,11 @@ impl Spread {
         if lost.is_empty() {
             return true;
         }
-        let closed = self.serving.clone().close(lost.clone(), REST[0]).await;
+        let closed = self
+            .serving
+            .clone()
+            .close(lost.clone(), Duration::ZERO)
+            .await;
         own.served.retain(|slot| !closed.contains(slot));
         closed == lost
     }

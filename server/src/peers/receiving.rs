@@ -15,6 +15,7 @@ use super::doors::Stay;
 use super::frame::{Address, Frame};
 use super::parcel::{self, Parcel, Reply};
 use super::{Peer, Peers, Shared};
+use crate::destination::is_served;
 use crate::slots::{Run, Slot, Slots};
 
 /// Takes what other homes send.
@@ -209,6 +210,10 @@ impl Shared {
             return Some(ask);
         }
         let is_open = self.doors.of(address.slot).opened() <= address.revision;
+        let stay = stay.and_then(|stay| match self.meant(run, address.slot, parcel) {
+            Some(slot) => self.doors.enter(slot),
+            None => Some(stay),
+        });
         match stay.filter(|_| is_open && !ends) {
             Some(stay) => self.take(
                 run,
@@ -220,6 +225,21 @@ impl Shared {
             None => peer.channel.send(&Frame::NotHere(*number)),
         }
         None
+    }
+
+    /// The slot of the domain that a parcel is for, where its run knows none of these and has named the keeper's.
+    fn meant(&self, run: Run, named: Slot, parcel: &[u8]) -> Option<Slot> {
+        if named != Slot::KEEPER || self.view.borrow().knows_domains(run) {
+            return None;
+        }
+        let (Parcel::Message { stanza, .. } | Parcel::Outward(stanza, _)) = parcel::decode(parcel)?
+        else {
+            return None;
+        };
+        let to = stanza
+            .to()
+            .filter(|to| !is_served(&self.config.borrow(), to))?;
+        Some(Slot::of_domain(self.key, to.domain()))
     }
 
     fn take(

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::failure::{Cause, Failure};
 use super::handle::StreamHandle;
@@ -78,7 +78,10 @@ impl Federation {
             .flat_map(|pair| pair.queue.give_up(|_, _| true));
         let left = left.filter(|one| one.outbound.kept.is_none()).collect();
         shared.tasks.spawn(shared.clone().give_back(left));
-        shared.cleared.write(&*shared.storage).await;
+        // The next home would send it again.
+        while !shared.cleared.write(&*shared.storage).await {
+            sleep(outbox::RETRY).await;
+        }
     }
 }
 

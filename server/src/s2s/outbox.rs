@@ -114,16 +114,19 @@ impl Cleared {
     }
 
     /// The same for those there are. They stay until it is done: whoever is cut off in this leaves them to the next.
-    pub async fn write(&self, storage: &dyn Storage) {
+    /// False where some are left.
+    pub async fn write(&self, storage: &dyn Storage) -> bool {
         let _alone = self.writes.lock().await;
         let numbers = self.numbers.lock().clone();
         for some in numbers.chunks(CLEARED_MAX) {
             if let Err(error) = storage.outbox_clear(&[], some).await {
-                return tracing::warn!(%error, "the outbox forgets what is delivered later");
+                tracing::warn!(%error, "the outbox forgets what is delivered later");
+                return false;
             }
             fault::reached(Point::OutboxCleared);
             self.numbers.lock().drain(..some.len());
         }
+        true
     }
 }
 

@@ -84,16 +84,25 @@ impl Sending {
     /// Sends for these two domains too, where theirs has its home here. `proof`: how the other server knows us.
     pub fn carry(&mut self, (ours, theirs): (&str, &str), proof: &'static str) {
         let is_known = |pair: &Arc<Pair>| pair.from == ours && pair.to == theirs;
-        let peers = &self.shared.peers;
-        let stay = peers.stay(peers.slot_of_domain(theirs));
-        if stay.is_some() && self.pairs.len() < PAIRS_MAX && !self.pairs.iter().any(is_known) {
-            // Where there are too many pairs, nothing waits for this one.
-            let _ = self.shared.pair(ours, theirs, |pair| {
-                pair.offer(&self.handle, proof);
-                self.pairs.push(pair.clone());
-                Ok(())
-            });
+        if self.pairs.len() >= PAIRS_MAX || self.pairs.iter().any(is_known) {
+            return;
         }
+        let shared = &self.shared;
+        let mut offer = |pair: &Arc<Pair>| {
+            pair.offer(&self.handle, proof);
+            self.pairs.push(pair.clone());
+            Ok(())
+        };
+        // Where there are too many pairs, nothing waits for this one.
+        let _ = match shared.peers.stay(shared.peers.slot_of_domain(theirs)) {
+            Some(_stay) => shared.pair(ours, theirs, offer),
+            // Its slot is about to be opened, or has sent its last.
+            None => shared
+                .pairs
+                .lock()
+                .find(ours, theirs)
+                .map_or(Ok(()), &mut offer),
+        };
     }
 
     /// Whom it sends for.

@@ -258,7 +258,9 @@ impl Serving for Member {
         let onward = self.clone();
         let giving = async move {
             match slots.iter().all(|slot| slot.is_of_domains()) {
-                true => moving::give_domains(&core.parts, &core.between.servers, slots).await,
+                true => {
+                    moving::give_domains(&core.parts, &core.between.servers, slots, patience).await
+                }
                 false => moving::give_away(&core.parts, slots, patience, onward).await,
             }
         };

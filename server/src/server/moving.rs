@@ -207,13 +207,17 @@ pub(super) async fn give_away(
     slots
 }
 
-/// The same for slots of domains, which have no sessions.
+/// The same for slots of domains, which have no sessions. Those that are about to have a stream stay, where there is any
+/// `patience`.
 pub(super) async fn give_domains(
     parts: &SessionParts,
     servers: &Federation,
-    slots: Slots,
+    mut slots: Slots,
+    patience: Duration,
 ) -> Slots {
-    let slots = &slots - &servers.connecting();
+    if !patience.is_zero() {
+        slots = &slots - &servers.connecting();
+    }
     if !(parts.sessions.peers.close(&slots, PATIENCE).await && parts.writer.settled().await) {
         return Slots::new();
     }

@@ -238,6 +238,7 @@ mod tests {
     fn found(all: Vec<Option<About>>) -> Vec<String> {
         let member = |(name, about): (char, Option<About>)| ClusterMember {
             slots: 0,
+            domain_slots: 0,
             pinned: Vec::new(),
             member: name.to_string(),
             address: format!("{name}:1"),

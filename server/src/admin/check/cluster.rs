@@ -232,6 +232,7 @@ mod tests {
     fn member(name: &str, address: &str, up: bool) -> ClusterMember {
         ClusterMember {
             slots: 0,
+            domain_slots: 0,
             pinned: Vec::new(),
             member: name.to_owned(),
             address: address.to_owned(),
