@@ -34,6 +34,16 @@ pub struct NameHome {
     pub member: Option<String>,
 }
 
+/// A name that makes much traffic between homes.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Talker {
+    /// Where it is served.
+    #[serde(flatten)]
+    pub home: NameHome,
+    /// Stanzas a second, from it and for it, in the last one or two minutes.
+    pub per_second: f64,
+}
+
 /// One member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterMember {

@@ -17,7 +17,7 @@ use super::federation::FederationRequest;
 use super::log::LogControl;
 use super::protocol::{
     ClusterStatus, Count, DatabaseInfo, Failure, FailureKind, Levels, NameHome, Reloaded, Reply,
-    Request, Status, Tables, WrongPasswords,
+    Request, Status, Tables, Talker, WrongPasswords,
 };
 use super::pubsub::PubsubRequest;
 use super::reload::Reloader;
@@ -82,6 +82,9 @@ pub trait ClusterCommands: Send + Sync {
 
     /// The members that are the homes of these names now.
     fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure>;
+
+    /// The names that make most traffic between homes, the busiest first.
+    async fn busiest(&self) -> Result<Vec<Talker>, Failure>;
 
     /// Saves what the members agree on; the file.
     async fn save(&self) -> Result<PathBuf, Failure>;
@@ -265,6 +268,7 @@ impl Commands {
                 cluster.pin(&name, member.as_deref()).await.and_then(json)
             }
             Request::ClusterHomes { names } => json(cluster.homes(&names)?),
+            Request::ClusterBusiest => json(cluster.busiest().await?),
             Request::ClusterSave => json(cluster.save().await?),
             Request::ClusterDrain => {
                 self.live()?.lifecycle.stop();

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-pub use super::cluster::{ClusterMember, ClusterStatus, NameHome};
+pub use super::cluster::{ClusterMember, ClusterStatus, NameHome, Talker};
 use super::components::ComponentRequest;
 use super::federation::FederationRequest;
 use super::pubsub::PubsubRequest;
@@ -142,6 +142,8 @@ pub enum Request {
         /// Bare JIDs.
         names: Vec<String>,
     },
+    /// The names that make most traffic between homes; answered with a list of [`Talker`].
+    ClusterBusiest,
     /// Begins a cluster in the place of one of which nobody is left, where this member waits for it; answered with its UUID.
     ClusterRecover {
         /// Only where the lost one is this.
@@ -188,6 +190,7 @@ impl Request {
             | Self::ClusterRemove { .. }
             | Self::ClusterPin { .. }
             | Self::ClusterHomes { .. }
+            | Self::ClusterBusiest
             | Self::ClusterRecover { .. }
             | Self::ClusterSave
             | Self::ClusterDrain => false,

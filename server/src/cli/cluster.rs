@@ -11,7 +11,7 @@ use super::ask::{ask, own_data_directory};
 use super::backup::stopped;
 use super::{Global, output};
 use crate::admin::protocol::{
-    ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Request,
+    ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Request, Talker,
 };
 use crate::config::Config;
 use crate::lifecycle::{DataDirectory, patiently};
@@ -37,6 +37,8 @@ pub enum Cluster {
         #[arg(required = true)]
         names: Vec<String>,
     },
+    /// Shows the accounts, rooms and other servers that have made most traffic between members in the last minutes
+    Busiest,
     /// Has one member be the home of a busy account, room or other server, and of the few names that share its slot
     Pin {
         /// Its address
@@ -109,6 +111,12 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
             global,
             &ask::<Vec<_>>(global, Request::ClusterHomes { names }).await?,
         ),
+        Cluster::Busiest => {
+            show_talkers(
+                global,
+                &ask::<Vec<_>>(global, Request::ClusterBusiest).await?,
+            );
+        }
         Cluster::Pin { name, member } => pin(global, name, Some(member)).await?,
         Cluster::Unpin { name } => pin(global, name, None).await?,
         Cluster::Save => {
@@ -141,12 +149,23 @@ fn show_homes(global: &Global, homes: &[NameHome]) {
     if global.json {
         return output::json(&homes);
     }
-    let row = |home: &NameHome| {
-        let member = home.member.as_deref().unwrap_or("nobody");
-        vec![home.name.clone(), home.slot.to_string(), member.to_owned()]
-    };
-    let rows: Vec<_> = homes.iter().map(row).collect();
+    let rows: Vec<_> = homes.iter().map(home_row).collect();
     output::table(&["name", "slot", "home"], &rows, "no names");
+}
+
+fn home_row(home: &NameHome) -> Vec<String> {
+    let member = home.member.as_deref().unwrap_or("nobody");
+    vec![home.name.clone(), home.slot.to_string(), member.to_owned()]
+}
+
+fn show_talkers(global: &Global, talkers: &[Talker]) {
+    if global.json {
+        return output::json(&talkers);
+    }
+    let row = |one: &Talker| [home_row(&one.home), vec![format!("{:.1}", one.per_second)]].concat();
+    let rows: Vec<_> = talkers.iter().map(row).collect();
+    let heads = ["name", "slot", "home", "stanzas a second"];
+    output::table(&heads, &rows, "nothing has gone between members lately");
 }
 
 /// A server that waits for a lost cluster begins the new one itself.

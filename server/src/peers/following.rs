@@ -184,6 +184,7 @@ pub(super) async fn sweep(shared: Weak<Shared>) {
         let Some(shared) = shared.upgrade() else {
             return;
         };
+        shared.talkers.lock().turn(Instant::now());
         let late = shared.with_gates(|gates, view| gates.sweep(view, &*shared));
         if !late.is_empty() {
             let parcels = late.len();

@@ -11,6 +11,7 @@ mod gates;
 mod lanes;
 pub mod parcel;
 mod receiving;
+mod talkers;
 #[cfg(test)]
 mod tests;
 
@@ -45,6 +46,7 @@ use frame::Frame;
 use gates::{Gates, Waiter, Ways};
 use lanes::Lanes;
 use receiving::{Ask, Reading};
+use talkers::Talkers;
 
 /// Parcels that are not answered yet; more are refused.
 const PENDING_BYTES: usize = 64 * 1024 * 1024;
@@ -81,6 +83,7 @@ struct Shared {
     /// `None`: dead.
     peers: RwLock<HashMap<Run, Option<Arc<Peer>>, RandomState>>,
     lanes: Arc<Lanes>,
+    talkers: Mutex<Talkers>,
     taker: OnceLock<Weak<dyn Taker>>,
     /// See [`Arrival::repeated`].
     repeated: AtomicI64,
@@ -193,6 +196,7 @@ impl Peers {
             gates: Mutex::default(),
             peers: RwLock::default(),
             lanes: Arc::default(),
+            talkers: Mutex::new(Talkers::new(Instant::now())),
             taker: OnceLock::new(),
             repeated: AtomicI64::new(0),
             inherited: Mutex::default(),
@@ -240,13 +244,14 @@ impl Peers {
         }
     }
 
-    /// The slot of what an administrator names: an account, a room, or the domain of another server.
-    pub fn slot_named(&self, name: &Jid) -> Option<Slot> {
-        if name.localpart().is_some() {
-            return Some(self.slot(name.bare_str()));
+    /// What has a home by this address, and its slot: an account, a room, or the domain of another server.
+    pub fn named(&self, address: &Jid) -> Option<(String, Slot)> {
+        let (name, domain) = (address.bare_str(), address.domain());
+        if !is_served(&self.0.as_ref()?.config.borrow(), address) {
+            return Some((domain.to_owned(), self.slot_of_domain(domain)));
         }
-        let config = self.0.as_ref()?.config.borrow().clone();
-        (!is_served(&config, name)).then(|| self.slot_of_domain(name.domain()))
+        let slot = self.slot_at(address).unwrap_or(Slot::KEEPER);
+        address.localpart().map(|_| (name.to_owned(), slot))
     }
 
     /// The slot whose home answers for an address of ours; `None` where any member does.
@@ -328,6 +333,9 @@ impl Peers {
         let Some(shared) = &self.0 else {
             return then(Reply::Failed);
         };
+        for name in [parcel.sender(), parcel.addressee()].into_iter().flatten() {
+            shared.talkers.lock().count(name);
+        }
         let parcel = parcel::encode(parcel).into();
         let mut gates = shared.gates.lock();
         if gates.bytes > PENDING_BYTES {
@@ -344,6 +352,12 @@ impl Peers {
         let (waiter, answer) = Answer::new();
         self.send(slot, parcel, waiter);
         answer
+    }
+
+    /// Parcels a second that this run has sent lately, by their busiest senders and addressees. A name may come twice.
+    pub fn talkers(&self) -> Vec<(String, f64)> {
+        let rates = |shared: &Arc<Shared>| shared.talkers.lock().rates(Instant::now());
+        self.0.as_ref().map(rates).unwrap_or_default()
     }
 
     /// Whether so much is under way that who sends many should wait for each.

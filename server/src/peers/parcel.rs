@@ -172,6 +172,8 @@ pub enum Parcel {
     Anonymous(Moving),
     /// What an administrator wants of a run's streams with other servers, as JSON.
     Federation(String),
+    /// Asks who has made the run's traffic to other homes.
+    Talkers,
 }
 
 impl Parcel {
@@ -193,6 +195,21 @@ impl Parcel {
             | Parcel::Back(who, ..)
             | Parcel::Awake(who, _) => Some(who.full.bare_str()),
             Parcel::BanList(reader, ..) => Some(reader),
+            _ => None,
+        }
+    }
+
+    /// Whom the stanza in it is for.
+    pub fn addressee(&self) -> Option<&str> {
+        match self {
+            Parcel::Message { stanza, .. }
+            | Parcel::RoomMessage(_, stanza, ..)
+            | Parcel::Stanza(_, stanza)
+            | Parcel::Subscription(stanza)
+            | Parcel::Arrived(stanza, _)
+            | Parcel::Outward(stanza, _) => stanza.to().map(Jid::bare_str),
+            Parcel::Directed(to, _) | Parcel::Notice(to, ..) => Some(to.bare_str()),
+            Parcel::Presence(to, _) => Some(to.as_str()),
             _ => None,
         }
     }

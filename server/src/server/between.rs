@@ -341,6 +341,9 @@ impl Between {
                 parts.resends.elsewhere.stream_elsewhere(&domain);
                 parts.presence.met(&domain);
             }
+            Parcel::Talkers => {
+                return receipt.answer(&Reply::saying(&parts.sessions.peers.talkers()));
+            }
             Parcel::Federation(wanted) => {
                 return receipt.answer(&federation::asked(&self.servers, &wanted));
             }

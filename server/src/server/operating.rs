@@ -1,5 +1,6 @@
 //! What administrators ask a member about its cluster.
 
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,13 +17,13 @@ use super::about;
 use super::asked::{self, COMMAND};
 use crate::admin::commands::ClusterCommands;
 use crate::admin::protocol::{
-    ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Reply, Request,
+    ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Reply, Request, Talker,
 };
 use crate::c2s::mirrors::Mirrors;
 use crate::clock;
 use crate::cluster::{self, Homes, Link, Sight, Spread};
 use crate::metrics::Metrics;
-use crate::peers::Peers;
+use crate::peers::{Parcel, Peers};
 use crate::slots::Slot;
 
 /// How long the leader is waited for, where another member is asked what that alone knows.
@@ -32,6 +33,8 @@ const BARRIER: Duration = Duration::from_secs(20);
 
 /// Names that may be pinned: all stand in one record.
 const PINS_MAX: usize = 100;
+/// Names that are shown as the busiest.
+const BUSIEST: usize = 20;
 const STARTS: &str = "this member does not know yet who serves what";
 
 const SEEN_HERE: Request = Request::Cluster { seen_here: true };
@@ -155,7 +158,7 @@ impl Operating {
     /// A name as it was typed, and its slot.
     fn named(&self, name: &str) -> Result<(String, Slot), Failure> {
         let jid = BareJid::parse(name).ok();
-        let named = |jid: BareJid| Some((jid.to_string(), self.peers.slot_named(&jid.to_jid())?));
+        let named = |jid: BareJid| self.peers.named(&jid.to_jid());
         jid.and_then(named).ok_or_else(|| {
             let what = format!(
                 "\"{name}\" is no account and no room, nor another server: a name is like juliet@example.org or example.net"
@@ -255,8 +258,8 @@ impl ClusterCommands for Operating {
         self.take_out(member_id(member)?).await
     }
 
-    async fn pin(&self, name: &str, member: Option<&str>) -> Result<(), Failure> {
-        let ((name, slot), member) = (self.named(name)?, member.map(member_id).transpose()?);
+    async fn pin(&self, typed: &str, member: Option<&str>) -> Result<(), Failure> {
+        let ((name, slot), member) = (self.named(typed)?, member.map(member_id).transpose()?);
         let (spread, sight) = self
             .spread
             .get()
@@ -277,7 +280,10 @@ impl ClusterCommands for Operating {
         }
         let changed = spread.change(BARRIER, |table| match member {
             Some(member) => drop(table.pins.insert(slot, (member.0, name.clone()))),
-            None => drop(table.pins.remove(&slot)),
+            // By its name too: its host may be served no more.
+            None => {
+                (table.pins).retain(|pinned, (_, as_typed)| *pinned != slot && as_typed != typed)
+            }
         });
         let failed = || failure("the members have not agreed on it in time");
         changed.await.then_some(()).ok_or_else(failed)
@@ -295,6 +301,27 @@ impl ClusterCommands for Operating {
             })
         };
         names.iter().map(home).collect()
+    }
+
+    async fn busiest(&self) -> Result<Vec<Talker>, Failure> {
+        let others = self.peers.ask_all(&Parcel::Talkers).await;
+        let others = others.iter().filter_map(|reply| reply.said::<Vec<_>>());
+        let mut rates = HashMap::<String, f64>::new();
+        for (name, rate) in others.flatten().chain(self.peers.talkers()) {
+            if let Ok((name, _)) = self.named(&name) {
+                *rates.entry(name).or_default() += rate;
+            }
+        }
+        let mut rates = Vec::from_iter(rates);
+        rates.sort_by(|a, b| b.1.total_cmp(&a.1));
+        let (names, rates): (Vec<_>, Vec<_>) = rates.into_iter().take(BUSIEST).unzip();
+        let talker = |(home, per_second)| Talker { home, per_second };
+        Ok(self
+            .homes(&names)?
+            .into_iter()
+            .zip(rates)
+            .map(talker)
+            .collect())
     }
 
     async fn save(&self) -> Result<PathBuf, Failure> {

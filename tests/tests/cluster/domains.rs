@@ -93,6 +93,17 @@ async fn another_server_notices_no_move() -> Result<()> {
         let listed = command(asked, "federation list", "").await?;
         ensure!(listed.matches(FAR).count() == 1, "{listed}");
     }
+    let busiest = command(&cluster.members[1], "cluster busiest", "").await?;
+    let names: Vec<_> = busiest
+        .lines()
+        .skip(1)
+        .map(|row| row.split(' ').next())
+        .collect();
+    let both = [Some(FAR), romeo.jid.split('/').next()];
+    ensure!(
+        names.len() == 2 && both.iter().all(|one| names.contains(one)),
+        "{busiest}"
+    );
     block_in_place(|| cluster.stands_a_death())?;
     let stops = async {
         let member = cluster.members[2].clone();
