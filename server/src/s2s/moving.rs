@@ -9,6 +9,7 @@ use super::failure::{Cause, Failure};
 use super::handle::StreamHandle;
 use super::pair::Pair;
 use super::queue::{Bound, Waiting};
+use super::stream::LAST_WORDS;
 use super::{Federation, Shared, outbox};
 use crate::slots::Slots;
 use crate::tasks::until;
@@ -17,8 +18,10 @@ use crate::tasks::until;
 const READ: Duration = Duration::from_millis(500);
 /// An attempt that has lasted so long keeps its slot here no more.
 const ATTEMPT: Duration = Duration::from_secs(5);
-/// How long other servers may take to confirm what was sent, and then to end their streams. Who writes there waits for both.
-const LAST_WORDS: [Duration; 2] = [Duration::from_millis(600), Duration::from_millis(300)];
+/// How long what no outbox keeps is given to get out. Who writes to these domains waits meanwhile.
+const SENT: Duration = Duration::from_millis(500);
+/// How long other servers are given to end their streams.
+const ENDED: Duration = Duration::from_millis(300);
 
 impl Federation {
     /// Sends what the outbox has for the domains of these slots, before anything new.
@@ -64,15 +67,20 @@ impl Federation {
         let mut pairs = shared.pairs.lock().all();
         pairs.retain(|pair| shared.is_in(slots, &pair.to));
         pairs.iter().for_each(|pair| pair.queue.part());
-        until(LAST_WORDS[0], || pairs.iter().all(|pair| pair.is_at_rest())).await;
+        until(SENT, || pairs.iter().all(|pair| pair.is_at_rest())).await;
         for pair in &pairs {
             pair.over.cancel();
             shared.pairs.lock().remove(pair);
         }
         let streams = shared.streams_with(&pairs, |domain| shared.is_in(slots, domain));
         streams.iter().for_each(|stream| stream.end());
+        // By then each has had all confirmed, or has said that some may come again.
+        until(2 * LAST_WORDS, || {
+            !pairs.iter().any(|pair| pair.has_stream())
+        })
+        .await;
         let is_over = |stream: &Arc<StreamHandle>| stream.is_over();
-        until(LAST_WORDS[1], || streams.iter().all(is_over)).await;
+        until(ENDED, || streams.iter().all(is_over)).await;
         let left = pairs
             .iter()
             .flat_map(|pair| pair.queue.give_up(|_, _| true));

@@ -36,7 +36,7 @@ use crate::stream::limits_after_login;
 /// Keys that are looked at at once on one stream; a further one waits.
 const CHECKS_MAX: usize = 16;
 /// Before a stream ends, the other server may say for so long what it has; and as long take to end its own.
-const LAST_WORDS: Duration = Duration::from_secs(2);
+pub(super) const LAST_WORDS: Duration = Duration::from_secs(2);
 /// Who has opened a stream has so long to switch acknowledgements on before anything goes back by it.
 const HEAD_START: Duration = Duration::from_millis(500);
 
@@ -454,9 +454,12 @@ impl Stream {
                 Over::Ended(End::Closed) => !is_unused,
                 Over::Ended(end) => !end.is_told(StreamCondition::ConnectionTimeout),
             };
+        let (cleared, storage) = (&self.shared.cleared, &*self.shared.storage);
         let is_clean = match over {
-            // A clean end says that nothing is sent again.
-            Over::Left(None) if !was_settled => {
+            // A clean end says that nothing is sent again, by whoever reads the outbox next.
+            Over::Left(None)
+                if !(was_settled && (domains.is_empty() || cleared.write(storage).await)) =>
+            {
                 self.leave(Some(StreamCondition::ConnectionTimeout)).await
             }
             Over::Left(why) => self.leave(why).await && why.is_none(),

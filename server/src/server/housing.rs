@@ -122,11 +122,8 @@ impl Member {
 
     async fn take_domains(&self, core: &Core, slots: &Slots) -> Option<()> {
         if !slots.is_empty() {
-            let is_new = |name: &str| {
-                let domain = name.rsplit('@').next().unwrap_or(name);
-                slots.contains(&self.peers.slot_of_domain(domain))
-            };
-            core.parts.resends.elsewhere.forget_read(is_new);
+            // What an account has sent to other servers is read once for all of them.
+            core.parts.resends.elsewhere.forget_read(|_| true);
             self.persist(|| core.take_up_domains(slots)).await?;
             tracing::info!(slots = slots.len(), "slots of domains have come here");
         }
