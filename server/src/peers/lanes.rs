@@ -12,6 +12,8 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
+use super::Parcel;
+
 type Work = BoxFuture<'static, ()>;
 
 /// See the module's documentation.
@@ -22,9 +24,11 @@ pub struct Lanes {
 }
 
 impl Lanes {
-    /// The lane of a sender.
-    pub fn of(&self, sender: &str) -> u64 {
-        self.hasher.hash_one(sender)
+    /// The lane of a parcel's sender. What has come by a stream has one of its own: it may wait for other members, and only
+    /// its stream waits for it.
+    pub fn of(&self, parcel: &Parcel) -> Option<u64> {
+        let has_arrived = matches!(parcel, Parcel::Arrived(..));
+        Some(self.hasher.hash_one((parcel.sender()?, has_arrived)))
     }
 
     /// Does the work behind all that its lane has. Never waits.

@@ -257,7 +257,7 @@ impl Shared {
         let (Some(taker), Some(parcel)) = (self.taker(), parcel::decode::<Parcel>(parcel)) else {
             return;
         };
-        let lane = parcel.sender().map(|sender| self.lanes.of(sender));
+        let lane = self.lanes.of(&parcel);
         let arrival = Arrival {
             run,
             parcel,

@@ -96,6 +96,12 @@ impl Lanes {
         }
     }
 
+    /// Begins nothing more, and waits for what is under way.
+    pub async fn end(&mut self) {
+        self.waiting.clear();
+        while self.under_way.next().await.is_some() {}
+    }
+
     fn done(&mut self, number: u64) {
         self.ahead.insert(number);
         while self.ahead.remove(&(self.handled + 1)) {

@@ -475,6 +475,9 @@ impl Stream {
             true => StreamNews::Closed,
             false => StreamNews::Broke,
         };
+        // Until then it counts as a stream: the next one may bring again what is not stored yet.
+        let handled = self.intake.lanes.end();
+        self.shared.stop.run_until_cancelled(handled).await;
         for proof in std::mem::take(&mut *self.handle.proven.lock()) {
             self.shared
                 .arrivals

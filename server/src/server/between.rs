@@ -85,15 +85,12 @@ impl Taker for Between {
                 }
                 Box::pin(std::future::ready(()))
             }
-            Parcel::Arrived(stanza, doubt) => {
+            // One after the other: a stream that broke and the next one may both have brought it.
+            Parcel::Arrived(stanza, doubt) => Box::pin(async move {
                 let doubt = doubt_of(doubt, repeated, &stanza);
-                // Its stream waits for it; what is repeated is compared.
-                tokio::spawn(async move {
-                    self.parts.router.arrive_apart(stanza, run, doubt).await;
-                    receipt.answer(&Reply::Done);
-                });
-                Box::pin(std::future::ready(()))
-            }
+                self.parts.router.arrive_apart(stanza, run, doubt).await;
+                receipt.answer(&Reply::Done);
+            }),
             parcel => Box::pin(self.of_sessions(run, parcel, receipt)),
         }
     }

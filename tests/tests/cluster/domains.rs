@@ -6,9 +6,10 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use eider_tests::federation::certificates::{Authority, Certificate};
 use eider_tests::harness::{Cluster, Kind, Server, free_port};
-use eider_tests::scripts::client::{Client, PATIENCE, Received};
+use eider_tests::scripts::client::{Client, PATIENCE, Received, SM};
 use eider_tests::scripts::elsewhere;
 use eider_tests::scripts::run::PASSWORD;
+use eider_tests::scripts::xml::Node;
 use tokio::task::block_in_place;
 
 use super::homes::{at_home, pin, reads, write};
@@ -115,24 +116,63 @@ async fn another_server_notices_no_move() -> Result<()> {
     talked.context("its home stops")
 }
 
-/// XEP-0288: nobody can connect to it, and its stream comes in at any member.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_is_answered_by_its_own_stream_from_any_home() -> Result<()> {
-    let authority = Authority::new()?;
+/// Members that cannot reach the other server, and believe its certificate.
+fn trusting(authority: &Authority) -> Result<Cluster> {
     let nowhere = SocketAddr::from(([127, 0, 0, 1], free_port()?));
     let cluster = Cluster::start(3, &reaching(FAR, nowhere))?;
     for member in &cluster.members {
         let file = member.directory.join("others.pem");
         std::fs::write(&file, &authority.pem)?;
         member.change_config(&format!("federation.authorities = '{}'", file.display()))?;
-        command(member, "reload", "").await?;
+        member.told(&["reload"])?;
     }
-    block_in_place(|| cluster.stands_a_death())?;
-    let (mut romeo, juliet) = (somebody_at(&cluster, 0).await?, format!("juliet@{FAR}"));
-    let come = async |member: usize| {
-        let shown = elsewhere::shown(&authority, FAR, Certificate::Server)?;
-        elsewhere::both_ways(door(&cluster.members[member])?, shown, (FAR, "localhost")).await
+    cluster.stands_a_death()?;
+    Ok(cluster)
+}
+
+/// The other server opens a stream that goes both ways.
+async fn comes(authority: &Authority, member: &Server) -> Result<Client> {
+    let shown = elsewhere::shown(authority, FAR, Certificate::Server)?;
+    elsewhere::both_ways(door(member)?, shown, (FAR, "localhost")).await
+}
+
+/// What a stream has brought waits for a home that hangs, for longer than the stream is waited for. The next one brings it too.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
+    let authority = Authority::new()?;
+    let cluster = block_in_place(|| trusting(&authority))?;
+    let (user, here) = (at_home(&cluster, 1, 1).await?, &cluster.members[0]);
+    here.add_accounts(&user, PASSWORD).await?;
+    pin(&cluster, FAR, 0).await?;
+    let message = |id| {
+        let to = &user[0];
+        format!(
+            "<message type='chat' from='juliet@{FAR}/a' to='{to}@localhost' id='{id}'><body>hi</body></message>"
+        )
     };
+    let mut first = comes(&authority, here).await?;
+    cluster.members[1].freeze(true)?;
+    first.send(message(0).as_bytes()).await?;
+    first.cut();
+    tokio::time::sleep(Duration::from_millis(5_200)).await;
+    let mut second = comes(&authority, here).await?;
+    let again = format!("{}{}<r xmlns='{SM}'/>", message(0), message(1));
+    second.send(again.as_bytes()).await?;
+    cluster.members[1].kill();
+    let is_all = |node: &Node| node.is("a", SM) && node.attr("h") == Some("2");
+    second.until(is_all).await?;
+    let mut romeo = log_in(here, &user[0], PASSWORD).await?;
+    romeo.send(b"<presence/>").await?;
+    reads(&mut romeo, 0..2).await
+}
+
+/// XEP-0288: nobody can connect to it, and its stream comes in at any member.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_server_is_answered_by_its_own_stream_from_any_home() -> Result<()> {
+    let authority = Authority::new()?;
+    let cluster = block_in_place(|| trusting(&authority))?;
+    let (mut romeo, juliet) = (somebody_at(&cluster, 0).await?, format!("juliet@{FAR}"));
+    let come = |member: usize| comes(&authority, &cluster.members[member]);
     pin(&cluster, FAR, 1).await?;
     write(&mut romeo, &juliet, 0..3, "waits").await?;
     // What waits goes with its domain.
