@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::baseline::echo::Echo;
@@ -22,6 +23,7 @@ pub type Workers = JoinSet<Result<Infallible>>;
 pub struct Meter {
     operations: AtomicU64,
     measuring: AtomicBool,
+    rests: watch::Sender<bool>,
     latencies: Mutex<Vec<Arc<Mutex<Latencies>>>>,
 }
 
@@ -43,6 +45,11 @@ impl Meter {
         }
     }
 
+    /// Has workers that ask for their [`Recorder::turn`] rest, or go on.
+    pub fn rest(&self, rests: bool) {
+        self.rests.send_replace(rests);
+    }
+
     fn done(&self) -> u64 {
         self.operations.load(Ordering::Relaxed)
     }
@@ -61,6 +68,11 @@ impl Recorder {
     pub fn done(&self, nanoseconds: u64) {
         self.count(1);
         self.latency(nanoseconds);
+    }
+
+    /// Waits while something else is measured.
+    pub async fn turn(&self) {
+        let _ = self.meter.rests.subscribe().wait_for(|rests| !rests).await;
     }
 
     /// So many operations done.

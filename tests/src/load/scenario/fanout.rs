@@ -63,6 +63,7 @@ async fn speak(
 ) -> Result<Infallible> {
     let mut round = 0;
     loop {
+        recorder.turn().await;
         round += 1;
         speaker.push_stanza(&(talk.says)(round));
         let begun = Instant::now();

@@ -30,6 +30,8 @@ const PAIRS: usize = 36;
 const WINDOW: u32 = 8;
 /// Occupants of the room.
 const OCCUPANTS: usize = 200;
+/// How often the two rooms take turns.
+const TURNS: u32 = 9;
 /// Contacts of who changes its status.
 const CONTACTS: u32 = 300;
 /// How long logins may take.
@@ -136,29 +138,16 @@ impl Homes {
         self.with_bytes(row, before, time).await
     }
 
-    /// The first of these talks to all others.
-    async fn talk(
-        &self,
-        run: &Run<'_>,
-        clients: Vec<Connection>,
-        talk: fanout::Talk,
-        row: Row,
-    ) -> Result<Row> {
+    /// The first of these talks to all others from now on, whenever that is measured.
+    fn talk(self, clients: Vec<Connection>, talk: fanout::Talk) -> Result<Talking> {
         let (meter, mut workers) = (Arc::<Meter>::default(), Workers::new());
+        meter.rest(true);
         fanout::begin(&mut workers, &meter, clients, talk)?;
-        let (mut subject, (warm_up, time)) =
-            (Subject::Members(&self.members), run.options.timing());
-        stretch(
-            &mut subject,
-            warm_up,
-            &meter,
-            &mut workers,
-            Row::new("", ""),
-        )
-        .await?;
-        let before = self.members.bytes_between_homes().await?;
-        let row = stretch(&mut subject, time, &meter, &mut workers, row).await?;
-        self.with_bytes(row, before, time).await
+        Ok(Talking {
+            workers,
+            meter,
+            homes: self,
+        })
     }
 
     async fn with_bytes(&self, row: Row, before: f64, time: Duration) -> Result<Row> {
@@ -170,6 +159,27 @@ impl Homes {
             bytes / done.max(1.0)
         );
         Ok(row.note(note.trim()))
+    }
+}
+
+/// Members at which one talks to many.
+struct Talking {
+    workers: Workers,
+    meter: Arc<Meter>,
+    homes: Homes,
+}
+
+impl Talking {
+    /// The row of a stretch of `time` behind a warm-up.
+    async fn measure(&mut self, (warm_up, time): (Duration, Duration), row: Row) -> Result<Row> {
+        let (members, meter) = (&self.homes.members, &self.meter);
+        let (mut subject, workers) = (Subject::Members(members), &mut self.workers);
+        meter.rest(false);
+        stretch(&mut subject, warm_up, meter, workers, Row::new("", "")).await?;
+        let before = members.bytes_between_homes().await?;
+        let row = stretch(&mut subject, time, meter, workers, row).await?;
+        meter.rest(true);
+        self.homes.with_bytes(row, before, time).await
     }
 }
 
@@ -196,40 +206,52 @@ async fn costs(run: &mut Run<'_>, mirrors: bool) -> Result<()> {
             run.report.add(row);
         }
     }
-    let row = in_room(run, homes, (ONE_HOME, 0), mirrors).await?;
-    run.report.add(row);
     let plan = Plan {
         accounts: 4 * OCCUPANTS as u32,
         ..plan
     };
-    let row = in_room(
-        run,
-        Homes::start(run, &plan, 3, mirrors).await?,
-        ("eider", 1),
-        mirrors,
-    )
-    .await?;
-    run.report.add(row);
+    let apart = in_room(Homes::start(run, &plan, 3, mirrors).await?, 1).await?;
+    let rooms = [in_room(homes, 0).await?, apart];
+    let what = name("delivery in a room of 200", mirrors);
+    for row in in_turn(run, rooms, &what).await? {
+        run.report.add(row);
+    }
     let row = Row::new(name("presence delivery", mirrors), "eider");
     let row = status(run, (CONTACTS, mirrors), row).await?;
     run.report.add(row);
     Ok(())
 }
 
-/// A delivery in a room; `step`: how far the home of each occupant is from that of the one before, beginning with the room's.
-async fn in_room(
-    run: &Run<'_>,
-    mut homes: Homes,
-    (who, step): (&str, usize),
-    mirrors: bool,
-) -> Result<Row> {
+/// Measures one home and several in turn, for a shared machine is slower in one minute than in the next. The two rows of the
+/// turn whose ratio is the median.
+async fn in_turn(run: &Run<'_>, mut both: [Talking; 2], what: &str) -> Result<[Row; 2]> {
+    let ((warm_up, time), mut turns) = (run.options.timing(), Vec::new());
+    let timing = (warm_up / TURNS, time * 2 / TURNS);
+    for _ in 0..TURNS {
+        let one = both[0].measure(timing, Row::new(what, ONE_HOME)).await?;
+        turns.push([one, both[1].measure(timing, Row::new(what, "eider")).await?]);
+    }
+    let ratio = |[one, apart]: &[Row; 2]| {
+        apart.server_us.unwrap_or_default() / one.server_us.unwrap_or_default()
+    };
+    turns.sort_by(|a, b| ratio(a).total_cmp(&ratio(b)));
+    let (least, most) = (ratio(&turns[0]), ratio(&turns[turns.len() - 1]));
+    let [one, apart] = turns.swap_remove(turns.len() / 2);
+    let note = format!(
+        "{}; {TURNS} turns from {least:.2} to {most:.2} times",
+        apart.note
+    );
+    Ok([one, apart.note(note)])
+}
+
+/// A room; `step`: how far the home of each occupant is from that of the one before, beginning with the room's.
+async fn in_room(mut homes: Homes, step: usize) -> Result<Talking> {
     let home = homes.members.homes_of(&[format!("r0@{ROOMS}")]).await?[0];
     let clients = homes
         .log_in((0..OCCUPANTS).map(|one| home + one * step))
         .await?;
     let (clients, _) = room::enter(connections(clients), 0, &room::ROLES, OCCUPANTS as u32).await?;
-    let row = Row::new(name("delivery in a room of 200", mirrors), who);
-    homes.talk(run, clients, room::TALK, row).await
+    homes.talk(clients, room::TALK)
 }
 
 /// One account tells its contacts, wherever they are.
@@ -245,7 +267,8 @@ async fn status(run: &Run<'_>, (contacts, mirrors): (u32, bool), row: Row) -> Re
         .collect();
     all.sort_by_key(|(_, account)| *account);
     let clients = connections(homes.log_in_all(&all).await?);
-    homes.talk(run, clients, presence::TALK, row).await
+    let mut talking = homes.talk(clients, presence::TALK)?;
+    talking.measure(run.options.timing(), row).await
 }
 
 /// What so many members carry, each with a share of this machine.

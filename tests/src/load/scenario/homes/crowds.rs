@@ -61,7 +61,8 @@ async fn large_room(run: &Run<'_>) -> Result<Row> {
     let clients = connections(homes.log_in_all(&everywhere).await?);
     let (clients, _) = room::enter(clients, 0, &room::ROLES[..1], 1).await?;
     let row = Row::new(room::delivery(occupants, ", sockets everywhere"), "eider");
-    homes.talk(run, clients, room::TALK, row).await
+    let mut talking = homes.talk(clients, room::TALK)?;
+    talking.measure(run.options.timing(), row).await
 }
 
 async fn offline(run: &Run<'_>) -> Result<Row> {
