@@ -463,7 +463,7 @@ impl Commands {
         let done = |wanted| federation::everywhere(federation, peers, wanted);
         let named = |domain: String| federation::named(&config, &domain);
         let counted = match wanted {
-            FederationRequest::List => return json(done(wanted).await.pairs),
+            FederationRequest::List => return json(done(wanted).await?.pairs),
             FederationRequest::Test { domain, from } => {
                 let first = config.hosts.first().map(|host| host.name.clone());
                 let from = from.or(first).unwrap_or_default();
@@ -476,7 +476,7 @@ impl Commands {
                 domain: named(domain)?,
             },
         };
-        let count = done(counted).await.count as u64;
+        let count = done(counted).await?.count as u64;
         json(Count { count })
     }
 

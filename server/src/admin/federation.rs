@@ -69,10 +69,20 @@ pub fn asked(federation: &Federation, wanted: &str) -> Reply {
 }
 
 /// Has every member do it.
-pub async fn everywhere(federation: &Federation, peers: &Peers, wanted: FederationRequest) -> Done {
+///
+/// # Errors
+/// One that may have streams has not answered.
+pub async fn everywhere(
+    federation: &Federation,
+    peers: &Peers,
+    wanted: FederationRequest,
+) -> Result<Done, Failure> {
     let mut all = here(federation, &wanted);
-    let replies = peers.ask_all(&wanted.parcel()).await;
-    for done in replies.iter().filter_map(Reply::said::<Done>) {
+    for reply in peers.ask_homes_of_domains(&wanted.parcel()).await {
+        let done: Done = reply.said().ok_or_else(|| {
+            let what = "a member that talks to other servers does not answer";
+            Failure::new(FailureKind::Failed, what).hint("eider cluster status")
+        })?;
         all.pairs.extend(done.pairs);
         all.count += done.count;
     }
@@ -88,7 +98,7 @@ pub async fn everywhere(federation: &Federation, peers: &Peers, wanted: Federati
         }
         is_same
     });
-    all
+    Ok(all)
 }
 
 /// A domain as it was typed.

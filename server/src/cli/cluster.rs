@@ -37,7 +37,8 @@ pub enum Cluster {
         #[arg(required = true)]
         names: Vec<String>,
     },
-    /// Shows the accounts, rooms and other servers that have made most traffic between members in the last minutes
+    /// Shows the accounts, rooms and other servers that have sent and got most between members in the last minutes. What
+    /// is said in a room counts once, however many hear it
     Busiest,
     /// Has one member be the home of a busy account, room or other server, and of the few names that share its slot
     Pin {

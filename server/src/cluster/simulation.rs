@@ -95,11 +95,11 @@ scenarios! {
 // Slots are spread.
 scenarios! {
     true:
-    spread_in_turn 3 Plan::InTurn;
-    spread_coming_and_going 3 Plan::Trouble(&[Fault::Stop, Fault::Kill, Fault::PowerCut]);
-    spread_freezes 3 Plan::Trouble(&[Fault::Freeze, Fault::Kill, Fault::NoDatabase]);
-    spread_cuts 3 Plan::Trouble(&[Fault::Isolate, Fault::CutOff, Fault::Apart, Fault::OneWay, Fault::Reset]);
-    spread_random 3 Plan::Trouble(faults::ALL);
+    spread_in_turn 8 Plan::InTurn;
+    spread_coming_and_going 8 Plan::Trouble(&[Fault::Stop, Fault::Kill, Fault::PowerCut]);
+    spread_freezes 8 Plan::Trouble(&[Fault::Freeze, Fault::Kill, Fault::NoDatabase]);
+    spread_cuts 8 Plan::Trouble(&[Fault::Isolate, Fault::CutOff, Fault::Apart, Fault::OneWay, Fault::Reset]);
+    spread_random 8 Plan::Trouble(faults::ALL);
 }
 
 fn seeds(name: &str, count: u64, plan: Plan, spreads: bool) {

@@ -24,8 +24,8 @@ pub struct Lanes {
 }
 
 impl Lanes {
-    /// The lane of a parcel's sender. What has come by a stream has one of its own: it may wait for other members, and only
-    /// its stream waits for it.
+    /// The lane of a parcel's sender. What has come by a stream has one of its own: it may wait for other members, and no
+    /// other lane waits for it.
     pub fn of(&self, parcel: &Parcel) -> Option<u64> {
         let has_arrived = matches!(parcel, Parcel::Arrived(..));
         Some(self.hasher.hash_one((parcel.sender()?, has_arrived)))

@@ -455,6 +455,16 @@ impl Peers {
         self.ask_each(self.others(), parcel, ALL_PATIENCE).await
     }
 
+    /// The same of those that can be homes of other servers.
+    pub async fn ask_homes_of_domains(&self, parcel: &Parcel) -> Vec<Reply> {
+        let mut runs = self.others();
+        runs.retain(|run| {
+            self.views()
+                .is_some_and(|view| view.borrow().knows_domains(*run))
+        });
+        self.ask_each(runs, parcel, ALL_PATIENCE).await
+    }
+
     /// Who does not answer in time has failed.
     async fn ask_each(&self, runs: Vec<Run>, parcel: &Parcel, patience: Duration) -> Vec<Reply> {
         let ask = |run| timeout(patience, self.ask_run(run, parcel).get());

@@ -36,6 +36,13 @@ pub struct Doubt {
     pub failed: Vec<(u64, i64)>,
 }
 
+impl Doubt {
+    /// Whether a gate or a client may be repeating it, and not just a stream.
+    pub fn is_repeated(&self) -> bool {
+        !self.failed.is_empty()
+    }
+}
+
 /// What the sender's account keeps of a private message in a room.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Kept {

@@ -20,7 +20,8 @@ use crate::slots::{Run, Slot, Slots};
 
 /// Takes what other homes send.
 pub trait Taker: Send + Sync {
-    /// Takes a parcel. The next one of its sender waits for what is returned, which must wait for the database alone.
+    /// Takes a parcel. The next one of its sender waits for what is returned, which must wait for the database alone
+    /// unless the parcel has come by a stream.
     fn take(self: Arc<Self>, arrival: Arrival) -> BoxFuture<'static, ()>;
 
     /// A stanza for a session here, which is a guest of that run. Must not wait.

@@ -97,14 +97,20 @@ impl Arrivals for Router {
 impl Router {
     /// A stanza that the run with its stream has passed on to the home of its addressee.
     pub async fn arrive_apart(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
-        if let Some(from) = stanza.from().filter(|_| stanza.kind() == Kind::Message) {
-            let is_repeated = doubt.as_ref().is_some_and(|doubt| !doubt.failed.is_empty());
-            match self.sessions.peers.is_own(run) && !is_repeated {
-                true => self.resends.elsewhere.untell(from),
-                false => _ = self.resends.elsewhere.tell(from, run, doubt.as_ref()),
-            }
+        let ends = stanza.from().zip(stanza.to());
+        let Some((from, to)) = ends.filter(|_| stanza.kind() == Kind::Message) else {
+            return self.arrive_here(stanza).await;
+        };
+        let doubts = &self.resends.elsewhere;
+        if self.sessions.peers.is_own(run) && !doubt.as_ref().is_some_and(Doubt::is_repeated) {
+            doubts.untell(from);
+            return self.arrive_here(stanza).await;
         }
-        self.arrive_here(stanza).await;
+        doubts.tell(from, run, doubt.as_ref());
+        // A stream here may bring the same, before or after it.
+        doubts.forget_of_streams(from, to);
+        self.arrive_here(stanza.clone()).await;
+        doubts.forget_of_streams(from, to);
     }
 
     /// Whether a reply is one that somebody here has waited for.

@@ -266,6 +266,10 @@ impl ClusterCommands for Operating {
             .zip(self.sight())
             .ok_or_else(|| failure(STARTS))?;
         if let Some(member) = member {
+            if slot == Slot::KEEPER {
+                let what = format!("{name} is at a component or a service, which do not move");
+                return Err(Failure::new(FailureKind::Usage, what));
+            }
             if !sight.choice().spreads(slot) {
                 let what = "one member serves all: cluster.spread is off, or a member is of a version without it";
                 return Err(failure(what));
@@ -278,12 +282,18 @@ impl ClusterCommands for Operating {
                 return Err(failure(format!("{PINS_MAX} names are pinned already")));
             }
         }
-        let changed = spread.change(BARRIER, |table| match member {
-            Some(member) => drop(table.pins.insert(slot, (member.0, name.clone()))),
-            // By its name too: its host may be served no more.
-            None => {
-                (table.pins).retain(|pinned, (_, as_typed)| *pinned != slot && as_typed != typed)
-            }
+        // Its host may be served no more, and its slot be another one by that.
+        let bare = BareJid::parse(typed).map(|bare| bare.to_string()).ok();
+        let changed = spread.change(BARRIER, |table| {
+            let same = table
+                .pins
+                .iter()
+                .find(|(_, pin)| Some(&pin.1) == bare.as_ref());
+            let pinned = same.map_or(slot, |(pinned, _)| *pinned);
+            table.pins.remove(&pinned);
+            table
+                .pins
+                .extend(member.map(|member| (slot, (member.0, name.clone()))));
         });
         let failed = || failure("the members have not agreed on it in time");
         changed.await.then_some(()).ok_or_else(failed)

@@ -133,6 +133,8 @@ async fn clients_are_led_to_a_pinned_home() -> Result<()> {
         "no account and no room",
     )
     .await?;
+    let service = format!("cluster pin news@pubsub.localhost {second}");
+    refuses(here, &service, "do not move").await?;
     pin(&cluster, &jid[0], 1).await?;
     let status = command(here, "cluster status", "").await?;
     ensure!(status.contains(&jid[0]), "{status}");
@@ -151,6 +153,14 @@ async fn clients_are_led_to_a_pinned_home() -> Result<()> {
         enabled.attr("location") == Some("one.example:5222"),
         "{enabled}"
     );
+    command(
+        here,
+        &format!("cluster unpin {}", jid[0].to_uppercase()),
+        "",
+    )
+    .await?;
+    let status = command(here, "cluster status", "").await?;
+    ensure!(!status.contains(&jid[0]), "{status}");
     Ok(())
 }
 

@@ -255,7 +255,7 @@ impl Doubts {
                 let doubt = Doubt {
                     since,
                     is_shared: by == BY_STREAMS,
-                    is_of_homes: by > BY_STREAMS || !told.failed.is_empty(),
+                    is_of_homes: by > BY_STREAMS || told.is_repeated(),
                     ..Doubt::new(1, (now, since))
                 };
                 all.insert(from.clone(), Told { run, by, doubt });
@@ -282,6 +282,15 @@ impl Doubts {
     /// This sender's streams end here: what was told of it earlier would stand before what they say.
     pub fn untell(&self, from: &Jid) {
         self.state.lock().told.remove(from);
+    }
+
+    /// What was read of this sender for the streams here may lack what one at another member brings.
+    pub fn forget_of_streams(&self, from: &Jid, to: &Jid) {
+        let mut state = self.state.lock();
+        if let Some(doubt) = state.doubt_of_streams(from, to, Instant::now()) {
+            let is_other = |sender: &BareJid| sender.as_str() != from.bare_str();
+            doubt.windows.retain(|(sender, _), _| is_other(sender));
+        }
     }
 
     /// What was read may lack what other homes have stored for these accounts since.
