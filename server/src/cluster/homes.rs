@@ -13,7 +13,7 @@ use raft_store::gate::Tasks;
 use raft_store::ids::{Incarnation, MemberId, Revision};
 use raft_store::watch::Event;
 use raft_store::{Expect, Store};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::end::End;
@@ -57,8 +57,11 @@ pub struct Homes {
     pub(super) own: Incarnation,
     cluster: [u8; 16],
     pub(super) place: watch::Sender<Place>,
-    pub(super) up: watch::Sender<BTreeMap<MemberId, Incarnation>>,
-    pub(super) links: watch::Sender<BTreeMap<MemberId, Arc<Link>>>,
+    up: watch::Sender<BTreeMap<MemberId, Incarnation>>,
+    links: watch::Sender<BTreeMap<MemberId, Arc<Link>>>,
+    /// Of these three, for the two tasks of `Spread` that follow them. Several waiters of one `watch` wake in a random order, and a
+    /// seed of the simulation would not give one run.
+    pub(super) news: [Notify; 2],
     /// Runs that live, and that there was a link to: one that is closed says more than one that was never made.
     linked: Mutex<BTreeSet<Incarnation>>,
     /// How long the database has not heard of each home.
@@ -90,6 +93,7 @@ impl Homes {
             place: watch::Sender::new(Place::Nowhere),
             up: watch::Sender::default(),
             links: watch::Sender::default(),
+            news: Default::default(),
             linked: Mutex::default(),
             unheard: Mutex::default(),
             begun: AtomicBool::new(false),
@@ -228,6 +232,10 @@ impl Homes {
         }
     }
 
+    fn changed(&self) {
+        self.news.iter().for_each(Notify::notify_one);
+    }
+
     fn say(&self, place: Place) {
         self.place.send_if_modified(|now| {
             let same = match (&*now, &place) {
@@ -247,6 +255,7 @@ impl Homes {
                     }
                 }
                 *now = place;
+                self.changed();
             }
             !same
         });

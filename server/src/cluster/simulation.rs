@@ -27,6 +27,8 @@ use world::World;
 const FORMING: Duration = Duration::from_secs(60);
 /// Then members become voters: any one of them may end.
 const STEADY: Duration = Duration::from_secs(10);
+/// For so long after it has the database again, a home may still wait for an answer that never comes, and be taken for dead.
+const UNHEARD: Duration = Duration::from_secs(6);
 /// Once nothing is wrong, everybody runs again and knows the home within this time…
 const SETTLING: Duration = Duration::from_secs(30);
 /// …and nobody else takes its place in this.
@@ -145,7 +147,10 @@ async fn run(seed: u64, plan: Plan, spreads: bool) -> Result<Report, Failure> {
             sleep(STAYS).await;
             world.moved(&before, 0);
         }
-        Plan::Trouble(kinds) => trouble(&world, kinds, Duration::from_secs(60)).await,
+        Plan::Trouble(kinds) => {
+            trouble(&world, kinds, Duration::from_secs(60)).await;
+            sleep(UNHEARD).await;
+        }
     }
     let longest = settles(&world, SETTLING).await;
     let before = world.database.homes();

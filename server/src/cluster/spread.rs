@@ -204,12 +204,7 @@ impl Spread {
         let Ok(mut members) = self.homes.store.watch(b"m/", None) else {
             return;
         };
-        let (mut up, mut place) = (self.homes.up.subscribe(), self.homes.place.subscribe());
-        let mut links = self.homes.links.subscribe();
         loop {
-            links.mark_unchanged();
-            up.mark_unchanged();
-            place.mark_unchanged();
             self.look().await;
             self.news[1].notify_one();
             let (event, watch) = tokio::select! {
@@ -217,9 +212,7 @@ impl Spread {
                 event = table.next() => (event, &mut table),
                 event = members.next() => (event, &mut members),
                 () = self.news[0].notified() => continue,
-                _ = up.changed() => continue,
-                _ = place.changed() => continue,
-                _ = links.changed() => continue,
+                () = self.homes.news[0].notified() => continue,
                 () = sleep(TURN) => continue,
             };
             match event {
@@ -301,9 +294,7 @@ impl Spread {
 
     /// Takes the slots of runs that have ended.
     async fn inherit(self: Arc<Self>) {
-        let mut links = self.homes.links.subscribe();
         loop {
-            links.mark_unchanged();
             let mut pause = TURN;
             if let Some(sight) = self.sight().filter(|_| !self.homes.is_leaving()) {
                 let homes = sight.table.runs();
@@ -314,7 +305,7 @@ impl Spread {
                     pause = if is_doubtful { RETRY / 2 } else { pause };
                 }
             }
-            let _ = timeout(pause, links.changed()).await;
+            let _ = timeout(pause, self.homes.news[1].notified()).await;
         }
     }
 

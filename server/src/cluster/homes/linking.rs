@@ -48,6 +48,7 @@ impl Homes {
                     });
                 }
             }
+            self.changed();
         }
     }
 
@@ -100,6 +101,7 @@ impl Homes {
             let link = carrier.link().clone();
             self.links
                 .send_modify(|links| drop(links.insert(member, link)));
+            self.changed();
             carrier.run(channel).await;
             self.unlink(member, run);
             kept = Some(carrier).filter(Carrier::may_go_on);
@@ -134,5 +136,6 @@ impl Homes {
             let is_it = links.get(&member).is_some_and(|link| link.peer == run);
             is_it && links.remove(&member).is_some()
         });
+        self.changed();
     }
 }
