@@ -351,9 +351,17 @@ impl Spread {
         }
         while let Some((mut sight, revision)) = self.see() {
             let slots = self.due(&sight, run, turns);
-            for slot in &slots {
-                let spreads = sight.choice().spreads(*slot);
-                sight.table.homes[slot.index()] = if spreads { self.run } else { KEEPERS };
+            let choice = sight.choice();
+            let entry = |slot: Slot| {
+                if choice.spreads(slot) {
+                    self.run
+                } else {
+                    KEEPERS
+                }
+            };
+            let entries: Vec<_> = slots.iter().map(|slot| (*slot, entry(*slot))).collect();
+            for (slot, entry) in entries {
+                sight.table.homes[slot.index()] = entry;
             }
             sight.table.fenced.insert(run);
             if slots.is_empty() || self.write(sight, revision).await {

@@ -280,11 +280,9 @@ impl Peers {
     /// # Errors
     /// See [`Peers::enter`].
     pub fn enter_slot(&self, slot: Slot) -> Result<Stay, Slot> {
-        let Some(shared) = &self.0 else {
-            return Ok(Stay::default());
-        };
-        let stay = shared.doors.enter(slot);
-        let is_busy = shared.doors.of(slot).is_busy.load(Ordering::SeqCst);
+        let stay = self.stay(slot);
+        let is_busy = |shared: &Arc<Shared>| shared.doors.of(slot).is_busy.load(Ordering::SeqCst);
+        let is_busy = self.0.as_ref().is_some_and(is_busy);
         stay.filter(|_| !is_busy).ok_or(slot)
     }
 
