@@ -20,7 +20,7 @@ use crate::peers::parcel::Doubt;
 use crate::peers::{Parcel, Reply};
 use crate::sessions::SessionHandle;
 use crate::sessions::elsewhere::{Arrivals, Outbound, StreamNews};
-use crate::slots::Run;
+use crate::slots::{Run, Slot};
 use crate::xep::request_kind;
 
 impl Arrivals for Router {
@@ -35,13 +35,22 @@ impl Arrivals for Router {
                 .then(|| privilege::message(&stanza))
                 .flatten();
             let name = said.as_ref().and_then(Stanza::from).unwrap_or(to);
-            let Some(slot) = self.sessions.peers.apart(name) else {
+            let (peers, doubt) = (
+                &self.sessions.peers,
+                self.resends.elsewhere.to_tell(from, to),
+            );
+            // A stream at another member may bring the same: the lane of its sender takes both in turn.
+            let in_turn = || {
+                let is_doubtful = doubt.is_some() && stanza.kind() == Kind::Message;
+                let (_, slot) = is_doubtful.then(|| peers.named(name))??;
+                Some(slot).filter(|slot| *slot < Slot::KEEPER)
+            };
+            let Some(slot) = peers.apart(name).or_else(in_turn) else {
                 if self.sessions.peers.is_member() {
                     self.resends.elsewhere.untell(from);
                 }
                 return self.arrive_here(stanza).await;
             };
-            let doubt = self.resends.elsewhere.to_tell(from, to);
             let parcel = Parcel::Arrived(stanza.clone(), doubt);
             if let Reply::Failed = self.sessions.peers.ask(slot, &parcel).get().await {
                 self.not_stored(&self.outside.visitor(from), &stanza);
@@ -102,7 +111,7 @@ impl Router {
             return self.arrive_here(stanza).await;
         };
         let doubts = &self.resends.elsewhere;
-        if self.sessions.peers.is_own(run) && !doubt.as_ref().is_some_and(Doubt::is_repeated) {
+        if self.sessions.peers.is_own(run) && doubt.is_none() {
             doubts.untell(from);
             return self.arrive_here(stanza).await;
         }

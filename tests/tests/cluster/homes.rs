@@ -285,8 +285,8 @@ pub async fn reads(client: &mut Client, ids: Range<u32>) -> Result<()> {
     for id in ids {
         let got = client.until(|node| node.name == "message").await;
         let got = got.with_context(|| format!("{}, message {id}", client.jid))?;
-        let got = got.attr("id").unwrap_or_default();
-        ensure!(got == id.to_string(), "{}: {got} for {id}", client.jid);
+        let is_it = got.attr("id") == Some(&id.to_string());
+        ensure!(is_it, "{}: {got} for {id}", client.jid);
     }
     if client.management.enabled {
         let h = format!("<a xmlns='{SM}' h='{}'/>", client.management.h);
