@@ -57,6 +57,8 @@ pub enum Turn {
     Now,
     /// Behind messages that wait for their commit.
     AfterCommits,
+    /// At once, and its sender has nothing else under way: a gate that is busy holds nothing that it must not pass.
+    Alone,
 }
 
 /// How far a stanza has come when the router hands back control.
@@ -283,7 +285,10 @@ impl Router {
             false if self.may_be_half_done(from, stanza, destination) => {
                 Err(self.post.slot(to, destination))
             }
-            false => self.post.enter(to, destination),
+            false => self.post.enter(to, destination).or_else(|slot| {
+                let stay = self.sessions.peers.stay(slot);
+                stay.filter(|_| turn == Turn::Alone).ok_or(slot)
+            }),
         };
         let (apart, pipeline) = (stay.as_ref().err().copied(), &self.post.pipeline);
         let ends = apart.map_or(Ends::Both, |_| Ends::Sender);
@@ -291,7 +296,7 @@ impl Router {
             Next::Load(accounts) => self.load(from, stanza, accounts.into_vec()),
             Next::LoadOwed(account) => self.load_owed(from, stanza, account),
             Next::LoadContacts(account) => self.load_contacts(from, stanza, account),
-            Next::Deliver(message) if turn == Turn::Now => {
+            Next::Deliver(message) if turn != Turn::AfterCommits => {
                 self.delivery.deliver(&message, &[]);
                 Step::Done
             }

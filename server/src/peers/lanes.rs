@@ -11,10 +11,16 @@ use foldhash::fast::RandomState;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use tokio::sync::oneshot;
 
 use super::Parcel;
 
 type Work = BoxFuture<'static, ()>;
+
+/// See [`Lanes::hold`].
+pub struct Held {
+    _wakes: oneshot::Sender<()>,
+}
 
 /// See the module's documentation.
 #[derive(Default)]
@@ -27,8 +33,23 @@ impl Lanes {
     /// The lane of a parcel's sender. What has come by a stream has one of its own: it may wait for other members, and no
     /// other lane waits for it.
     pub fn of(&self, parcel: &Parcel) -> Option<u64> {
-        let has_arrived = matches!(parcel, Parcel::Arrived(..));
-        Some(self.hasher.hash_one((parcel.sender()?, has_arrived)))
+        Some(self.lane(parcel.sender()?, matches!(parcel, Parcel::Arrived(..))))
+    }
+
+    fn lane(&self, sender: &str, has_arrived: bool) -> u64 {
+        self.hasher.hash_one((sender, has_arrived))
+    }
+
+    /// Waits behind what streams have brought of this sender, and holds up what they bring next while the result lives.
+    pub async fn hold(self: &Arc<Self>, sender: &str) -> Option<Held> {
+        let (given, taken) = oneshot::channel();
+        let wait = async move {
+            let (held, let_go) = oneshot::channel();
+            drop(given.send(Held { _wakes: held }));
+            let _ = let_go.await;
+        };
+        self.run(Some(self.lane(sender, true)), Box::pin(wait));
+        taken.await.ok()
     }
 
     /// Does the work behind all that its lane has. Never waits.

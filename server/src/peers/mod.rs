@@ -23,6 +23,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use eider_storage::Timestamp;
 use eider_xmpp::jid::Jid;
+use eider_xmpp::stanza::{Kind, Stanza};
 use foldhash::fast::RandomState;
 use futures_util::future::join_all;
 use parking_lot::{Mutex, RwLock};
@@ -44,7 +45,7 @@ use channel::Channel;
 use doors::{Doors, State};
 use frame::Frame;
 use gates::{Gates, Waiter, Ways};
-use lanes::Lanes;
+use lanes::{Held, Lanes};
 use receiving::{Ask, Reading};
 use talkers::Talkers;
 
@@ -295,6 +296,12 @@ impl Peers {
     /// The slot of an address, where what is for it has to go there as a parcel.
     pub fn apart(&self, to: &Jid) -> Option<Slot> {
         self.enter(to).err()
+    }
+
+    /// Gives a message that a stream here has brought its turn among those of its sender that come as [`Parcel::Arrived`].
+    pub async fn lane_of_arrivals(&self, stanza: &Stanza) -> Option<Held> {
+        let from = stanza.from().filter(|_| stanza.kind() == Kind::Message)?;
+        self.0.as_ref()?.lanes.hold(from.bare_str()).await
     }
 
     fn is(&self, slot: Slot, state: State) -> bool {

@@ -20,7 +20,7 @@ use crate::peers::parcel::Doubt;
 use crate::peers::{Parcel, Reply};
 use crate::sessions::SessionHandle;
 use crate::sessions::elsewhere::{Arrivals, Outbound, StreamNews};
-use crate::slots::{Run, Slot};
+use crate::slots::Run;
 use crate::xep::request_kind;
 
 impl Arrivals for Router {
@@ -35,24 +35,15 @@ impl Arrivals for Router {
                 .then(|| privilege::message(&stanza))
                 .flatten();
             let name = said.as_ref().and_then(Stanza::from).unwrap_or(to);
-            let (peers, doubt) = (
-                &self.sessions.peers,
-                self.resends.elsewhere.to_tell(from, to),
-            );
-            // A stream at another member may bring the same: the lane of its sender takes both in turn.
-            let in_turn = || {
-                let is_doubtful = doubt.is_some() && stanza.kind() == Kind::Message;
-                let (_, slot) = is_doubtful.then(|| peers.named(name))??;
-                Some(slot).filter(|slot| *slot < Slot::KEEPER)
+            let peers = &self.sessions.peers;
+            let Some(slot) = peers.apart(name) else {
+                // A stream at another member may be bringing the same message.
+                let _lane = peers.lane_of_arrivals(&stanza).await;
+                return self.arrive_by_own_stream(stanza).await;
             };
-            let Some(slot) = peers.apart(name).or_else(in_turn) else {
-                if self.sessions.peers.is_member() {
-                    self.resends.elsewhere.untell(from);
-                }
-                return self.arrive_here(stanza).await;
-            };
+            let doubt = self.resends.elsewhere.to_tell(from, to);
             let parcel = Parcel::Arrived(stanza.clone(), doubt);
-            if let Reply::Failed = self.sessions.peers.ask(slot, &parcel).get().await {
+            if let Reply::Failed = peers.ask(slot, &parcel).get().await {
                 self.not_stored(&self.outside.visitor(from), &stanza);
             }
         })
@@ -111,15 +102,22 @@ impl Router {
             return self.arrive_here(stanza).await;
         };
         let doubts = &self.resends.elsewhere;
-        if self.sessions.peers.is_own(run) && doubt.is_none() {
-            doubts.untell(from);
-            return self.arrive_here(stanza).await;
+        if self.sessions.peers.is_own(run) && !doubt.as_ref().is_some_and(Doubt::is_repeated) {
+            return self.arrive_by_own_stream(stanza).await;
         }
         doubts.tell(from, run, doubt.as_ref());
         // A stream here may bring the same, before or after it.
         doubts.forget_of_streams(from, to);
         self.arrive_here(stanza.clone()).await;
         doubts.forget_of_streams(from, to);
+    }
+
+    /// The streams here say whether it is in doubt, and no other home.
+    async fn arrive_by_own_stream(&self, stanza: Stanza) {
+        if let Some(from) = stanza.from().filter(|_| stanza.kind() == Kind::Message) {
+            self.resends.elsewhere.untell(from);
+        }
+        self.arrive_here(stanza).await;
     }
 
     /// Whether a reply is one that somebody here has waited for.
@@ -215,7 +213,7 @@ impl Router {
     /// Handles a stanza of somebody who has no session of ours.
     pub(super) async fn take(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
         loop {
-            match self.route(from, stanza, Turn::Now) {
+            match self.route(from, stanza, Turn::Alone) {
                 Step::Done => return,
                 Step::Committing(stored) => {
                     if !matches!(stored.await, Ok(Ok(_))) {

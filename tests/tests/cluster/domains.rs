@@ -1,6 +1,7 @@
 //! Other servers have their homes at all members, and go from one to the next.
 
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -10,12 +11,15 @@ use eider_tests::scripts::client::{Client, PATIENCE, Received, SM};
 use eider_tests::scripts::elsewhere;
 use eider_tests::scripts::run::PASSWORD;
 use eider_tests::scripts::xml::Node;
+use sqlx::{Connection, Executor, PgConnection};
 use tokio::task::block_in_place;
 
 use super::homes::{at_home, pin, reads, write};
 use super::{command, log_in};
 
 const FAR: &str = "far.example";
+/// What a stream has brought is at the home of its addressee by then.
+const COMES: Duration = Duration::from_millis(500);
 
 /// What a server is told to reach a domain there. Neither has a certificate that the other knows.
 fn reaching(domain: &str, door: SocketAddr) -> String {
@@ -136,6 +140,40 @@ async fn comes(authority: &Authority, member: &Server) -> Result<Client> {
     elsewhere::both_ways(door(member)?, shown, (FAR, "localhost")).await
 }
 
+/// Messages to a user, and the question how many are handled.
+fn of_juliet(user: &str, ids: Range<u32>) -> String {
+    let message = |id| {
+        format!(
+            "<message type='chat' from='juliet@{FAR}/a' to='{user}@localhost' id='{id}'><body>hi</body></message>"
+        )
+    };
+    ids.map(message).collect::<String>() + &format!("<r xmlns='{SM}'/>")
+}
+
+/// The last home of a domain still hands on what it has read while the next one, which is the addressee's, gets it again.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_two_homes_of_a_domain_have_read_comes_once() -> Result<()> {
+    let authority = Authority::new()?;
+    let cluster = block_in_place(|| trusting(&authority))?;
+    let mut romeo = somebody_at(&cluster, 0).await?;
+    let user = romeo.jid.split('@').next().context("no user")?.to_owned();
+    romeo.send(b"<presence/>").await?;
+    pin(&cluster, FAR, 1).await?;
+    let mut first = comes(&authority, &cluster.members[1]).await?;
+    // Who compares a message with what is stored waits, so that both streams are at it at once.
+    let mut database = PgConnection::connect(&cluster.dsn).await?;
+    database.execute("BEGIN; LOCK TABLE resend_key").await?;
+    first.send(of_juliet(&user, 0..1).as_bytes()).await?;
+    tokio::time::sleep(COMES).await;
+    first.cut();
+    pin(&cluster, FAR, 0).await?;
+    let mut second = comes(&authority, &cluster.members[0]).await?;
+    second.send(of_juliet(&user, 0..2).as_bytes()).await?;
+    tokio::time::sleep(COMES).await;
+    database.close().await?;
+    reads(&mut romeo, 0..2).await
+}
+
 /// What a stream has brought waits for a home that hangs, for longer than the stream is waited for. The next one brings it too.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
@@ -144,20 +182,13 @@ async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
     let (user, here) = (at_home(&cluster, 1, 1).await?, &cluster.members[0]);
     here.add_accounts(&user, PASSWORD).await?;
     pin(&cluster, FAR, 0).await?;
-    let message = |id| {
-        let to = &user[0];
-        format!(
-            "<message type='chat' from='juliet@{FAR}/a' to='{to}@localhost' id='{id}'><body>hi</body></message>"
-        )
-    };
     let mut first = comes(&authority, here).await?;
     cluster.members[1].freeze(true)?;
-    first.send(message(0).as_bytes()).await?;
+    first.send(of_juliet(&user[0], 0..1).as_bytes()).await?;
     first.cut();
     tokio::time::sleep(Duration::from_millis(5_200)).await;
     let mut second = comes(&authority, here).await?;
-    let again = format!("{}{}<r xmlns='{SM}'/>", message(0), message(1));
-    second.send(again.as_bytes()).await?;
+    second.send(of_juliet(&user[0], 0..2).as_bytes()).await?;
     cluster.members[1].kill();
     let is_all = |node: &Node| node.is("a", SM) && node.attr("h") == Some("2");
     second.until(is_all).await?;
