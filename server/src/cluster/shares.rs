@@ -56,6 +56,12 @@ impl Sight {
         keeper.is_some_and(|keeper| keeper.standing == Standing::Older)
     }
 
+    /// Whether a run lives and does not say what it can.
+    pub fn is_silent(&self, run: Run) -> bool {
+        let living = self.living.get(&run);
+        living.is_some_and(|one| one.standing == Standing::Unknown)
+    }
+
     /// Runs that have said what they can, and know no slots of domains.
     fn before_domains(&self) -> impl Iterator<Item = Run> {
         let is_before = |one: &Living| one.standing != Standing::Unknown && !one.knows_domains;

@@ -244,7 +244,8 @@ impl Spread {
         // What a member says of itself may be missing for a moment: only death ends a channel.
         let lives = |run: &&Run| sight.living.contains_key(run);
         view.runs.extend(own.view.runs.iter().filter(lives));
-        (view.before_domains).extend(own.view.before_domains.iter().filter(lives));
+        let is_silent = |run: &&Run| sight.is_silent(**run);
+        (view.before_domains).extend(own.view.before_domains.iter().filter(is_silent));
         self.note_heirs(&view);
         let is_new = |slot: &Slot| view.home(*slot) == self.run && !own.served.contains(slot);
         let mut opened: Slots = Slot::all().filter(is_new).collect();
