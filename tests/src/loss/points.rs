@@ -1,5 +1,4 @@
-//! Kills at named moments in the life of a message or a room: the server kills itself there, or the member that serves the
-//! accounts does.
+//! Kills at named moments in the life of a message or a room: the server or a member kills itself there.
 
 use std::time::Duration;
 
@@ -40,7 +39,7 @@ const LOADED: &str = "room-loaded";
 const HIT_MAX: Duration = Duration::from_secs(60);
 /// Between two looks whether it has come.
 const LOOK: Duration = Duration::from_millis(5);
-/// Who has taken the accounts over and loaded all rooms serves for so long.
+/// Where members have loaded all rooms, the next one stops after this.
 const SERVES: Duration = Duration::from_secs(4);
 
 /// Up to so often a point is met before the kill: some come with each message, some once for many.
@@ -91,7 +90,15 @@ pub async fn hit(server: &mut Server, point: &str, hits: u32) -> Result<u32> {
     }
     server.kill();
     start(server, "").await?;
-    Ok(killed)
+    Ok(told(point, killed, hits))
+}
+
+/// A point that was met too seldom fails the run, and no column of the table shows which.
+fn told(point: &str, killed: u32, hits: u32) -> u32 {
+    if killed < hits {
+        println!("    {point}: {killed} of {hits} kills came in time");
+    }
+    killed
 }
 
 async fn start(server: &mut Server, place: &str) -> Result<()> {
@@ -107,7 +114,7 @@ async fn take_over(server: &mut Server, place: &str) -> Result<()> {
     server.restart().await.map(drop)
 }
 
-/// Has the member that serves the accounts kill itself so often, and starts it again; whoever takes them over does the same.
+/// Has members kill themselves so often, and starts them again.
 /// How often it came to that.
 pub fn hit_members(cluster: &Cluster, crowd: &Crowd, point: &str, hits: u32) -> Result<u32> {
     let outcome = || {
@@ -115,38 +122,38 @@ pub fn hit_members(cluster: &Cluster, crowd: &Crowd, point: &str, hits: u32) -> 
         start_members(cluster, |_| String::new())?;
         cluster.agreed()?;
         crowd.meets("all members run");
-        anyhow::Ok(met)
+        anyhow::Ok(told(point, met, hits))
     };
     block_in_place(outcome).with_context(|| format!("killing members at {point}"))
 }
 
 fn hit_homes(cluster: &Cluster, crowd: &Crowd, point: &str, hits: u32) -> Result<u32> {
-    // Every second gets through with loading rooms.
-    let place = |run| match point == LOADED && run % 2 == 1 {
-        true => String::new(),
-        false => place(point, run),
+    // A member may be the home of one room only, and every second gets through with loading.
+    let at_first_room = format!("{LOADED}:1");
+    let place = |run| match (point, run % 2) {
+        (LOADED, 0) => at_first_room.clone(),
+        (LOADED, _) => String::new(),
+        _ => place(point, run),
     };
     start_members(cluster, place)?;
-    let mut run = 0;
-    let mut start_next = |member: &harness::Server| {
-        run += 1;
-        start_again(member, &place(run))
-    };
+    let (mut in_turn, mut run) = (cluster.members.iter().cycle(), 0);
     let (mut killed, mut last, mut serves) = (0, Instant::now(), Instant::now());
     while killed < hits && last.elapsed() < HIT_MAX {
         std::thread::sleep(LOOK);
-        let home = cluster.homes().first().copied();
-        if let Some(home) = home.filter(|_| point == LOADED && serves.elapsed() > SERVES) {
-            // The next takes over the sessions of clients that are inside too.
-            cluster.members[home].terminate()?;
-            start_next(&cluster.members[home])?;
+        if point == LOADED
+            && serves.elapsed() > SERVES
+            && let Some(member) = in_turn.next()
+        {
+            // One of them has a room, and gets that back with its clients inside.
+            member.terminate()?;
+            start_again(member, &at_first_room)?;
             serves = Instant::now();
         }
         for member in &cluster.members {
             if member.is_killed()? {
                 crowd.meets(&format!("{} has killed itself at {point}", member.address));
-                killed += 1;
-                start_next(member)?;
+                (killed, run) = (killed + 1, run + 1);
+                start_again(member, &place(run))?;
                 (last, serves) = (Instant::now(), Instant::now());
             }
         }
