@@ -57,8 +57,15 @@ pub enum Turn {
     Now,
     /// Behind messages that wait for their commit.
     AfterCommits,
-    /// At once, and its sender has nothing else under way: a gate that is busy holds nothing that it must not pass.
-    Alone,
+    /// At once; and whoever routes it keeps its addressee's slot here, whatever the door and the gate say by now.
+    Admitted,
+}
+
+impl Turn {
+    /// Whether the slot of the addressee is kept here already: by who routes, or as the sender's own.
+    fn keeps_here(self, from: &SessionHandle, to: &Jid) -> bool {
+        self == Turn::Admitted || to.bare_str() == from.bare.as_str()
+    }
 }
 
 /// How far a stanza has come when the router hands back control.
@@ -217,7 +224,7 @@ impl Router {
         }
         let is_to_pubsub = matches!(destination, Destination::Component(Component::Pubsub, _));
         if stanza.kind() == Kind::Iq || is_to_pubsub {
-            let stay = match to.bare_str() == from.bare.as_str() {
+            let stay = match turn.keeps_here(from, &to) {
                 true => Ok(Stay::default()),
                 false => self.sessions.peers.enter(&to),
             };
@@ -280,15 +287,12 @@ impl Router {
         turn: Turn,
     ) -> Step {
         // Until the writer or the room has it.
-        let stay = match to.bare_str() == from.bare.as_str() {
+        let stay = match turn.keeps_here(from, to) {
             true => Ok(Stay::default()),
             false if self.may_be_half_done(from, stanza, destination) => {
                 Err(self.post.slot(to, destination))
             }
-            false => self.post.enter(to, destination).or_else(|slot| {
-                let stay = self.sessions.peers.stay(slot);
-                stay.filter(|_| turn == Turn::Alone).ok_or(slot)
-            }),
+            false => self.post.enter(to, destination),
         };
         let (apart, pipeline) = (stay.as_ref().err().copied(), &self.post.pipeline);
         let ends = apart.map_or(Ends::Both, |_| Ends::Sender);

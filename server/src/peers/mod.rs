@@ -23,7 +23,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use eider_storage::Timestamp;
 use eider_xmpp::jid::Jid;
-use eider_xmpp::stanza::{Kind, Stanza};
 use foldhash::fast::RandomState;
 use futures_util::future::join_all;
 use parking_lot::{Mutex, RwLock};
@@ -299,8 +298,7 @@ impl Peers {
     }
 
     /// Gives a message that a stream here has brought its turn among those of its sender that come as [`Parcel::Arrived`].
-    pub async fn lane_of_arrivals(&self, stanza: &Stanza) -> Option<Held> {
-        let from = stanza.from().filter(|_| stanza.kind() == Kind::Message)?;
+    pub async fn lane_of_arrivals(&self, from: &Jid) -> Option<Held> {
         self.0.as_ref()?.lanes.hold(from.bare_str()).await
     }
 

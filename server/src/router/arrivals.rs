@@ -23,6 +23,10 @@ use crate::sessions::elsewhere::{Arrivals, Outbound, StreamNews};
 use crate::slots::Run;
 use crate::xep::request_kind;
 
+fn may_be_kept(stanza: &Stanza) -> bool {
+    stanza.kind() == Kind::Message && stanza.message_type() != MessageType::Error
+}
+
 impl Arrivals for Router {
     fn arrive(&self, stanza: Stanza) -> BoxFuture<'_, ()> {
         Box::pin(async move {
@@ -36,15 +40,24 @@ impl Arrivals for Router {
                 .flatten();
             let name = said.as_ref().and_then(Stanza::from).unwrap_or(to);
             let peers = &self.sessions.peers;
-            let Some(slot) = peers.apart(name) else {
-                // A stream at another member may be bringing the same message.
-                let _lane = peers.lane_of_arrivals(&stanza).await;
-                return self.arrive_by_own_stream(stanza).await;
-            };
-            let doubt = self.resends.elsewhere.to_tell(from, to);
-            let parcel = Parcel::Arrived(stanza.clone(), doubt);
-            if let Reply::Failed = peers.ask(slot, &parcel).get().await {
-                self.not_stored(&self.outside.visitor(from), &stanza);
+            match peers.enter(name) {
+                // It stays here, in the lane: a stream at another member may be bringing the same message.
+                Ok(_stay) if may_be_kept(&stanza) => {
+                    let _lane = peers.lane_of_arrivals(from).await;
+                    self.resends.elsewhere.untell(from);
+                    self.arrive_here(stanza, Turn::Admitted).await;
+                }
+                Ok(stay) => {
+                    drop(stay);
+                    self.arrive_here(stanza, Turn::Now).await;
+                }
+                Err(slot) => {
+                    let doubt = self.resends.elsewhere.to_tell(from, to);
+                    let parcel = Parcel::Arrived(stanza.clone(), doubt);
+                    if let Reply::Failed = peers.ask(slot, &parcel).get().await {
+                        self.not_stored(&self.outside.visitor(from), &stanza);
+                    }
+                }
             }
         })
     }
@@ -95,29 +108,22 @@ impl Arrivals for Router {
 }
 
 impl Router {
-    /// A stanza that the run with its stream has passed on to the home of its addressee.
+    /// A stanza that the run with its stream has passed on to the home of its addressee. Its parcel keeps the slot here.
     pub async fn arrive_apart(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
         let ends = stanza.from().zip(stanza.to());
-        let Some((from, to)) = ends.filter(|_| stanza.kind() == Kind::Message) else {
-            return self.arrive_here(stanza).await;
+        let Some((from, to)) = ends.filter(|_| may_be_kept(&stanza)) else {
+            return self.arrive_here(stanza, Turn::Admitted).await;
         };
         let doubts = &self.resends.elsewhere;
         if self.sessions.peers.is_own(run) && !doubt.as_ref().is_some_and(Doubt::is_repeated) {
-            return self.arrive_by_own_stream(stanza).await;
+            doubts.untell(from);
+            return self.arrive_here(stanza, Turn::Admitted).await;
         }
         doubts.tell(from, run, doubt.as_ref());
         // A stream here may bring the same, before or after it.
         doubts.forget_of_streams(from, to);
-        self.arrive_here(stanza.clone()).await;
+        self.arrive_here(stanza.clone(), Turn::Admitted).await;
         doubts.forget_of_streams(from, to);
-    }
-
-    /// The streams here say whether it is in doubt, and no other home.
-    async fn arrive_by_own_stream(&self, stanza: Stanza) {
-        if let Some(from) = stanza.from().filter(|_| stanza.kind() == Kind::Message) {
-            self.resends.elsewhere.untell(from);
-        }
-        self.arrive_here(stanza).await;
     }
 
     /// Whether a reply is one that somebody here has waited for.
@@ -125,7 +131,7 @@ impl Router {
         self.outside.answers().take(reply) || self.asks.is_answered(reply)
     }
 
-    async fn arrive_here(&self, stanza: Stanza) {
+    async fn arrive_here(&self, stanza: Stanza, turn: Turn) {
         let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
             return;
         };
@@ -161,7 +167,7 @@ impl Router {
             }
             return;
         }
-        self.take(&visitor, &stanza).await;
+        self.take(&visitor, &stanza, turn).await;
     }
 
     /// Counts what somebody sends to an account that does not know him, for its user to read.
@@ -211,9 +217,9 @@ impl Router {
     }
 
     /// Handles a stanza of somebody who has no session of ours.
-    pub(super) async fn take(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
+    pub(super) async fn take(&self, from: &Arc<SessionHandle>, stanza: &Stanza, turn: Turn) {
         loop {
-            match self.route(from, stanza, Turn::Alone) {
+            match self.route(from, stanza, turn) {
                 Step::Done => return,
                 Step::Committing(stored) => {
                     if !matches!(stored.await, Ok(Ok(_))) {

@@ -11,8 +11,8 @@ use eider_xmpp::stanza::{Kind, Stanza, error_reply, iq_result};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
-use super::Router;
 use super::asks::within_time;
+use super::{Router, Turn};
 use crate::config::{Config, ExternalComponent};
 use crate::destination::Destination;
 use crate::errors::storage_error;
@@ -126,7 +126,7 @@ impl Router {
         let from = from.filter(|from| from.domain() == to.domain());
         let heard = Arc::<Heard>::default();
         let acting = self.acting(&from.ok_or_else(forbidden)?, &heard).await?;
-        self.take(&acting, message).await;
+        self.take(&acting, message, Turn::Now).await;
         let refused = heard.0.lock().take();
         let error = refused.and_then(|refused| refused.child("error", ns::CLIENT));
         error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)))
@@ -150,7 +150,8 @@ impl Router {
             .with_child(payload);
         let heard = Arc::<Heard>::default();
         let acting = self.acting(account, &heard).await?;
-        self.take(&acting, &Stanza::from_element(&request)).await;
+        self.take(&acting, &Stanza::from_element(&request), Turn::Now)
+            .await;
         let reply = heard.0.lock().take();
         let reply = reply.ok_or_else(|| StanzaError::new(StanzaCondition::InternalServerError))?;
         if let Some(error) = reply.child("error", ns::CLIENT) {
@@ -174,7 +175,7 @@ impl Router {
         let too_many = || StanzaError::over("privileged_requests").kind(ErrorType::Wait);
         let (id, answered) = self.asks.expect(&component).ok_or_else(too_many)?;
         let sent = request.rewrite().id(&id).build();
-        self.take(&acting, &sent).await;
+        self.take(&acting, &sent, Turn::Now).await;
         let at_once = heard.0.lock().take();
         let (asked, request) = (asked.clone(), request.clone());
         let (account, outside) = (account.to_jid(), self.outside.clone());
