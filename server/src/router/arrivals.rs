@@ -34,7 +34,12 @@ impl Arrivals for Router {
                 return;
             };
             // What a component says for an account begins at the home of that.
-            let is_for_account = to.is_domain() && stanza.has("privilege", ns::PRIVILEGE);
+            let is_for_account = to.is_domain()
+                && stanza.has("privilege", ns::PRIVILEGE)
+                && matches!(
+                    Destination::of(&self.config.borrow(), to),
+                    Destination::Server(_)
+                );
             let said = is_for_account
                 .then(|| privilege::message(&stanza))
                 .flatten();
