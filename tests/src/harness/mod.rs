@@ -390,7 +390,9 @@ impl Server {
     /// SIGTERM, and waits for the process to end by itself; its exit code.
     pub fn terminate(&self) -> Result<Option<i32>> {
         let mut child = self.process().child.take().context("no process")?;
-        kill_process(Pid::from_child(&child), Signal::TERM)?;
+        if child.try_wait()?.is_none() {
+            kill_process(Pid::from_child(&child), Signal::TERM)?;
+        }
         Ok(child.wait()?.code())
     }
 
