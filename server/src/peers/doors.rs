@@ -10,6 +10,8 @@ use crate::slots::Slot;
 pub enum State {
     /// Not at all.
     Closed,
+    /// It takes nothing new; who is at work in it goes on.
+    Closing,
     /// It is about to go: it takes no new sessions.
     Leaving,
     /// Wholly.

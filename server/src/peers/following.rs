@@ -79,9 +79,13 @@ impl Peers {
     /// They take nothing any more. Done once nobody is at work in them; false where somebody still is.
     pub async fn close(&self, slots: &Slots, patience: Duration) -> bool {
         let Some(shared) = &self.0 else { return true };
-        self.set(slots, State::Closed);
+        self.set(slots, State::Closing);
         let is_empty = |slot: &Slot| shared.doors.of(*slot).is_empty();
-        until(patience, || slots.iter().all(is_empty)).await
+        let are_empty = until(patience, || slots.iter().all(is_empty)).await;
+        if are_empty {
+            self.set(slots, State::Closed);
+        }
+        are_empty
     }
 
     fn set(&self, slots: &Slots, state: State) {

@@ -312,7 +312,12 @@ impl Peers {
         self.is(slot, State::Leaving)
     }
 
-    /// Whether it is, and is not about to go.
+    /// Whether it is, or still is for who has a [`Stay`] in it.
+    pub fn keeps(&self, slot: Slot) -> bool {
+        self.is(slot, State::Closing)
+    }
+
+    /// Whether it is served, and not about to go.
     pub fn admits(&self, slot: Slot) -> bool {
         self.is(slot, State::Open)
     }

@@ -312,7 +312,7 @@ impl Shared {
     fn is_served(&self, room: &BareJid) -> bool {
         let peers = &self.sessions.peers;
         // What is said to the service as if it were a room is refused anywhere.
-        let is_here = room.localpart().is_none() || peers.serves(peers.slot(room.as_str()));
+        let is_here = room.localpart().is_none() || peers.keeps(peers.slot(room.as_str()));
         is_here && !self.closing.is_cancelled()
     }
 
