@@ -96,12 +96,7 @@ pub async fn tell(
 ) -> Vec<Late> {
     let (mut late, mut told) = (Vec::new(), 0);
     let (wakes, is_only_live) = (wakes(frame), is_only_live(frame));
-    // Guests first: waking the sessions here takes so long that each home would get its part in several writes.
-    let those = |is_guest| {
-        let all = room.audience(frame);
-        all.filter(move |(client, _)| client.handle.mailbox.home().is_some() == is_guest)
-    };
-    for (client, stanza) in those(true).chain(those(false)) {
+    for (client, stanza) in room.audience(frame) {
         // It reads or is told this later, by itself.
         let can_wait = match client.hearing {
             Hearing::Live => false,
