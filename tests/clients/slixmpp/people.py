@@ -102,6 +102,18 @@ async def knows(client: Client, room: str, told: asyncio.Future) -> str:
     return f"neither: {status}"
 
 
+async def looks_again(client: Client) -> None:
+    """Asks a rival again and again for what it has stored.
+
+    ejabberd stores a message that comes during a login, and hands it out only at the next one (its bug EJAB-1268). A priority
+    that rises to 0 counts as one (XEP-0160 §2).
+    """
+    while True:
+        await asyncio.sleep(3)
+        client.send_presence(ppriority=-1)
+        client.send_presence()
+
+
 async def absence(stays: Client, leaves: Client) -> None:
     """The server of one of them is away for a while."""
     room = room_of(leaves, stays)
@@ -130,7 +142,7 @@ async def absence(stays: Client, leaves: Client) -> None:
     await back(leaves)
     if is_eider(stays):
         # A rival that has it before its client is back may refuse it: then its sender has to know.
-        ends = [leaves.body(text, 2 * LONG)] + ([] if is_eider(leaves) else [returned.wait()])
+        ends = [leaves.body(text, 2 * LONG)] + ([] if is_eider(leaves) else [returned.wait(), looks_again(leaves)])
         done, rest = await asyncio.wait([asyncio.create_task(end) for end in ends], timeout=LONG,
                                         return_when=asyncio.FIRST_COMPLETED)
         for end in rest:
