@@ -85,6 +85,9 @@ pub struct Options {
     /// Nothing but a kill of each member in turn, for so many minutes: every session has to go on.
     #[arg(long, value_name = "MINUTES")]
     pub in_turn: Option<u32>,
+    /// A message that waits so long for its answer is told, with what happened meanwhile. A member that sleeps is found earlier.
+    #[arg(long, value_name = "SECONDS", default_value_t = 25)]
+    pub long_wait: u64,
     /// Only moments whose name in the table has this in it.
     #[arg(long, value_name = "TEXT", default_value = "")]
     pub only: String,

@@ -42,6 +42,8 @@ fn line(options: &Options, name: &str, killed: u32, verdict: &Verdict) -> String
 /// Prints the row, and what there is to say about it.
 pub fn tell(options: &Options, name: &str, killed: u32, verdict: &Verdict) {
     println!("{}", line(options, name, killed, verdict));
-    let told = verdict.findings.iter().chain(&verdict.outages);
+    let waits = verdict.waits.iter();
+    let long = waits.filter(|(time, _)| time.as_secs() >= options.long_wait);
+    let told = verdict.findings.iter().chain(long.map(|(_, story)| story));
     told.for_each(|finding| println!("    {finding}"));
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use eider_storage::{AccountId, ArchiveFilter, Direction, PageRequest, Storage};
 
-use super::record::{Client, Fate, Message, Record, Way};
+use super::record::{Client, Fate, Message, Record, Wait, Way};
 use super::remote::FAR;
 use super::rooms::Heard;
 
@@ -31,8 +31,8 @@ pub struct Verdict {
     pub longest_away: Duration,
     /// The longest time that a message waited for its answer.
     pub longest_wait: Duration,
-    /// Messages that waited longer than any one blow explains, each with what happened meanwhile.
-    pub outages: Vec<String>,
+    /// How long the slowest message of each sender waited, and what happened meanwhile.
+    pub waits: Vec<(Duration, String)>,
     /// Messages that came to a client which had acknowledged them.
     pub again: usize,
     /// Acknowledged and not in an archive that should have it.
@@ -57,8 +57,6 @@ pub struct Verdict {
 
 /// Findings that are told one by one.
 const FINDINGS_MAX: usize = 20;
-/// A message that waits for so long is told with what happened meanwhile: a member that sleeps is found earlier.
-const OUTAGE: Duration = Duration::from_secs(25);
 
 impl Verdict {
     /// Whether every promise held.
@@ -88,7 +86,8 @@ impl Verdict {
         self.anew.extend(record.anew());
         self.longest_away = self.longest_away.max(record.longest_away());
         self.longest_wait = self.longest_wait.max(longest_wait.unwrap_or_default());
-        self.outages.extend(outages(record));
+        self.waits
+            .extend(waits.iter().map(|wait| (wait.time, story(record, wait))));
     }
 
     pub(super) fn find(&mut self, what: String) -> usize {
@@ -253,16 +252,11 @@ fn judge_deliveries<'sent>(
     }
 }
 
-/// Waits for an answer that a user would call an outage, each with what happened meanwhile.
-fn outages(record: &Record) -> Vec<String> {
-    let waits = record.longest_waits();
-    let long = waits.iter().filter(|wait| wait.time > OUTAGE);
-    let told = long.map(|wait| {
-        let (message, time) = (wait.message, wait.time.as_millis());
-        let meanwhile = record.meanwhile(wait).join("\n        ");
-        format!("{message:?} waited {time} ms for its answer\n        {meanwhile}")
-    });
-    told.collect()
+/// A wait for an answer, with what happened meanwhile.
+fn story(record: &Record, wait: &Wait) -> String {
+    let (message, time) = (wait.message, wait.time.as_millis());
+    let meanwhile = record.meanwhile(wait).join("\n        ");
+    format!("{message:?} waited {time} ms for its answer\n        {meanwhile}")
 }
 
 fn by_account(messages: &HashMap<u32, Vec<Message>>) -> HashSet<(u32, Message)> {
