@@ -33,6 +33,8 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Pipe for T {}
 struct Outgoing {
     /// Not written yet.
     fresh: BytesMut,
+    /// The writer will take that.
+    is_woken: bool,
     /// Written, and perhaps not arrived.
     written: VecDeque<Bytes>,
     written_bytes: usize,
@@ -62,6 +64,7 @@ impl Outgoing {
     }
 
     fn take_fresh(&mut self) -> Bytes {
+        self.is_woken = false;
         let fresh = self.fresh.split().freeze();
         if !fresh.is_empty() {
             self.written_bytes += fresh.len();
@@ -120,14 +123,19 @@ impl Channel {
     /// Sends a frame, however much waits.
     pub fn send(&self, frame: &Frame) {
         let mut out = self.out.lock();
-        self.append(&mut out, frame);
+        frame.encode(&mut out.fresh);
+        self.wake(&mut out);
     }
 
-    fn append(&self, out: &mut Outgoing, frame: &Frame) {
-        if out.fresh.is_empty() {
+    /// Sends the stanzas that were put here.
+    pub fn flush(&self) {
+        self.wake(&mut self.out.lock());
+    }
+
+    fn wake(&self, out: &mut Outgoing) {
+        if !out.fresh.is_empty() && !std::mem::replace(&mut out.is_woken, true) {
             self.news.notify_one();
         }
-        frame.encode(&mut out.fresh);
     }
 
     /// Whether all is written.
@@ -145,8 +153,8 @@ impl Channel {
         self.out.lock().bytes() > BACKLOG_BYTES
     }
 
-    /// Sends a stanza for a session there; false where too much waits.
-    pub fn push(
+    /// Takes a stanza for a session there, which goes with the next frame or [`Channel::flush`]; false where too much waits.
+    pub fn put(
         &self,
         key: u64,
         (origin, is_asked): (u8, bool),
@@ -161,11 +169,10 @@ impl Channel {
             (last.0, last.1) == (origin, position) && std::ptr::eq(&last.2[..], &stanza[..])
         });
         if is_last {
-            self.append(&mut out, &Frame::PushAgain(key));
+            Frame::PushAgain(key).encode(&mut out.fresh);
         } else {
             out.pushed = Some((origin, position, stanza.clone()));
-            let frame = Frame::Push(key, origin, position, stanza.clone());
-            self.append(&mut out, &frame);
+            Frame::Push(key, origin, position, stanza.clone()).encode(&mut out.fresh);
         }
         true
     }

@@ -166,9 +166,14 @@ pub enum Heir {
 pub struct Mailboxes(Arc<Channel>);
 
 impl Mailboxes {
-    /// Gives the session of this key a stanza, with how it came and whether it has asked for it; false where too much waits.
-    pub fn push(&self, key: u64, origin: (u8, bool), position: i64, stanza: &Bytes) -> bool {
-        self.0.push(key, origin, position, stanza)
+    /// Takes a stanza for the session of this key, with how it came and whether it has asked for it; false where too much waits.
+    pub fn put(&self, key: u64, origin: (u8, bool), position: i64, stanza: &Bytes) -> bool {
+        self.0.put(key, origin, position, stanza)
+    }
+
+    /// Sends what was put.
+    pub fn flush(&self) {
+        self.0.flush();
     }
 }
 

@@ -77,6 +77,14 @@ impl ToHome {
 
 impl Outlet for ToHome {
     fn push(&self, delivery: Delivery) -> Result<(), Refused> {
+        self.put(delivery).inspect(|()| self.flush())
+    }
+
+    fn flush(&self) {
+        self.mailboxes.iter().for_each(Mailboxes::flush);
+    }
+
+    fn put(&self, delivery: Delivery) -> Result<(), Refused> {
         let mailboxes = self.mailboxes.as_ref();
         let mailboxes = mailboxes.filter(|_| self.lost.get().is_none());
         let mailboxes = mailboxes.ok_or(Refused::Closed)?;
@@ -87,7 +95,7 @@ impl Outlet for ToHome {
         }
         let origin = ORIGINS.iter().position(|one| *one == delivery.origin);
         let (origin, bytes) = (origin.unwrap_or_default(), delivery.stanza.as_bytes());
-        let is_taken = mailboxes.push(
+        let is_taken = mailboxes.put(
             self.key,
             (origin as u8, delivery.origin == Origin::Answer),
             delivery.position,

@@ -395,6 +395,11 @@ impl Mailbox {
         pushed.and(if is_full { Err(Refused::Full) } else { Ok(()) })
     }
 
+    /// Where it leads.
+    pub(super) fn outlet(&self) -> Option<&dyn Outlet> {
+        self.outlet.as_deref()
+    }
+
     /// See [`Outlet::lost_since`].
     pub fn lost_since(&self) -> Option<Instant> {
         self.outlet.as_ref()?.lost_since()

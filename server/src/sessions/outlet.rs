@@ -1,15 +1,24 @@
 //! Where the mailbox of somebody leads whose session is not here: to another home, or to another server.
 
 use futures_util::future::BoxFuture;
+use smallvec::SmallVec;
 use tokio::time::Instant;
 
-use super::mailbox::{Delivery, Refused};
+use super::mailbox::{Delivery, Mailbox, Refused};
 use crate::slots::Run;
 
 /// See the module's documentation.
 pub trait Outlet: Send + Sync {
-    /// See [`Mailbox::push`](super::mailbox::Mailbox::push).
+    /// See [`Mailbox::push`].
     fn push(&self, delivery: Delivery) -> Result<(), Refused>;
+
+    /// The same, but it may wait for [`Outlet::flush`] of any outlet to the same home.
+    fn put(&self, delivery: Delivery) -> Result<(), Refused> {
+        self.push(delivery)
+    }
+
+    /// Sends what was put.
+    fn flush(&self) {}
 
     /// Done once there is room, or after some time.
     fn half_empty(&self) -> BoxFuture<'_, ()>;
@@ -27,5 +36,35 @@ pub trait Outlet: Send + Sync {
     /// See [`Who::epoch`](crate::peers::parcel::Who::epoch).
     fn epoch(&self) -> u64 {
         0
+    }
+}
+
+/// Pushes to many mailboxes. Each other home gets its part when this is dropped, in one write: one that is sent piece by piece
+/// wakes several threads at both ends for each piece.
+#[derive(Default)]
+pub struct Batch<'a> {
+    homes: SmallVec<[(Run, &'a dyn Outlet); 4]>,
+}
+
+impl<'a> Batch<'a> {
+    /// See [`Mailbox::push`].
+    ///
+    /// # Errors
+    /// The same.
+    pub fn push(&mut self, to: &'a Mailbox, delivery: Delivery) -> Result<(), Refused> {
+        let Some((home, outlet)) = to.home().zip(to.outlet()) else {
+            return to.push(delivery);
+        };
+        outlet.put(delivery)?;
+        if self.homes.iter().all(|(known, _)| *known != home) {
+            self.homes.push((home, outlet));
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Batch<'_> {
+    fn drop(&mut self) {
+        self.homes.iter().for_each(|(_, outlet)| outlet.flush());
     }
 }

@@ -14,6 +14,7 @@ use crate::fault::{self, Point};
 use crate::metrics::Metrics;
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::{Delivery, Refused};
+use crate::sessions::outlet::Batch;
 
 /// What a client has asked for. False where it could not be told.
 pub fn answer(to: &Arc<SessionHandle>, stanza: Stanza) -> bool {
@@ -94,7 +95,7 @@ pub async fn tell(
     facts: &AccountFacts,
     metrics: &Metrics,
 ) -> Vec<Late> {
-    let (mut late, mut told) = (Vec::new(), 0);
+    let (mut late, mut told, mut batch) = (Vec::new(), 0, Batch::default());
     let (wakes, is_only_live) = (wakes(frame), is_only_live(frame));
     for (client, stanza) in room.audience(frame) {
         // It reads or is told this later, by itself.
@@ -111,11 +112,8 @@ pub async fn tell(
             continue;
         }
         let is_live = client.hearing == Hearing::Live && (wakes || handle.is_awake());
-        let pushed = is_live.then(|| {
-            handle
-                .mailbox
-                .push(Delivery::room(stanza.clone(), frame.position))
-        });
+        let delivery = is_live.then(|| Delivery::room(stanza.clone(), frame.position));
+        let pushed = delivery.map(|delivery| batch.push(&handle.mailbox, delivery));
         if let Some(Ok(())) = pushed {
             told += 1;
             fault::reached(Point::RoomHalfTold);
