@@ -10,6 +10,7 @@ use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza, error_reply};
 use futures_util::future::BoxFuture;
 use smallvec::smallvec;
 
+use super::privileged::wraps_message;
 use super::{After, Router, Step, Turn, refuse};
 use crate::account::delivery::Takers;
 use crate::account::message::{Message, Row};
@@ -34,12 +35,7 @@ impl Arrivals for Router {
                 return;
             };
             // What a component says for an account begins at the home of that.
-            let is_for_account = to.is_domain()
-                && stanza.has("privilege", ns::PRIVILEGE)
-                && matches!(
-                    Destination::of(&self.config.borrow(), to),
-                    Destination::Server(_)
-                );
+            let is_for_account = wraps_message(&self.config.borrow(), &stanza);
             let said = is_for_account
                 .then(|| privilege::message(&stanza))
                 .flatten();

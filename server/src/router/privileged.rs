@@ -44,6 +44,15 @@ fn forbidden() -> StanzaError {
     StanzaError::new(StanzaCondition::Forbidden)
 }
 
+/// XEP-0356 §5.3: whether a stanza asks a host to send a message for one of its accounts.
+pub(super) fn wraps_message(config: &Config, stanza: &Stanza) -> bool {
+    let is_host = |to: &Jid| matches!(Destination::of(config, to), Destination::Server(_));
+    let to = stanza.to().filter(|to| to.localpart().is_none());
+    stanza.kind() == Kind::Message
+        && to.is_some_and(is_host)
+        && stanza.has("privilege", ns::PRIVILEGE)
+}
+
 impl Router {
     /// Whether a stanza of a component is one that only some may send. Then it is done, or on its way.
     pub(super) async fn is_privileged(
@@ -56,7 +65,7 @@ impl Router {
             return false;
         };
         let done = match (stanza.kind(), Destination::of(config, to)) {
-            (Kind::Message, Destination::Server(_)) if stanza.has("privilege", ns::PRIVILEGE) => {
+            _ if wraps_message(config, stanza) => {
                 let is_allowed =
                     component.privileges.messages && config.trusts(component, to.domain());
                 match privilege::message(stanza).filter(|_| is_allowed) {
