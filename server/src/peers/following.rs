@@ -48,8 +48,11 @@ impl Peers {
         let mut gates = shared.gates.lock();
         let lost: Vec<_> = dead.iter().flat_map(|run| gates.dead(*run)).collect();
         for (slot, parcel) in first.unwrap_or_default() {
-            let parcel = parcel::encode(&parcel).into();
-            gates.hold(slot, parcel, true, Box::new(drop));
+            let (from, parcel) = (
+                shared.slot_of_author(&parcel),
+                parcel::encode(&parcel).into(),
+            );
+            gates.hold((from, slot), parcel, true, Box::new(drop));
             shared.doors.of(slot).is_busy.store(true, Ordering::SeqCst);
         }
         self.set(opened, State::Open);
@@ -76,16 +79,17 @@ impl Peers {
         self.set(slots, State::Leaving);
     }
 
-    /// They take nothing any more. Done once nobody is at work in them; false where somebody still is.
-    pub async fn close(&self, slots: &Slots, patience: Duration) -> bool {
-        let Some(shared) = &self.0 else { return true };
+    /// They take nothing any more. Those in which nobody is at work after `patience` at most.
+    pub async fn close(&self, slots: &Slots, patience: Duration) -> Slots {
+        let mut closed = slots.clone();
+        let Some(shared) = &self.0 else { return closed };
         self.set(slots, State::Closing);
         let is_empty = |slot: &Slot| shared.doors.of(*slot).is_empty();
-        let are_empty = until(patience, || slots.iter().all(is_empty)).await;
-        if are_empty {
-            self.set(slots, State::Closed);
+        if !until(patience, || slots.iter().all(is_empty)).await {
+            closed.retain(is_empty);
         }
-        are_empty
+        self.set(&closed, State::Closed);
+        closed
     }
 
     fn set(&self, slots: &Slots, state: State) {
@@ -103,19 +107,43 @@ impl Peers {
         }
     }
 
-    /// Waits until others have taken what was sent to them so far, so that nothing of a next home passes it.
+    /// Waits until others have taken all that was sent to them so far.
     pub async fn flush(&self, patience: Duration) {
-        let Some(shared) = &self.0 else { return };
-        let mark = shared.gates.lock().mark();
-        let is_flushed = || {
-            let view = shared.view.borrow().clone();
-            let waits = |slot| [shared.own, NOBODY].contains(&view.home(slot));
-            let is_written =
-                |peer: &Arc<Peer>| peer.channel.is_written() || !peer.channel.is_prompt();
-            let are_written = shared.peers.read().values().flatten().all(is_written);
-            are_written && shared.gates.lock().are_taken(mark, waits)
+        self.flush_from(|_| true, patience).await;
+    }
+
+    /// The same for what names of these slots have sent, so that nothing of their next home passes it; the slots of which some
+    /// is left. What others have sent may be for slots of a member that waits here too.
+    pub async fn flush_slots(&self, slots: &Slots, patience: Duration) -> Slots {
+        let is_theirs = |from: &Option<Slot>| from.is_some_and(|from| slots.contains(&from));
+        let left = self.flush_from(is_theirs, patience).await;
+        left.into_iter().flatten().collect()
+    }
+
+    /// The slots of the authors that count, and of which something is not taken in time.
+    async fn flush_from(
+        &self,
+        counts: impl Fn(&Option<Slot>) -> bool,
+        patience: Duration,
+    ) -> Vec<Option<Slot>> {
+        let Some(shared) = &self.0 else {
+            return Vec::new();
         };
-        until(patience, is_flushed).await;
+        let mark = shared.gates.lock().mark();
+        let left = || {
+            shared.with_gates(|gates, view| {
+                let is_away = |to: Slot| ![shared.own, NOBODY].contains(&view.home(to));
+                let untaken = gates.untaken(mark).filter(|(_, to)| is_away(*to));
+                untaken
+                    .map(|(from, _)| from)
+                    .filter(&counts)
+                    .collect::<Vec<_>>()
+            })
+        };
+        let is_written = |peer: &Arc<Peer>| peer.channel.is_written() || !peer.channel.is_prompt();
+        let are_written = || shared.peers.read().values().flatten().all(is_written);
+        until(patience, || are_written() && left().is_empty()).await;
+        left()
     }
 }
 

@@ -26,6 +26,8 @@ pub type Waiter = Box<dyn FnOnce(Reply) + Send>;
 struct Pending {
     /// `None`: its gate does not wait for it.
     slot: Option<Slot>,
+    /// The slot of its [author](super::Parcel::author).
+    from: Option<Slot>,
     parcel: Bytes,
     /// Where it is; [`NOBODY`] while it is held.
     run: Run,
@@ -65,11 +67,18 @@ pub struct Gates {
 }
 
 impl Gates {
-    fn keep(&mut self, base: u64, slot: Option<Slot>, parcel: Bytes, waiter: Waiter) -> u64 {
+    fn keep(
+        &mut self,
+        base: u64,
+        [from, slot]: [Option<Slot>; 2],
+        parcel: Bytes,
+        waiter: Waiter,
+    ) -> u64 {
         self.last += 1;
         self.bytes += parcel.len();
         let pending = Pending {
             slot,
+            from,
             parcel,
             run: NOBODY,
             is_repeated: false,
@@ -80,16 +89,22 @@ impl Gates {
         base + self.last
     }
 
-    /// Takes a parcel for a slot; it goes with [`Gates::open`]. `is_first`: before those that are held.
-    pub fn hold(&mut self, slot: Slot, parcel: Bytes, is_first: bool, waiter: Waiter) {
+    /// Takes a parcel from one slot for another; it goes with [`Gates::open`]. `is_first`: before those that are held.
+    pub fn hold(
+        &mut self,
+        (from, slot): (Option<Slot>, Slot),
+        parcel: Bytes,
+        is_first: bool,
+        waiter: Waiter,
+    ) {
         let base = if is_first { 0 } else { ORDINARY };
-        let number = self.keep(base, Some(slot), parcel, waiter);
+        let number = self.keep(base, [from, Some(slot)], parcel, waiter);
         self.gates.entry(slot).or_default().held.insert(number);
     }
 
     /// The number by which a run answers a parcel that is for no slot.
     pub fn expect(&mut self, run: Run, waiter: Waiter) -> u64 {
-        let number = self.keep(ORDINARY, None, Bytes::new(), waiter);
+        let number = self.keep(ORDINARY, [None; 2], Bytes::new(), waiter);
         self.pending.entry(number).and_modify(|one| one.run = run);
         number
     }
@@ -221,9 +236,9 @@ impl Gates {
         self.last
     }
 
-    /// Whether all parcels up to a mark are taken, but for those to these slots.
-    pub fn are_taken(&self, mark: u64, but: impl Fn(Slot) -> bool) -> bool {
-        let mut earlier = (self.pending.iter()).filter(|(number, _)| *number % ORDINARY <= mark);
-        earlier.all(|(_, one)| one.slot.is_none_or(&but))
+    /// From and to which slots the parcels up to a mark go that are not taken yet.
+    pub fn untaken(&self, mark: u64) -> impl Iterator<Item = (Option<Slot>, Slot)> {
+        let earlier = (self.pending.iter()).filter(move |(number, _)| *number % ORDINARY <= mark);
+        earlier.filter_map(|(_, one)| Some((one.from, one.slot?)))
     }
 }

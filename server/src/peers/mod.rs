@@ -101,6 +101,15 @@ impl Shared {
         Some(self.peers.read().get(&run)?.as_ref()?.channel.clone())
     }
 
+    fn slot_of_author(&self, parcel: &Parcel) -> Option<Slot> {
+        parcel.author().map(|name| Slot::of(self.key, name))
+    }
+
+    /// Whether a slot is closed, and still ours.
+    fn is_going(&self, slot: Slot) -> bool {
+        !self.doors.of(slot).is(State::Leaving) && self.view.borrow().home(slot) == self.own
+    }
+
     fn with_gates<R>(&self, work: impl FnOnce(&mut Gates, &View) -> R) -> R {
         let mut gates = self.gates.lock();
         work(&mut gates, &self.view.borrow())
@@ -120,24 +129,35 @@ impl Ways for Shared {
 }
 
 /// An answer that is to come.
-pub struct Answer(oneshot::Receiver<Reply>);
+pub struct Answer {
+    reply: oneshot::Receiver<Reply>,
+    /// The slot of who asks is being given away: all its sessions wait meanwhile, and so may the answer.
+    holds_move_up: bool,
+}
 
 impl Answer {
     fn new() -> (Waiter, Answer) {
-        let (told, answer) = oneshot::channel();
-        (Box::new(|reply| drop(told.send(reply))), Answer(answer))
+        let (told, reply) = oneshot::channel();
+        let answer = Answer {
+            reply,
+            holds_move_up: false,
+        };
+        (Box::new(|reply| drop(told.send(reply))), answer)
     }
 
     /// Waits for it.
     pub async fn get(self) -> Reply {
-        self.0.await.unwrap_or(Reply::Failed)
+        self.reply.await.unwrap_or(Reply::Failed)
     }
 }
 
 /// Waits until parcels are handled, so that what follows them elsewhere comes after them as on a single server. But not for a
-/// home that is away: they arrive all the same.
+/// home that is away, nor in a slot that goes: they arrive all the same.
 pub async fn handled(answers: impl IntoIterator<Item = Answer>) {
-    let mut answers = answers.into_iter().peekable();
+    let mut answers = answers
+        .into_iter()
+        .filter(|one| !one.holds_move_up)
+        .peekable();
     if answers.peek().is_some() {
         let answers: Vec<Answer> = answers.collect();
         let all = async {
@@ -349,20 +369,25 @@ impl Peers {
         for name in [parcel.sender(), parcel.addressee()].into_iter().flatten() {
             shared.talkers.lock().count(name);
         }
-        let parcel = parcel::encode(parcel).into();
+        let (from, parcel) = (shared.slot_of_author(parcel), parcel::encode(parcel).into());
         let mut gates = shared.gates.lock();
         if gates.bytes > PENDING_BYTES {
             drop(gates);
             shared.metrics.refused("between_homes");
             return then(Reply::Failed);
         }
-        gates.hold(slot, parcel, false, Box::new(then));
+        gates.hold((from, slot), parcel, false, Box::new(then));
         gates.open(slot, &shared.view.borrow(), &**shared);
     }
 
     /// The same for who may wait.
     pub fn ask(&self, slot: Slot, parcel: &Parcel) -> Answer {
-        let (waiter, answer) = Answer::new();
+        let (waiter, mut answer) = Answer::new();
+        if let Some(shared) = &self.0 {
+            answer.holds_move_up = shared
+                .slot_of_author(parcel)
+                .is_some_and(|own| shared.is_going(own));
+        }
         self.send(slot, parcel, waiter);
         answer
     }

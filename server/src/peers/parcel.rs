@@ -206,6 +206,15 @@ impl Parcel {
         }
     }
 
+    /// The account or room whose home sends it, where a later home of that must not come first.
+    pub fn author(&self) -> Option<&str> {
+        match self {
+            Parcel::Arrived(..) | Parcel::Bounce(_) | Parcel::Returned(_) => None,
+            Parcel::Show(who, ..) => Some(who.full.bare_str()),
+            _ => self.sender().filter(|name| name.contains('@')),
+        }
+    }
+
     /// Whom the stanza in it is for.
     pub fn addressee(&self) -> Option<&str> {
         match self {

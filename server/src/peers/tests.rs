@@ -169,7 +169,7 @@ impl Home {
             .peers
             .close(&Slots::from([slot]), Duration::from_secs(3))
             .await;
-        assert!(closed, "nothing here waits for another home");
+        assert_eq!(closed.len(), 1, "nothing here waits for another home");
         self.world.state.lock().writers.remove(&slot);
         self.world.pause(60).await;
         let mut served = self.served.lock().await;
@@ -295,4 +295,67 @@ fn parcels_are_taken_in_order_whatever_homes_do() {
     };
     let repeated: u32 = (0..seeds).map(one).sum();
     println!("{seeds} seeds; {repeated} parcels were taken again after a death");
+}
+
+const PATIENCE: Duration = Duration::from_secs(3);
+
+/// Two homes, with a slot each.
+async fn two_homes() -> (Arc<World>, [(Peers, Slot); 2]) {
+    let world = Arc::<World>::default();
+    [1, 2].into_iter().for_each(|run| world.start(run));
+    world.write(|table| table.homes[..2].copy_from_slice(&[1, 2]));
+    sleep(Duration::from_secs(1)).await;
+    let home = |run: Run| world.state.lock().homes[&run].peers.clone();
+    let homes = [1, 2].map(|run| (home(run), Slot::numbered(run as u16 - 1).expect("a slot")));
+    (world, homes)
+}
+
+/// Of a name in such a slot.
+fn presence(peers: &Peers, fits: impl Fn(Slot) -> bool) -> Stanza {
+    let mut names = (0..).map(|number| format!("{number}@h"));
+    let name = names.find(|name| fits(peers.slot(name))).expect("a name");
+    Stanza::parse_stored(format!("<presence from='{name}'/>").into()).expect("a stanza")
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_that_give_away_at_once_wait_only_for_what_their_slots_have_sent() {
+    let (_world, [one, other]) = two_homes().await;
+    for (peers, own) in [&one, &other] {
+        peers.close(&Slots::from([*own]), PATIENCE).await;
+    }
+    for ((peers, own), (_, closed)) in [(&one, &other), (&other, &one)] {
+        let slots = Slots::from([*own]);
+        let of_who_stays = presence(peers, |slot| slot != *own);
+        let of_who_goes = presence(peers, |slot| slot == *own);
+        peers.send(*closed, &Parcel::Subscription(of_who_stays), drop);
+        peers.send(*closed, &Parcel::Arrived(of_who_goes.clone(), None), drop);
+        let began = Instant::now();
+        assert_eq!(peers.flush_slots(&slots, PATIENCE).await, Slots::new());
+        assert!(began.elapsed() < PATIENCE);
+        peers.send(*closed, &Parcel::Subscription(of_who_goes), drop);
+        assert_eq!(peers.flush_slots(&slots, PATIENCE).await, slots);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn work_in_one_slot_keeps_no_other() {
+    let (world, [(peers, busy), (_, idle)]) = two_homes().await;
+    world.write(|table| table.homes[idle.index()] = 1);
+    peers.until(|view| view.home(idle) == 1).await;
+    let _stay = peers.stay(busy).expect("it is served");
+    let closed = peers.close(&Slots::from([busy, idle]), PATIENCE).await;
+    assert_eq!(closed, Slots::from([idle]));
+    assert!(peers.keeps(busy) && !peers.keeps(idle));
+}
+
+#[tokio::test(start_paused = true)]
+async fn who_ends_in_a_closed_slot_does_not_wait_for_its_presence() {
+    let (_world, [(peers, own), _]) = two_homes().await;
+    peers.close(&Slots::from([own]), PATIENCE).await;
+    for (is_in_it, waits) in [(true, Duration::ZERO), (false, COURTESY)] {
+        let gone = presence(&peers, |slot| (slot == own) == is_in_it);
+        let began = Instant::now();
+        handled([peers.ask(own, &Parcel::Subscription(gone))]).await;
+        assert_eq!(began.elapsed(), waits);
+    }
 }

@@ -164,14 +164,9 @@ pub(super) async fn give_away(
 ) -> Slots {
     let peers = &parts.sessions.peers;
     let slot = |handle: &SessionHandle| peers.slot(handle.bare.as_str());
-    let sessions_of = |slots: &Slots| {
-        let mut all = parts.sessions.all();
-        all.retain(|handle| slots.contains(&slot(handle)));
-        all
-    };
     peers.leave(&slots);
     // While the slots are open: what these sessions still do may be for each other.
-    let sessions = sessions_of(&slots);
+    let sessions = sessions_of(parts, &slots);
     let quiet = sessions
         .iter()
         .map(|one| timeout(patience, at_rest(one, onward.clone())));
@@ -186,16 +181,32 @@ pub(super) async fn give_away(
         }
     };
     stay_but(&slots);
-    peers.flush(patience).await;
-    if !(peers.close(&slots, PATIENCE).await && parts.writer.settled().await) {
+    slots = &slots - &peers.flush_slots(&slots, patience).await;
+    stay_but(&slots);
+    // Work in one of them may wait for a slot that is closed, here or at another member: that one stays, and the others go.
+    slots = peers.close(&slots, patience).await;
+    if !slots.is_empty() && parts.writer.settled().await {
+        leave_closed(parts, &slots).await;
+    } else {
         slots.clear();
-        stay_but(&slots);
-        return slots;
     }
-    parts.router.rooms().close_slots(&slots).await;
+    stay_but(&slots);
+    slots
+}
+
+fn sessions_of(parts: &SessionParts, slots: &Slots) -> Vec<Arc<SessionHandle>> {
+    let mut all = parts.sessions.all();
+    all.retain(|handle| slots.contains(&parts.sessions.peers.slot(handle.bare.as_str())));
+    all
+}
+
+/// Stores the rooms and saves the sessions of slots in which nobody is at work.
+async fn leave_closed(parts: &SessionParts, slots: &Slots) {
+    let peers = &parts.sessions.peers;
+    parts.router.rooms().close_slots(slots).await;
     // Those that wait are saved with what the others have paid to the last.
     let (connected, waiting): (Vec<_>, Vec<_>) =
-        (sessions_of(&slots).into_iter()).partition(|one| one.has_stream());
+        (sessions_of(parts, slots).into_iter()).partition(|one| one.has_stream());
     ended_all(&connected).await;
     ended_all(&waiting).await;
     parts
@@ -203,8 +214,9 @@ pub(super) async fn give_away(
         .forget_left(|name| slots.contains(&peers.slot(name)));
     // Nothing of these slots may be written once they have another home.
     while !parts.writer.settled().await {}
-    peers.flush(PATIENCE).await;
-    slots
+    if !peers.flush_slots(slots, PATIENCE).await.is_empty() {
+        tracing::warn!("slots are given away before other homes have taken all that they sent");
+    }
 }
 
 /// The same for slots of domains, which have no sessions. Those that are about to have a stream stay, where there is any
@@ -218,7 +230,8 @@ pub(super) async fn give_domains(
     if !patience.is_zero() {
         slots = &slots - &servers.connecting();
     }
-    if !(parts.sessions.peers.close(&slots, PATIENCE).await && parts.writer.settled().await) {
+    slots = parts.sessions.peers.close(&slots, PATIENCE).await;
+    if !parts.writer.settled().await {
         return Slots::new();
     }
     servers.give_away(&slots).await;
