@@ -63,6 +63,8 @@ struct Giving {
     patience: Duration,
     /// By this sight there is nothing to give.
     settled: Option<Sight>,
+    /// These have stayed when others went. They come last, or the sessions of each batch would wait for them again.
+    busy: Slots,
 }
 
 /// See the module's documentation.
@@ -95,6 +97,7 @@ impl Spread {
             giving: tokio::sync::Mutex::new(Giving {
                 patience: REST[0],
                 settled: None,
+                busy: Slots::new(),
             }),
             table: Mutex::new((Table::default(), Revision(0))),
             keepers: Mutex::default(),
@@ -438,11 +441,16 @@ impl Spread {
 
     /// Gives some slots to who should have them; whether that went well. `None`: there are none.
     async fn give(&self) -> Option<bool> {
-        let Giving { patience, settled } = &mut *self.giving.lock().await;
+        let Giving {
+            patience,
+            settled,
+            busy,
+        } = &mut *self.giving.lock().await;
         let sight = self
             .sight()
             .filter(|sight| settled.as_ref() != Some(sight))?;
-        let misplaced = self.misplaced(&sight);
+        let mut misplaced = self.misplaced(&sight);
+        misplaced.sort_by_key(|(slot, _)| busy.contains(slot));
         *settled = misplaced.is_empty().then(|| sight.clone());
         let (stay, go) = self.movable(&sight, misplaced, &self.own.lock().await.served);
         if !stay.is_empty() {
@@ -461,6 +469,7 @@ impl Spread {
         own.seen = None;
         drop(own);
         self.news[0].notify_one();
+        *busy = &(&*busy | &go) - &closed;
         let (slots, busy) = (closed.len(), go.len() - closed.len());
         let ms = began.elapsed().as_millis() as u64;
         if closed.is_empty() {

@@ -384,9 +384,9 @@ impl Peers {
     pub fn ask(&self, slot: Slot, parcel: &Parcel) -> Answer {
         let (waiter, mut answer) = Answer::new();
         if let Some(shared) = &self.0 {
-            answer.holds_move_up = shared
-                .slot_of_author(parcel)
-                .is_some_and(|own| shared.is_going(own));
+            let own = shared.slot_of_author(parcel);
+            // Who sends many waits all the same: nothing else slows it down.
+            answer.holds_move_up = own.is_some_and(|own| shared.is_going(own)) && !self.is_busy();
         }
         self.send(slot, parcel, waiter);
         answer
