@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 
 use super::channel::{self, Doors, Manner};
+use super::receiver::random;
 use crate::load::connection::Connection;
 use crate::load::wire::{attribute, contains, text_after};
 
@@ -40,6 +41,8 @@ pub struct Owner {
 pub struct Lists {
     /// What a person may be in a room: what was answered last, and what has had no answer since.
     may_be: BTreeMap<(u32, String), Vec<String>>,
+    /// What else became of the changes of a person in a room, for a finding.
+    stories: BTreeMap<(u32, String), Vec<String>>,
     asked: usize,
     /// Changes that were answered with success.
     pub answered: usize,
@@ -62,11 +65,16 @@ impl Lists {
     /// Compares what a room says with what it may say. From now on that holds.
     pub fn look(&mut self, room: u32, listed: &Listed) {
         let here = self.may_be.iter_mut().filter(|((at, _), _)| *at == room);
-        for ((_, person), may_be) in here {
+        for (key @ (_, person), may_be) in here {
             let is = listed.get(person).cloned();
             let is = is.unwrap_or_else(|| standing("none", None));
             if !may_be.contains(&is) {
-                let finding = format!("{person} is {is} in room {room}, not one of {may_be:?}");
+                let story = self
+                    .stories
+                    .get(key)
+                    .map_or(String::new(), |all| all.join("; "));
+                let finding =
+                    format!("{person} is {is} in room {room}, not one of {may_be:?}: {story}");
                 self.undone.push(finding);
             }
             *may_be = vec![is];
@@ -125,14 +133,22 @@ impl Owner {
         let item = format!(
             "<item jid='{person}' affiliation='{affiliation}'><reason>{reason}</reason></item>"
         );
-        let answer = ask(connection, address, "set", &item).await?;
-        if attribute(&answer, "type") == Some("result") {
-            *may_be = vec![new];
-            lists.answered += 1;
-        } else if !contains(&answer, NOT_KNOWN) {
-            may_be.pop();
-        }
-        Ok(())
+        let answer = ask(connection, address, "set", &item).await;
+        let fate = match &answer {
+            Ok(answer) if attribute(answer, "type") == Some("result") => {
+                *may_be = vec![new];
+                lists.answered += 1;
+                return Ok(());
+            }
+            Ok(error) => {
+                may_be.pop_if(|_| !contains(error, NOT_KNOWN));
+                String::from_utf8_lossy(error).into_owned()
+            }
+            Err(error) => error.to_string(),
+        };
+        let story = lists.stories.entry((*room, person.clone()));
+        story.or_default().push(format!("{reason}: {fate}"));
+        answer.map(drop)
     }
 }
 
@@ -155,10 +171,12 @@ async fn read(connection: &mut Connection, room: &str) -> Result<Listed> {
 }
 
 async fn ask(connection: &mut Connection, room: &str, kind: &str, item: &str) -> Result<Vec<u8>> {
+    // A home that dies behind its answer brings a second one, which must not be taken for that of the next request.
+    let id = random(u64::MAX).to_string();
     connection.push(&format!(
-        "<iq type='{kind}' id='lists' to='{room}'><query xmlns='http://jabber.org/protocol/muc#admin'>{item}</query></iq>"
+        "<iq type='{kind}' id='{id}' to='{room}'><query xmlns='http://jabber.org/protocol/muc#admin'>{item}</query></iq>"
     ));
     let is_answer =
-        |element: &[u8]| element.starts_with(b"<iq") && attribute(element, "id") == Some("lists");
+        |element: &[u8]| element.starts_with(b"<iq") && attribute(element, "id") == Some(&id);
     tokio::time::timeout(ANSWER_MAX, connection.wait_for(is_answer)).await?
 }
