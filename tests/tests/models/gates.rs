@@ -3,7 +3,7 @@
 //! The sender lives on run 0, which can be the home too. Wanted: parcels are taken in order, each once but for repeated
 //! ones, and none is stuck. A dead run takes nothing: it is fenced before anybody serves in its place.
 
-use crate::explorer::{Model, SPINS, STUCK, Steps, fails, holds};
+use crate::models::explorer::{Model, SPINS, STUCK, Steps, fails, holds};
 
 const DISORDER: &str = "a parcel is taken before an earlier one";
 const TWICE: &str = "a parcel is taken again, and not marked as repeated";

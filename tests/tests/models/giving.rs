@@ -4,7 +4,7 @@
 //! two writers, no position twice, no saved session lost or taken twice. A session in the memory of a run that dies is
 //! the matter of `mirror.rs`, also if the run has only just taken it. Who waits for whom is in `ring.rs`.
 
-use crate::explorer::{Model, Steps, fails, holds};
+use crate::models::explorer::{Model, Steps, fails, holds};
 
 const TWO_WRITERS: &str = "two runs can write the archive";
 const POSITION: &str = "a position is given twice";

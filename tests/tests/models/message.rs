@@ -4,7 +4,7 @@
 //! before. Wanted: acknowledged means both rows, no row twice, rows in order. That the reply stands behind Alice's own
 //! row is promised only while both homes live.
 
-use crate::explorer::{Model, Steps, fails, holds};
+use crate::models::explorer::{Model, Steps, fails, holds};
 
 const LOST: &str = "a message is acknowledged, and a row is missing";
 const BOB_TWICE: &str = "Bob has a row twice";

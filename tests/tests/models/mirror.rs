@@ -3,7 +3,7 @@
 //! Rows of the archive go to the client. Wanted: the client's `h` is never beyond the mirror's count, and it gets each
 //! row once, in order. A home dies only while it has a mirror: before its first update there is no session to rebuild.
 
-use crate::explorer::{Model, Steps, fails, holds};
+use crate::models::explorer::{Model, Steps, fails, holds};
 
 const BEYOND: &str = "the client's h is beyond the mirror's count";
 const DOUBLED: &str = "the client gets a row twice";

@@ -4,7 +4,7 @@
 //! state that is stuck. Also wanted: what a session sends from its new home does not overtake its earlier parcels.
 //! A gate has one parcel under way here, answered at once; `gates.rs` has the rest.
 
-use crate::explorer::{Model, STUCK, Steps, fails, holds};
+use crate::models::explorer::{Model, STUCK, Steps, fails, holds};
 
 const OVERTAKEN: &str = "a session's parcel overtakes one that it sent from its old home";
 

@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use eider_tests::harness::{Bucket, Kind, Server};
 
-use crate::bench::{BOTH, Bench};
+use crate::uploads::bench::{BOTH, Bench};
 
 /// What it finds about files.
 fn found(server: &Server) -> Result<Vec<String>> {

@@ -1,0 +1,22 @@
+//! The tests that start real servers, as one binary: linking each file on its own costs minutes and gigabytes.
+//!
+//! `scripts.rs` is a second binary because it has a command line of its own.
+
+mod acme;
+mod check;
+mod cloud;
+mod cluster;
+mod cost;
+mod database_away;
+mod fuzz;
+mod hostile;
+mod loss;
+mod models;
+mod operators;
+mod released;
+mod routes;
+mod start;
+mod tidy;
+mod upkeep;
+mod uploads;
+mod web;
