@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 
 use super::network::{self, Network};
-use super::places::older;
 use super::postgres::Postgres;
 use super::{Bucket, Kind, Server, free_port};
 
@@ -120,12 +119,12 @@ impl Cluster {
                 "[cluster]\njoin_secret = '{JOIN_SECRET}'\naddress = '{address}'\nport = {port}\n\
                  [storage]\nengine = 'postgres'\ndsn = '{dsn}'\n"
             ))?;
-            // An older version may not know the option, and who has a bucket needs no folder.
-            if older().is_none() && !extra.contains("[uploads.bucket]") {
+            // A cluster with a bucket needs no directory.
+            if !extra.contains("[uploads.bucket]") {
                 let files = files.display();
                 member.change_config(&format!("[uploads]\ndirectory = '{files}'\n"))?;
             }
-            if older().is_none() && !extra.contains("settle_seconds") {
+            if !extra.contains("settle_seconds") {
                 member.change_config("[cluster]\nsettle_seconds = 0\n")?;
             }
             if number % 2 == 1 {

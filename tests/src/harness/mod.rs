@@ -18,7 +18,7 @@ pub use cloud::Cloud;
 pub use cluster::Cluster;
 pub use front::Front;
 pub use peer::Peer;
-pub use places::{NAMED, eider, repository, temporary_directory};
+pub use places::{NAMED, eider, older, repository, temporary_directory};
 pub use postgres::free_port;
 pub use relay::Relay;
 
@@ -40,7 +40,7 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt};
 
 use crate::load::process::listens;
-use places::{older, program};
+use places::program;
 
 /// A server that ends with this code wants to be started again.
 const AGAIN: i32 = 75;
@@ -75,7 +75,7 @@ pub struct Server {
     pub direct_port: u16,
     /// Port of metrics and health.
     pub http_port: u16,
-    /// Port for browsers. An older version has none.
+    /// Port for browsers.
     pub web_port: u16,
     /// Port of streams of other servers with STARTTLS, where its configuration has something about them.
     pub server_port: Option<u16>,
@@ -167,15 +167,13 @@ impl Server {
             ),
         );
         let mut config: toml::Table = base.parse()?;
-        if older().is_none() {
-            let newer = format!(
-                "federation.enabled = false\n[listeners]\ns2s = []\ncomponent = []\n\
-                 [[listeners.web]]\naddress = '{}'\nport = {}\nconnections_per_second_per_address = 0\n\
-                 proxy_networks = ['{PROXY}']",
-                self.address, self.web_port
-            );
-            lay_over(&mut config, newer.parse()?);
-        }
+        let listeners = format!(
+            "federation.enabled = false\n[listeners]\ns2s = []\ncomponent = []\n\
+             [[listeners.web]]\naddress = '{}'\nport = {}\nconnections_per_second_per_address = 0\n\
+             proxy_networks = ['{PROXY}']",
+            self.address, self.web_port
+        );
+        lay_over(&mut config, listeners.parse()?);
         let extra: toml::Table = extra.parse()?;
         let federates = extra.contains_key("federation");
         lay_over(&mut config, extra);
