@@ -2,6 +2,7 @@
 set -uo pipefail
 CACHE="${EIDER_CLIENTS_CACHE:-$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)/target/clients}"
 mkdir -p "$CACHE"
+CACHE=$(realpath "$CACHE")
 
 # again COMMAND…: up to three times, for downloads
 again() {

@@ -1,0 +1,15 @@
+# shellcheck shell=bash
+# The cache outside the clone, which holds downloaded tools and CI's compiled dependencies. It can be deleted at any time.
+
+CACHE=${EIDER_TESTS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/eider-tests}
+# shellcheck disable=SC2034 # Used by the scripts that source this file.
+TOOLS=$CACHE/tools
+
+# Points target/tools and target/clients, where the tests look for their programs, at the cache.
+link_cache() {
+    local name
+    mkdir -p target/ "$CACHE"/{tools,clients,locks} || return 1
+    for name in tools clients; do
+        [ "target/$name" -ef "$CACHE/$name" ] || { rm -rf "target/$name" && ln -s "$CACHE/$name" "target/$name"; } || return 1
+    done
+}
