@@ -260,6 +260,9 @@ async fn open_store(
     let reachable = SocketAddr::new(address, port.local_address().port()).to_string();
     let mut settings = Settings::new(dir);
     settings.segment_bytes = SEGMENT_BYTES;
+    // At least a second: a learner that is still catching up counts as steady for zero seconds.
+    let settle = Duration::from_secs(cluster.settle_seconds.max(1).into());
+    settings.rules.steady = settings.rules.steady.min(settle);
     settings.info.zone.clone_from(&cluster.zone);
     settings.info.addresses = vec![reachable.clone()];
     let parts = Parts {

@@ -29,6 +29,7 @@ section! {
         /// all, and the others hold sockets.
         pub spread: bool = true,
         /// Seconds that a member has to be ready before it takes its share: one that keeps ending should move nobody.
+        /// A value below 10 also shortens the 10 seconds that a new member waits for its vote, down to 1 second.
         pub settle_seconds: u32 = 60,
         /// Keeps each session that may be resumed also at the member that takes it over, so that its client goes on where it
         /// was after its home has died. It costs memory, and a way there and back before each write to a client.

@@ -124,6 +124,7 @@ impl Cluster {
                 let files = files.display();
                 member.change_config(&format!("[uploads]\ndirectory = '{files}'\n"))?;
             }
+            // Members take their share at once, and get their vote after one second instead of ten.
             if !extra.contains("settle_seconds") {
                 member.change_config("[cluster]\nsettle_seconds = 0\n")?;
             }

@@ -4,12 +4,13 @@ mod domains;
 mod homes;
 
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use clap::Parser as _;
+use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{Cluster, Server};
 use eider_tests::loss;
 use eider_tests::scripts::client::{Client, PATIENCE, SASL};
@@ -100,6 +101,22 @@ async fn members_that_start_at_once_are_one_service() -> Result<()> {
             .with_context(|| format!("commands at member {asked}"))?;
     }
     homes::sessions_outlast_a_stop(&cluster).await
+}
+
+/// The other tests shorten this wait with `cluster.settle_seconds = 0`.
+#[test]
+fn by_default_members_vote_after_ten_seconds() -> Result<()> {
+    let default = eider::config::Cluster::default().settle_seconds;
+    let database = Postgres::start(&["fsync=off", "max_connections=300"])?;
+    let config = format!("cluster.settle_seconds = {default}");
+    let cluster = Cluster::plan(database.into(), 3, &config)?;
+    let began = Instant::now();
+    cluster.run(&[0, 1, 2])?;
+    cluster.stands_a_death()?;
+    let waited = began.elapsed();
+    ensure!(waited >= Duration::from_secs(10), "votes after {waited:?}");
+    cluster.members[cluster.agreed()?].kill();
+    cluster.agreed().map(drop)
 }
 
 /// Logs in at a member.
