@@ -1,46 +1,117 @@
 //! A PostgreSQL of a test's own: fresh, on a free port; it can be killed, paused and started again.
 
+use std::ffi::OsStr;
 use std::fs::{File, Permissions, read_to_string};
-use std::io;
+use std::io::{self, BufRead as _, BufReader};
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-// The storage crate's tests take this file by its path, and the ports come along.
+// The storage crate's tests include this file by its path, and these modules with it.
+#[path = "directory.rs"]
+mod directory;
 #[path = "port.rs"]
 mod port;
+#[path = "template.rs"]
+mod template;
+pub use directory::new_directory;
 pub use port::free_port;
 
 /// How long the server may take until it answers.
 const START: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Runs the server and waits for the end of its own input: when the test's process goes, however it goes, so does the
-/// server, and its directory. Until it is up the server misses the signal.
-const GUARD: &str = r#"directory=$1; shift; "$@" & read -r keep; while kill -QUIT $! 2>/dev/null; do sleep 0.1; done; wait
+/// Runs the server, prints its process id and waits for the end of its own input: when the test's process exits, however
+/// it exits, the server is stopped and its directory removed. The signal is repeated because a starting server misses it.
+const GUARD: &str = r#"directory=$1; shift; "$@" >&2 & trap "" INT TERM HUP PIPE; echo $!; read -r keep
+while kill -QUIT $! 2>/dev/null; do kill -CONT $!; sleep 0.02; done; wait
 if [ -z "$keep" ]; then rm -rf "$directory"; fi"#;
 
 /// A running server. It is stopped, and its directory removed, when this value goes.
 #[derive(Debug)]
 pub struct Postgres {
-    programs: PathBuf,
+    installation: Installation,
     directory: PathBuf,
     /// TCP port on 127.0.0.1.
     pub port: u16,
     settings: Vec<String>,
+    /// The shell that runs [`GUARD`], and the postmaster that it has started.
+    guard: Option<(Child, Pid)>,
+    /// Whether `template1` is still there to become the first database.
+    has_spare: AtomicBool,
+}
+
+/// PostgreSQL's binaries and who runs them.
+#[derive(Debug, Clone, Hash)]
+struct Installation {
+    programs: PathBuf,
+    /// User and group, if the tests run as root, which PostgreSQL refuses.
     user: Option<(u32, u32)>,
-    guard: Option<Child>,
+}
+
+impl Installation {
+    /// The newest installed version.
+    fn find() -> io::Result<Self> {
+        let versions = std::fs::read_dir("/usr/lib/postgresql");
+        let versions = versions.into_iter().flatten().flatten();
+        let programs = versions.map(|version| version.path().join("bin"));
+        let newest = programs.filter(|bin| bin.join("initdb").exists()).max();
+        let missing = || failure("no initdb in /usr/lib/postgresql: install postgresql");
+        Ok(Self {
+            programs: newest.ok_or_else(missing)?,
+            user: user()?,
+        })
+    }
+
+    /// One of PostgreSQL's binaries.
+    fn program(&self, name: &str) -> Command {
+        self.command(self.programs.join(name))
+    }
+
+    /// A command that runs as the server's user, without the caller's `PG*` variables and locale.
+    fn command(&self, program: impl AsRef<OsStr>) -> Command {
+        let mut command = Command::new(program);
+        command.current_dir("/").env_clear();
+        command.env("PATH", "/usr/bin:/bin");
+        if let Some((user, group)) = self.user {
+            command.uid(user).gid(group);
+        }
+        command
+    }
+
+    /// A new directory in `parent` that belongs to the server's user.
+    fn directory(&self, parent: &Path) -> io::Result<PathBuf> {
+        let path = new_directory(parent, "eider-postgres")?;
+        self.hand_over(&path).map(|()| path)
+    }
+
+    fn hand_over(&self, directory: &Path) -> io::Result<()> {
+        std::fs::set_permissions(directory, Permissions::from_mode(0o700))?;
+        let (user, group) = self.user.unzip();
+        chown(directory, user, group)
+    }
 }
 
 fn failure(text: impl Into<String>) -> io::Error {
     io::Error::other(text.into())
 }
 
-/// User and group that the server runs as: PostgreSQL refuses root.
+/// Runs a command that has to succeed, and returns what it printed.
+fn output(command: &mut Command) -> io::Result<String> {
+    let program = command.get_program().display().to_string();
+    let failed = |why: &dyn std::fmt::Display| failure(format!("{program}: {why}"));
+    let output = command.output().map_err(|error| failed(&error))?;
+    match output.status.success() {
+        true => Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned()),
+        false => Err(failed(&String::from_utf8_lossy(&output.stderr))),
+    }
+}
+
 fn user() -> io::Result<Option<(u32, u32)>> {
     if !rustix::process::geteuid().is_root() {
         return Ok(None);
@@ -60,91 +131,82 @@ fn user() -> io::Result<Option<(u32, u32)>> {
     Ok(Some((id()?, id()?)))
 }
 
-/// The directory with the newest installed version's programs.
-fn programs() -> io::Result<PathBuf> {
-    let versions = std::fs::read_dir("/usr/lib/postgresql")?
-        .flatten()
-        .map(|version| version.path().join("bin"));
-    let newest = versions.filter(|bin| bin.join("initdb").exists()).max();
-    newest.ok_or_else(|| failure("no initdb in /usr/lib/postgresql"))
-}
-
-fn temporary_directory() -> io::Result<PathBuf> {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    let name = format!(
-        "eider-postgres-{}-{}",
-        std::process::id(),
-        NEXT.fetch_add(1, Ordering::Relaxed)
-    );
-    let path = std::env::temp_dir().join(name);
-    std::fs::create_dir_all(&path)?;
-    Ok(path)
-}
-
 impl Postgres {
     /// Makes a cluster and starts it with these settings (`name=value`).
     pub fn start(settings: &[&str]) -> io::Result<Postgres> {
-        let mut postgres = Postgres {
-            programs: programs()?,
-            directory: temporary_directory()?,
-            port: free_port()?,
-            settings: settings
-                .iter()
-                .map(|setting| (*setting).to_owned())
-                .collect(),
-            user: user()?,
-            guard: None,
-        };
-        std::fs::set_permissions(&postgres.directory, Permissions::from_mode(0o700))?;
-        if let Some((user, group)) = postgres.user {
-            chown(&postgres.directory, Some(user), Some(group))?;
-        }
-        let mut initdb = postgres.command("initdb");
-        initdb.args([
-            "-A",
-            "trust",
-            "-U",
-            "postgres",
-            "-E",
-            "UTF8",
-            "--locale=C",
-            "--no-sync",
-            "-D",
-        ]);
-        let output = initdb.arg(postgres.data()).output()?;
-        if !output.status.success() {
-            return Err(failure(String::from_utf8_lossy(&output.stderr)));
-        }
+        Self::start_in(&std::env::temp_dir(), settings)
+    }
+
+    /// The same, with its files below `parent`.
+    pub fn start_in(parent: &Path, settings: &[&str]) -> io::Result<Postgres> {
+        let settings = settings.iter().map(ToString::to_string).collect();
+        let mut postgres = Self::empty(Installation::find()?, parent, free_port()?, settings)?;
+        let data = postgres.data();
+        template::initialize(&postgres.installation, &std::env::temp_dir(), &data)?;
+        postgres.has_spare = AtomicBool::new(true);
         // It listens on loopback, or in a network of the test's own.
-        let access = std::fs::File::options()
+        let mut access = File::options()
             .append(true)
-            .open(postgres.data().join("pg_hba.conf"));
-        io::Write::write_all(&mut access?, b"host all all samenet trust\n")?;
+            .open(data.join("pg_hba.conf"))?;
+        io::Write::write_all(&mut access, b"host all all samenet trust\n")?;
         postgres.run()?;
+        Ok(postgres)
+    }
+
+    /// A server that does not run yet, with an empty data directory.
+    fn empty(
+        installation: Installation,
+        parent: &Path,
+        port: u16,
+        settings: Vec<String>,
+    ) -> io::Result<Postgres> {
+        let postgres = Postgres {
+            directory: installation.directory(parent)?,
+            installation,
+            port,
+            settings,
+            guard: None,
+            has_spare: AtomicBool::new(false),
+        };
+        std::fs::create_dir(postgres.data())?;
+        postgres.installation.hand_over(&postgres.data())?;
         Ok(postgres)
     }
 
     /// Starts a hot standby of this server, streaming from it.
     pub fn standby(&self) -> io::Result<Postgres> {
-        let mut standby = Postgres {
-            programs: self.programs.clone(),
-            directory: temporary_directory()?,
-            port: free_port()?,
-            settings: self.settings.clone(),
-            user: self.user,
-            guard: None,
-        };
-        std::fs::set_permissions(&standby.directory, Permissions::from_mode(0o700))?;
-        if let Some((user, group)) = standby.user {
-            chown(&standby.directory, Some(user), Some(group))?;
+        self.standby_on(free_port()?)
+    }
+
+    /// Starts a standby on this port, and returns once this server's commits wait for it.
+    pub fn synchronous_standby(&self, port: u16) -> io::Result<Postgres> {
+        let standby = self.standby_on(port)?;
+        let synchronous = "ALTER SYSTEM SET synchronous_standby_names = '*'";
+        self.sql("postgres", synchronous)?;
+        self.sql("postgres", "SELECT pg_reload_conf()")?;
+        let waits = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'";
+        let began = Instant::now();
+        while self.sql("postgres", waits)? != "1" {
+            if began.elapsed() > START {
+                return Err(failure("the standby does not become synchronous"));
+            }
+            std::thread::sleep(POLL_INTERVAL);
         }
-        let mut copy = standby.command("pg_basebackup");
-        copy.args(["-h", "127.0.0.1", "-U", "postgres", "-R", "-c", "fast"]);
-        copy.args(["--no-sync", "-p", &self.port.to_string(), "-D"]);
-        let output = copy.arg(standby.data()).output()?;
-        if !output.status.success() {
-            return Err(failure(String::from_utf8_lossy(&output.stderr)));
-        }
+        Ok(standby)
+    }
+
+    fn standby_on(&self, port: u16) -> io::Result<Postgres> {
+        let parent = self.directory.parent().expect("it was created in one");
+        let (installation, settings) = (self.installation.clone(), self.settings.clone());
+        let mut standby = Self::empty(installation, parent, port, settings)?;
+        let mut copy = self.client("pg_basebackup");
+        copy.args(["-R", "-c", "fast", "--no-sync", "-D"]);
+        output(copy.arg(standby.data()))?;
+        // Once promoted it has no standby to wait for, even if this server had one.
+        let mut settings = File::options()
+            .append(true)
+            .open(standby.data().join("postgresql.auto.conf"))?;
+        io::Write::write_all(&mut settings, b"synchronous_standby_names = ''\n")?;
         standby.run()?;
         Ok(standby)
     }
@@ -153,69 +215,69 @@ impl Postgres {
         self.directory.join("data")
     }
 
-    fn command(&self, program: &str) -> Command {
-        self.as_user(Command::new(self.programs.join(program)))
+    /// One of PostgreSQL's clients, with the arguments that connect it to this server.
+    fn client(&self, program: &str) -> Command {
+        let mut client = self.installation.program(program);
+        client.args(["-h", "127.0.0.1", "-U", "postgres", "-p"]);
+        client.arg(self.port.to_string());
+        client
     }
 
-    fn as_user(&self, mut command: Command) -> Command {
-        command.current_dir("/tmp");
-        if let Some((user, group)) = self.user {
-            command.uid(user).gid(group);
-        }
-        command
-    }
-
-    /// Starts the server (again) and waits until it answers.
+    /// Starts the server (again) and waits until it accepts connections.
     pub fn run(&mut self) -> io::Result<()> {
-        let log = File::options()
-            .create(true)
-            .append(true)
-            .open(self.directory.join("log"))?;
-        let began = Instant::now();
-        loop {
-            let mut shell = self.as_user(Command::new("/bin/sh"));
-            shell
-                .args(["-c", GUARD, "guard"])
-                .arg(&self.directory)
-                .arg(self.programs.join("postgres"));
-            shell
-                .arg("-D")
-                .arg(self.data())
-                .args(["-p", &self.port.to_string()]);
-            shell.args([
-                "-c",
-                "listen_addresses=127.0.0.1",
-                "-c",
-                "unix_socket_directories=",
-            ]);
-            for setting in &self.settings {
-                shell.args(["-c", setting]);
+        let log = self.directory.join("log");
+        let (is_restart, began) = (log.exists(), Instant::now());
+        self.spawn(&log)?;
+        while !self.is_ready() {
+            let has_exited = self.postmaster().is_none();
+            if began.elapsed() > START || has_exited && !is_restart {
+                let log = read_to_string(log)?;
+                return Err(failure(format!("PostgreSQL does not start: {log}")));
             }
-            shell
-                .stdin(Stdio::piped())
-                .stdout(log.try_clone()?)
-                .stderr(log.try_clone()?);
-            self.guard = Some(shell.spawn()?);
-            // After a kill the old processes may still be going: then it ends at once and is tried again.
-            loop {
-                if self.sql("postgres", "SELECT 1").is_ok() {
-                    return Ok(());
-                }
-                if self.postmaster().is_none() && began.elapsed() > Duration::from_secs(1) {
-                    break;
-                }
-                if began.elapsed() > START {
-                    return Err(failure(read_to_string(self.directory.join("log"))?));
-                }
-                std::thread::sleep(Duration::from_millis(30));
+            // After a kill it refuses to start until the last of the old processes has exited.
+            if has_exited {
+                self.end_guard();
+                std::thread::sleep(10 * POLL_INTERVAL);
+                self.spawn(&log)?;
             }
-            self.end_guard();
+            std::thread::sleep(POLL_INTERVAL);
         }
+        Ok(())
+    }
+
+    fn spawn(&mut self, log: &Path) -> io::Result<()> {
+        let mut shell = self.installation.command("/bin/sh");
+        shell.args(["-c", GUARD, "guard"]).arg(&self.directory);
+        shell.arg(self.installation.programs.join("postgres"));
+        shell.arg("-D").arg(self.data());
+        shell.args(["-p", &self.port.to_string()]);
+        let own = self.settings.iter().map(String::as_str);
+        let common = ["listen_addresses=127.0.0.1", "unix_socket_directories="];
+        for setting in common.into_iter().chain(own) {
+            shell.args(["-c", setting]);
+        }
+        shell.stdin(Stdio::piped()).stdout(Stdio::piped());
+        shell.stderr(File::options().create(true).append(true).open(log)?);
+        let mut guard = shell.spawn()?;
+        let mut id = String::new();
+        BufReader::new(guard.stdout.take().expect("it is piped")).read_line(&mut id)?;
+        let postmaster = id.trim().parse().ok().and_then(Pid::from_raw);
+        let postmaster = postmaster.ok_or_else(|| failure("the shell has started no server"))?;
+        self.guard = Some((guard, postmaster));
+        Ok(())
+    }
+
+    /// Reads the status in `postmaster.pid`, as `pg_ctl --wait` does. The file may be a leftover of a killed server.
+    fn is_ready(&self) -> bool {
+        let file = read_to_string(self.data().join("postmaster.pid")).unwrap_or_default();
+        let mut lines = file.lines().map(str::trim);
+        let writer = lines.next().and_then(|id| id.parse().ok());
+        writer.is_some() && writer == self.process_id() && lines.next_back() == Some("ready")
     }
 
     /// Ends the shell that watches the server, keeping the directory.
     fn end_guard(&mut self) {
-        if let Some(mut guard) = self.guard.take() {
+        if let Some((mut guard, _)) = self.guard.take() {
             if let Some(mut input) = guard.stdin.take() {
                 // It may be gone already.
                 let _gone = io::Write::write_all(&mut input, b"keep\n");
@@ -230,13 +292,12 @@ impl Postgres {
             .map(|pid| pid.as_raw_nonzero().get().unsigned_abs())
     }
 
-    /// The postmaster's process, while it runs.
+    /// The postmaster's process, while it runs. After that it is a zombie until the guard waits for it.
     fn postmaster(&self) -> Option<Pid> {
-        let file = read_to_string(self.data().join("postmaster.pid")).ok()?;
-        let pid = Pid::from_raw(file.lines().next()?.trim().parse().ok()?)?;
-        Path::new(&format!("/proc/{}", pid.as_raw_nonzero()))
-            .exists()
-            .then_some(pid)
+        let (_, pid) = self.guard.as_ref()?;
+        let stat = read_to_string(format!("/proc/{}/stat", pid.as_raw_nonzero())).ok()?;
+        let (_, state) = stat.rsplit_once(") ")?;
+        (!state.starts_with('Z')).then_some(*pid)
     }
 
     /// The postmaster and everything it started.
@@ -261,10 +322,7 @@ impl Postgres {
 
     /// SIGKILL to the server and all its processes: a crash.
     pub fn kill(&mut self) {
-        let processes = self.processes();
-        for process in &processes {
-            let _gone = kill_process(*process, Signal::KILL);
-        }
+        self.signal(Signal::KILL);
         self.end_guard();
     }
 
@@ -285,14 +343,8 @@ impl Postgres {
 
     /// Writes all that a database holds into a file.
     pub fn dump(&self, database: &str, file: &Path) -> io::Result<()> {
-        let mut dump = self.command("pg_dump");
-        dump.args(["-h", "127.0.0.1", "-U", "postgres", "-p"]);
-        dump.arg(self.port.to_string()).arg(database);
-        let output = dump.stdout(File::create(file)?).output()?;
-        match output.status.success() {
-            true => Ok(()),
-            false => Err(failure(String::from_utf8_lossy(&output.stderr))),
-        }
+        let mut dump = self.client("pg_dump");
+        output(dump.arg(database).stdout(File::create(file)?)).map(drop)
     }
 
     /// Runs what a dump consists of.
@@ -301,32 +353,23 @@ impl Postgres {
     }
 
     fn psql(&self, database: &str, arguments: &[&str], input: Stdio) -> io::Result<String> {
-        let mut psql = self.command("psql");
-        psql.args([
-            "-XAtq",
-            "-h",
-            "127.0.0.1",
-            "-U",
-            "postgres",
-            "-v",
-            "ON_ERROR_STOP=1",
-            "-d",
-            database,
-        ]);
-        psql.args(["-p", &self.port.to_string()]).args(arguments);
-        let output = psql.stdin(input).output()?;
-        if !output.status.success() {
-            return Err(failure(String::from_utf8_lossy(&output.stderr)));
-        }
-        Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+        let mut psql = self.client("psql");
+        psql.args(["-XAtq", "-v", "ON_ERROR_STOP=1", "-d", database]);
+        output(psql.args(arguments).stdin(input))
     }
 
     /// Makes an empty database; answers its URL.
+    ///
+    /// Most tests need only one, and `CREATE DATABASE` copies 300 files, so the first is `template1` under a new name.
     pub fn database(&self, name: &str) -> io::Result<String> {
-        self.sql(
-            "postgres",
-            &format!("CREATE DATABASE {name} TEMPLATE template0"),
-        )?;
+        let sql = match self.has_spare.swap(false, Ordering::Relaxed) {
+            true => format!(
+                "ALTER DATABASE template1 RENAME TO {name}; ALTER DATABASE {name} IS_TEMPLATE false;
+                 GRANT TEMPORARY ON DATABASE {name} TO PUBLIC"
+            ),
+            false => format!("CREATE DATABASE {name} TEMPLATE template0"),
+        };
+        self.sql("postgres", &sql)?;
         Ok(self.url(name))
     }
 
@@ -352,7 +395,7 @@ impl Postgres {
 impl Drop for Postgres {
     fn drop(&mut self) {
         self.resume();
-        if let Some(mut guard) = self.guard.take() {
+        if let Some((mut guard, _)) = self.guard.take() {
             drop(guard.stdin.take());
             let _status = guard.wait();
         } else {
