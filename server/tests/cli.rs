@@ -1,5 +1,10 @@
 //! The command line as people and scripts use it: the built binary, with and without a running server.
 
+#[path = "../../tests/src/harness/directory.rs"]
+mod directory;
+#[path = "../../tests/src/harness/environment.rs"]
+mod environment;
+
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -15,8 +20,8 @@ struct Place {
 
 impl Place {
     fn new(name: &str) -> Self {
-        let folder = std::env::temp_dir().join(format!("eider-cli-{name}-{}", std::process::id()));
-        std::fs::create_dir_all(&folder).unwrap();
+        let prefix = format!("eider-cli-{name}");
+        let folder = directory::new_directory(&std::env::temp_dir(), &prefix).unwrap();
         let config = folder.join("eider.toml");
         let text = "data_directory = \"data\"\n[[listeners.c2s]]\naddress = \"127.0.0.1\"\nport = 0\n\
                     [listeners.http]\nport = 0\n[federation]\nenabled = false\n[login]\niterations = 4096\n";
@@ -82,7 +87,7 @@ impl Drop for Place {
 }
 
 fn command(config: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_eider"));
+    let mut command = environment::isolated(env!("CARGO_BIN_EXE_eider"));
     command.arg("--config").arg(config);
     command
 }

@@ -1,10 +1,11 @@
 //! On machines that a cloud begins and ends: secrets that change by themselves, and members that leave with their machine.
 
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::postgres::Postgres;
-use eider_tests::harness::{Cloud, Cluster, Kind, Server};
+use eider_tests::harness::{Cloud, Cluster, Kind, Server, temporary_directory};
 use eider_tests::scripts::client::Client;
 use serde_json::{Value, json};
 
@@ -171,4 +172,80 @@ async fn a_member_leaves_with_its_machine() -> Result<()> {
         Ok(members.len() == 3 && status["deaths_borne"] == 1)
     })
     .await
+}
+
+/// Marks the process that runs in a developer's environment, and every value there that must not reach a server.
+const AMBIENT: &str = "ambient";
+/// The only key that [`Cloud`] accepts.
+const KEY: &str = "AKIAEXAMPLE";
+
+/// Runs itself again in an environment full of made-up settings, because a test cannot safely change its own.
+#[test]
+fn servers_inherit_no_settings_of_the_caller() -> Result<()> {
+    if std::env::var_os("EIDER_TESTS_AMBIENT").is_some() {
+        return with_ambient_settings();
+    }
+    let home = temporary_directory()?;
+    std::fs::create_dir(home.join(".aws"))?;
+    let keys = format!("[default]\naws_access_key_id = {KEY}\naws_secret_access_key = made-up\n");
+    for file in [".aws/credentials", ".aws/config"] {
+        std::fs::write(home.join(file), &keys)?;
+    }
+    let nowhere = format!("http://127.0.0.1:0/{AMBIENT}");
+    let addresses = [
+        "AWS_ENDPOINT_URL",
+        "AWS_EC2_METADATA_SERVICE_ENDPOINT",
+        "HTTPS_PROXY",
+        "http_proxy",
+        "all_proxy",
+    ];
+    let words = [
+        "EIDER_TESTS_AMBIENT",
+        "EIDER_STORAGE__ENGINE",
+        "eider_storage__engine",
+        "AWS_SECRET_ACCESS_KEY",
+        "PGPASSWORD",
+    ];
+    let child = Command::new(std::env::current_exe()?)
+        .args([
+            "--exact",
+            "cloud::servers_inherit_no_settings_of_the_caller",
+        ])
+        .env_clear()
+        .envs(std::env::vars_os().filter(|(name, _)| name == "EIDER_BINARY" || name == "TMPDIR"))
+        .envs(addresses.map(|name| (name, &nowhere)))
+        .envs(words.map(|name| (name, AMBIENT)))
+        .env("AWS_ACCESS_KEY_ID", KEY)
+        .env("AWS_EC2_METADATA_DISABLED", "true")
+        .env("HOME", &home)
+        .output();
+    std::fs::remove_dir_all(home)?;
+    let said = String::from_utf8(child?.stdout)?;
+    ensure!(said.contains(" 1 passed"), "{said}");
+    Ok(())
+}
+
+fn with_ambient_settings() -> Result<()> {
+    let (cloud, server) = (Cloud::start()?, Server::start(Kind::Eider, "")?);
+    let id = server.process_id().context("no process")?;
+    let inherited = std::fs::read_to_string(format!("/proc/{id}/environ"))?;
+    let leaks = inherited.split('\0').filter(|one| one.ends_with(AMBIENT));
+    let leaks: Vec<_> = leaks.collect();
+    ensure!(leaks.is_empty(), "the server has inherited {leaks:?}");
+    server.kill();
+
+    // Keys from the environment, from `~/.aws` or from the metadata service would each unlock this secret.
+    cloud.keep(SECRET, "pencil");
+    server.change_config(&format!(
+        "[first_account]\naddress = 'anna@localhost'\npassword = 'aws-secret:{SECRET}'"
+    ))?;
+    let mut addresses = cloud.environment();
+    addresses.retain(|(name, _)| *name != "AWS_EC2_METADATA_DISABLED");
+    server.environment(addresses);
+    let refused = server.run().err().context("the server has found keys")?;
+    let refused = refused.to_string();
+    ensure!(refused.contains("first_account.password"), "{refused}");
+
+    server.environment(cloud.environment());
+    server.run().context("with the test's own metadata service")
 }

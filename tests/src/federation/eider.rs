@@ -58,7 +58,7 @@ pub fn prepare(ground: &Ground, place: Place, directory: &Path) -> Result<Comman
 }
 
 fn eider(directory: &Path) -> Result<Command> {
-    let mut command = Command::new(harness::eider()?);
+    let mut command = harness::isolated(harness::eider()?);
     command.arg("--config").arg(directory.join("eider.toml"));
     Ok(command)
 }

@@ -66,10 +66,11 @@ impl Cloud {
         })
     }
 
-    /// What a server's environment says of it.
+    /// The variables that point a server at this mock, and enable the metadata service for it.
     pub fn environment(&self) -> Vec<(&'static str, String)> {
         let url = format!("http://{}", self.place);
         vec![
+            ("AWS_EC2_METADATA_DISABLED", "false".to_owned()),
             ("AWS_EC2_METADATA_SERVICE_ENDPOINT", url.clone()),
             ("AWS_ENDPOINT_URL", url),
         ]

@@ -4,6 +4,7 @@ mod authority;
 mod bucket;
 mod cloud;
 mod cluster;
+mod environment;
 mod front;
 pub mod network;
 mod peer;
@@ -16,9 +17,10 @@ pub use authority::{Authority, Looks, trusting};
 pub use bucket::Bucket;
 pub use cloud::Cloud;
 pub use cluster::Cluster;
+pub use environment::isolated;
 pub use front::Front;
 pub use peer::Peer;
-pub use places::{NAMED, eider, older, repository, temporary_directory};
+pub use places::{NAMED, eider, older, repository, require_root, temporary_directory};
 pub use postgres::free_port;
 pub use relay::Relay;
 
@@ -225,12 +227,7 @@ impl Server {
 
     /// What the listener of metrics and health answers, headers included.
     pub async fn fetch(&self, path: &str) -> Result<String> {
-        let mut socket = tokio::net::TcpStream::connect((self.address, self.http_port)).await?;
-        let request = format!("GET {path} HTTP/1.0\r\n\r\n");
-        AsyncWriteExt::write_all(&mut socket, request.as_bytes()).await?;
-        let mut text = String::new();
-        socket.read_to_string(&mut text).await?;
-        Ok(text)
+        http_get((self.address, self.http_port).into(), path).await
     }
 
     /// The configuration file of this server.
@@ -283,7 +280,7 @@ impl Server {
     fn eider(&self, process: &Process) -> Result<Command> {
         let program = program(process.older)?.into_os_string();
         let mut words = self.within.iter().map(OsString::from).chain([program]);
-        let mut command = Command::new(words.next().context("no program")?);
+        let mut command = isolated(words.next().context("no program")?);
         command.args(words).arg("--config").arg(self.config_file());
         command.envs(process.environment.iter().cloned());
         Ok(command)
@@ -329,23 +326,20 @@ impl Server {
                     .context("no process")?
                     .try_wait()?;
                 if let Some(status) = ended.filter(|status| status.code() != Some(AGAIN)) {
-                    bail!("the server ended with {status}: {}", self.log_tail());
+                    bail!(
+                        "the server ended with {status}: {}",
+                        log_tail(&self.log_file())
+                    );
                 }
                 ensure!(
                     began.elapsed() < START,
                     "the server is not ready: {}",
-                    self.log_tail()
+                    log_tail(&self.log_file())
                 );
                 std::thread::sleep(Duration::from_millis(20));
             }
         }
         Ok(())
-    }
-
-    fn log_tail(&self) -> String {
-        let log = std::fs::read(self.log_file()).unwrap_or_default();
-        let tail = &log[log.len().saturating_sub(4000)..];
-        String::from_utf8_lossy(tail).into_owned()
     }
 
     /// What the present process has written, or the last one.
@@ -507,6 +501,23 @@ impl Drop for Server {
             let _ = std::fs::remove_dir_all(&self.directory);
         }
     }
+}
+
+/// The response to a plain HTTP request, headers included.
+pub(crate) async fn http_get(server: SocketAddr, path: &str) -> Result<String> {
+    let mut socket = tokio::net::TcpStream::connect(server).await?;
+    let request = format!("GET {path} HTTP/1.0\r\n\r\n");
+    AsyncWriteExt::write_all(&mut socket, request.as_bytes()).await?;
+    let mut text = String::new();
+    socket.read_to_string(&mut text).await?;
+    Ok(text)
+}
+
+/// The end of a log, for error messages.
+pub(crate) fn log_tail(log: &Path) -> String {
+    let log = std::fs::read(log).unwrap_or_default();
+    let tail = &log[log.len().saturating_sub(4000)..];
+    String::from_utf8_lossy(tail).into_owned()
 }
 
 /// Lays one table over another: tables merge, everything else is replaced.

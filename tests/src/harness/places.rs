@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, ensure};
+
+use super::postgres::new_directory;
 
 /// The `eider` binary that a command line has named.
 pub static NAMED: OnceLock<PathBuf> = OnceLock::new();
@@ -41,14 +43,15 @@ pub fn repository() -> &'static Path {
 
 /// A new empty directory.
 pub fn temporary_directory() -> Result<PathBuf> {
-    let base = std::env::temp_dir();
-    for number in 0..10_000 {
-        let path = base.join(format!("eider-test-{}-{number}", std::process::id()));
-        match std::fs::create_dir(&path) {
-            Ok(()) => return Ok(path),
-            Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => {}
-            Err(error) => return Err(error.into()),
-        }
-    }
-    bail!("no temporary directory left")
+    Ok(new_directory(&std::env::temp_dir(), "eider-test")?)
+}
+
+/// Fails unless this process runs as root. A test that calls it has a name ending in `_as_root`, by which `tests/run`
+/// skips it for other users.
+pub fn require_root(reason: &str) -> Result<()> {
+    ensure!(
+        rustix::process::geteuid().is_root(),
+        "this test needs root for {reason}: run it as root, or pass `--skip _as_root`"
+    );
+    Ok(())
 }
