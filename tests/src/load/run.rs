@@ -14,14 +14,14 @@ use super::postgres::Postgres;
 use super::report::Report;
 use super::scenario::{self, Run};
 use super::server::{Engine, HOST, Kind, Site, eider_binary};
+use crate::harness::postgres::new_directory;
 
 /// Removed with everything in it at the end of the run.
 struct Directory(PathBuf);
 
 impl Directory {
     fn make() -> Result<Self> {
-        let path = std::env::temp_dir().join(format!("eider-load-{}", std::process::id()));
-        std::fs::create_dir_all(&path)?;
+        let path = new_directory(&std::env::temp_dir(), "eider-load")?;
         // PostgreSQL runs as another user below it.
         std::fs::set_permissions(&path, PermissionsExt::from_mode(0o755))?;
         Ok(Self(path))

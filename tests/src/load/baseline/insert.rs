@@ -119,7 +119,7 @@ pub async fn measure(
         &rate.to_string(),
     ]
     .map(str::to_owned);
-    let before = process::cpu(postgres.pid());
+    let before = process::cpu(postgres.pid()?);
     let output = tokio::task::spawn_blocking(move || {
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         super::part(&arguments)?
@@ -133,7 +133,7 @@ pub async fn measure(
     Ok(Row {
         server_us: Some(done.own_us),
         database_us: Some(per_op_us(
-            process::cpu(postgres.pid()) - before,
+            process::cpu(postgres.pid()?) - before,
             done.messages,
         )),
         per_second: Some(done.messages as f64 / done.seconds),

@@ -1,7 +1,6 @@
 //! Eider: its configuration, and accounts and rosters put into its storage before it starts.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -198,9 +197,9 @@ pub(super) async fn prepare(
     }
     let database = match plan.engine {
         Engine::Sqlite => None,
-        Engine::Postgres => Some(site.postgres()?.pid()),
+        Engine::Postgres => Some(site.postgres()?.pid()?),
     };
-    let mut command = Command::new(program);
+    let mut command = harness::isolated(program);
     command
         .arg("--config")
         .arg(&config)

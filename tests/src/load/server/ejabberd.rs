@@ -129,7 +129,7 @@ pub(super) async fn prepare(
         postgres
             .run_file(&name, Path::new("/usr/share/ejabberd/sql/pg.sql"))
             .await?;
-        database = Some(postgres.pid());
+        database = Some(postgres.pid()?);
     }
     let (command, marker) = command(directory, &config, &accounts)?;
     Ok(Prepared {

@@ -119,7 +119,7 @@ pub(super) async fn prepare(
         site.postgres()?
             .database(&plan.database(Kind::Prosody))
             .await?;
-        database = Some(site.postgres()?.pid());
+        database = Some(site.postgres()?.pid()?);
     }
     let mut command = Command::new("prosody");
     command
