@@ -1,13 +1,14 @@
 //! A start that takes its time, as the first process of a container: it hears signals, and systemd is told to wait.
 
 use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use eider_tests::harness::{eider, free_port, temporary_directory};
+use eider_tests::harness::{eider, free_port, isolated, temporary_directory};
 use rustix::process::{Pid, Signal, kill_process};
 
 /// Longer than anything here takes.
@@ -33,12 +34,12 @@ impl Waiting {
         );
         std::fs::write(directory.join("eider.toml"), config)?;
         // A name without a file, as container managers give.
-        let name = format!("eider-start-{}", std::process::id());
+        let name = format!("eider-start-{http}");
         let manager = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name)?)?;
         manager.set_read_timeout(Some(PATIENCE))?;
         let log = std::fs::File::create(directory.join("log"))?;
         let namespace = "--user --map-root-user --pid --fork --mount-proc --kill-child";
-        let outside = Command::new("unshare")
+        let outside = isolated("unshare")
             .args(namespace.split(' '))
             .arg(eider()?)
             .arg("--config")
@@ -48,7 +49,8 @@ impl Waiting {
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log)
-            .spawn()?;
+            .spawn()
+            .context("running unshare (Debian package util-linux)")?;
         let mut waiting = Waiting {
             directory,
             server: Pid::from_child(&outside),
@@ -109,32 +111,44 @@ fn a_start_that_waits_hears_signals_and_has_systemd_wait() -> Result<()> {
     Ok(())
 }
 
+/// Not `eider.service`: drop-ins of an installed Eider would be read with it.
+const UNIT: &str = "eider-under-test.service";
+
+/// The problems that `systemd-analyze` finds in this unit. It also reports on the machine's own units, which are ignored.
+fn problems(unit: &str) -> Result<Vec<String>> {
+    let directory = temporary_directory()?;
+    let file = directory.join(UNIT);
+    std::fs::write(&file, unit)?;
+    // systemd warns about the modes that some umasks give.
+    std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o644))?;
+    let verified = Command::new("systemd-analyze")
+        .args(["verify", "--man=no", "--recursive-errors=no"])
+        .arg(&file)
+        .env("SYSTEMD_LOG_LEVEL", "notice")
+        .env("SYSTEMD_LOG_TARGET", "console")
+        .output();
+    std::fs::remove_dir_all(directory)?;
+    let verified = verified.context("running systemd-analyze (Debian package systemd)")?;
+    let said = String::from_utf8_lossy(&verified.stderr);
+    let ours = said.lines().filter(|line| line.contains(UNIT));
+    let ours: Vec<String> = ours.map(str::to_owned).collect();
+    ensure!(
+        verified.status.success() || !ours.is_empty(),
+        "systemd-analyze failed without a word about the unit: {said}"
+    );
+    Ok(ours)
+}
+
 /// Debian 12 has systemd 252.
 #[test]
 fn the_unit_is_one_for_the_systemd_that_is_here() -> Result<()> {
-    let printed = Command::new(eider()?).args(["config", "unit"]).output()?;
+    let printed = isolated(eider()?).args(["config", "unit"]).output()?;
     ensure!(printed.status.success());
-    let unit = String::from_utf8(printed.stdout)?;
-    let directory = temporary_directory()?;
-    let file = directory.join("eider.service");
-    std::fs::write(
-        &file,
-        unit.replace("/usr/bin/eider", &eider()?.to_string_lossy()),
-    )?;
-    let verified = Command::new("systemd-analyze")
-        .arg("verify")
-        .arg(&file)
-        .output();
-    std::fs::remove_dir_all(directory)?;
-    let verified = match verified {
-        Ok(verified) => verified,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            eprintln!("no systemd here that could read the unit");
-            return Ok(());
-        }
-        Err(error) => return Err(error.into()),
-    };
-    let said = String::from_utf8_lossy(&verified.stderr);
-    ensure!(verified.status.success() && said.is_empty(), "{said}");
+    // Any executable will do, and the path of the build may need quoting.
+    let unit = String::from_utf8(printed.stdout)?.replace("/usr/bin/eider", "/bin/true");
+    let found = problems(&unit)?;
+    ensure!(found.is_empty(), "{found:#?}");
+    let misspelled = problems(&unit.replace("ProtectSystem=", "ProtectSistem="))?;
+    ensure!(!misspelled.is_empty(), "a misspelled setting is not found");
     Ok(())
 }
