@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::{
-    Authority, Cloud, Cluster, Front, Kind, Looks, Server, free_port, trusting,
+    Authority, Cloud, Cluster, Front, Kind, Looks, Server, free_port, require_root, trusting,
 };
 use eider_tests::scripts::client::{Client, Way};
 use eider_tests::scripts::run::PASSWORD;
@@ -208,7 +208,8 @@ async fn a_name_that_is_refused_holds_up_no_other() -> Result<()> {
 
 /// Names in the state in which operators have them, each at an address of its own, and the ports that authorities go to.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn check_says_before_the_first_order_what_stands_in_its_way() -> Result<()> {
+async fn check_says_before_the_first_order_what_stands_in_its_way_as_root() -> Result<()> {
+    require_root("ports 80 and 443")?;
     let looks = Looks {
         tls_port: 443,
         http_port: 80,

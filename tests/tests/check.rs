@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use anyhow::{Context as _, Result, ensure};
-use eider_tests::harness::{Authority, Front, Kind, Looks, Server, free_port};
+use eider_tests::harness::{Authority, Front, Kind, Looks, Server, free_port, require_root};
 use serde_json::{Value, json};
 
 const HOST: &str = "eider.example";
@@ -36,7 +36,8 @@ async fn server(listener: &str, port: u16) -> Result<(Server, Authority, Ipv4Add
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_web_site_elsewhere_has_to_lead_here() -> Result<()> {
+async fn a_web_site_elsewhere_has_to_lead_here_as_root() -> Result<()> {
+    require_root("port 443")?;
     let (server, dns, address) = server("", 5443).await?;
     let found = finds(&server, &dns, &["host-meta-missing"; 2])?;
     let folder = server.directory.join("site");
@@ -71,7 +72,8 @@ async fn a_web_site_elsewhere_has_to_lead_here() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_proxy_in_front_leaves_answers_as_they_are() -> Result<()> {
+async fn a_proxy_in_front_leaves_answers_as_they_are_as_root() -> Result<()> {
+    require_root("port 443")?;
     let port = free_port()?;
     let plain = "tls = 'none'\nhttp_proxy_networks = ['127.0.0.0/8']";
     let (server, dns, address) = server(plain, port).await?;

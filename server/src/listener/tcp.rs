@@ -221,9 +221,7 @@ mod tests {
 
     #[tokio::test]
     async fn one_port_has_a_listener_for_ipv6_and_one_for_ipv4() {
-        if std::net::TcpListener::bind("[::1]:0").is_err() {
-            return;
-        }
+        std::net::TcpListener::bind("[::1]:0").expect("this test needs IPv6 on loopback");
         for order in [["::", "0.0.0.0"], ["0.0.0.0", "::"]] {
             let free = std::net::TcpListener::bind("0.0.0.0:0").expect("a free port");
             let port = free.local_addr().expect("bound").port();

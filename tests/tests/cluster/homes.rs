@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use eider_tests::harness::{Cluster, Server, network};
+use eider_tests::harness::{Cluster, Server, network, require_root};
 use eider_tests::scripts::client::{Client, PATIENCE, Received, SASL, SM};
 use eider_tests::scripts::run::PASSWORD;
 use eider_tests::scripts::xml;
@@ -372,11 +372,8 @@ async fn who_is_anonymous_or_not_bound_yet_moves_too() -> Result<()> {
 }
 
 #[test]
-fn no_client_is_cut_with_a_link_that_heals() -> Result<()> {
-    if !rustix::process::geteuid().is_root() {
-        println!("skipped: a network of its own needs root");
-        return Ok(());
-    }
+fn no_client_is_cut_with_a_link_that_heals_as_root() -> Result<()> {
+    require_root("a network namespace")?;
     network::enter()?;
     tokio::runtime::Runtime::new()?.block_on(async {
         let cluster = Cluster::start_apart(3, "")?;
