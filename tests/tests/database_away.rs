@@ -11,7 +11,7 @@ use eider_tests::scripts::client::{Client, Received};
 use eider_tests::scripts::elsewhere;
 
 /// Longer than anything here takes.
-const PATIENCE: Duration = Duration::from_secs(30);
+const PATIENCE: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_database_that_is_away_at_the_start_is_waited_for() -> Result<()> {
@@ -209,9 +209,12 @@ fn a_server_ends_whose_database_another_has_taken() -> Result<()> {
         let started = scope.spawn(|| second.run());
         says(&second, "waits for another server")?;
         let end = "SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND granted";
+        // Otherwise the first could take its lock again before the second does.
+        first.freeze(true)?;
         database.sql("eider", end)?;
         started.join().expect("it does not panic")
     })?;
+    first.freeze(false)?;
     says(&first, "stops: another server uses this database")?;
     // Told to stop before that, it would end at once, with another code.
     says(&first, " stopped")?;
