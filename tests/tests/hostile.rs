@@ -1,15 +1,43 @@
-//! Every quick case of bad input, in one table.
+//! Every quick case of bad input, with one test for each part, so that their waits overlap.
 
-use eider_tests::hostile::{Options, run};
+use eider_tests::hostile::{Options, Part, run};
 
 /// What the main thread of the program `hostile` has; the test's own would be a quarter of it, too little unoptimised.
 const STACK_BYTES: usize = 8 * 1024 * 1024;
 
-#[test]
-fn every_quick_case() {
-    let cases = || {
+macro_rules! parts {
+    ($($test:ident: $part:ident,)*) => {
+        $(
+            #[test]
+            fn $test() {
+                quick_cases(Part::$part);
+            }
+        )*
+        // A part without a test does not compile.
+        const _: fn(Part) = |part| match part {
+            $(Part::$part => {})*
+        };
+    };
+}
+
+parts! {
+    scripts: Scripts,
+    logins: Logins,
+    names: Names,
+    slow: Slow,
+    never_reads: NeverReads,
+    storms: Storms,
+    crowds: Crowds,
+}
+
+fn quick_cases(part: Part) {
+    let options = Options {
+        part: Some(part),
+        ..Options::default()
+    };
+    let cases = move || {
         let runtime = tokio::runtime::Runtime::new().expect("the system gives threads");
-        runtime.block_on(run(&Options::default()))
+        runtime.block_on(run(&options))
     };
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
     let done = thread.spawn(cases).expect("the system gives a thread");

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::bench::{Bench, Finding, healthy, resident_kib};
 use crate::harness::Server;
@@ -39,8 +39,10 @@ const HELD_CONFIG: &str = "limits = { bytes_before_login_per_address = 1048576 }
 /// What they may cost meanwhile, buffers growing by doubling, KiB.
 const HELD_KIB_MAX: u64 = 4 * 1024;
 
-/// In which the server has told everyone it does not want.
-const TO_BE_ENDED: Duration = Duration::from_secs(4);
+/// Lets the server notice that a crowd has left.
+const PAUSE: Duration = Duration::from_secs(4);
+/// How long connections that are over a limit may stay open. Below the default `login.deadline_seconds`, which ends all.
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(20);
 const HEADER: &[u8] = b"<?xml version='1.0'?><stream:stream xmlns='jabber:client' \
     xmlns:stream='http://etherx.jabber.org/streams' version='1.0' to='localhost'>";
 
@@ -90,28 +92,36 @@ async fn open(
     Ok(connections)
 }
 
-/// How many were ended by the server, and what the first of them was told.
-fn ended(connections: &[TcpStream]) -> (usize, String) {
-    let mut told = String::new();
-    let mut ended = 0;
-    for connection in connections {
-        let mut all = Vec::new();
-        let mut buffer = [0; 4096];
-        loop {
-            match connection.try_read(&mut buffer) {
-                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
-                Ok(0) | Err(_) => {
-                    ended += 1;
-                    if told.is_empty() {
-                        told = condition(&all);
-                    }
-                    break;
-                }
-                Ok(bytes) => all.extend_from_slice(&buffer[..bytes]),
+/// How many were ended by the server, and what the first of them was told. Waits until there are `expected` of them.
+async fn ended(connections: &[TcpStream], expected: usize) -> (usize, String) {
+    let mut open: Vec<_> = connections.iter().map(|one| (one, Vec::new())).collect();
+    let (began, mut told) = (Instant::now(), None);
+    loop {
+        open.retain_mut(|(connection, received)| {
+            let is_open = drain(connection, received);
+            if !is_open {
+                told.get_or_insert_with(|| condition(received));
             }
+            is_open
+        });
+        let ended = connections.len() - open.len();
+        if ended >= expected || began.elapsed() > REFUSAL_TIMEOUT {
+            return (ended, told.unwrap_or_default());
+        }
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// Reads all that has arrived; whether the connection is still open.
+fn drain(connection: &TcpStream, received: &mut Vec<u8>) -> bool {
+    let mut buffer = [0; 4096];
+    loop {
+        match connection.try_read(&mut buffer) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => return true,
+            Ok(0) | Err(_) => return false,
+            Ok(bytes) => received.extend_from_slice(&buffer[..bytes]),
         }
     }
-    (ended, told)
 }
 
 /// The condition of a stream error, if there was one.
@@ -129,10 +139,10 @@ async fn hold(server: &Server) -> Result<String> {
     let before_kib = resident_kib(server)?;
     let bytes = [HEADER, &b"<auth>"[..], &vec![b'x'; HELD_BYTES][..]].concat();
     let connections = open(server, 0, HOLDERS, &bytes).await?;
-    sleep(TO_BE_ENDED).await;
-    let (refused, told) = ended(&connections);
-    let cost = resident_kib(server)?.saturating_sub(before_kib);
+    // Behind all of them in the listener's queue.
     healthy(server).await.context("a login meanwhile")?;
+    let (refused, told) = ended(&connections, HOLDERS - HELD_BYTES_MAX / HELD_BYTES).await;
+    let cost = resident_kib(server)?.saturating_sub(before_kib);
     let held = HOLDERS - refused;
     ensure!(told == "stream error policy-violation", "{told}");
     ensure!(held * HELD_BYTES <= HELD_BYTES_MAX, "{held} are held");
@@ -150,12 +160,11 @@ async fn gather(server: &Server) -> Result<(u64, String)> {
     }
     // Behind all of them in the listener's queue.
     healthy(server).await.context("a login meanwhile")?;
-    let (lost, told) = ended(&held);
+    let (lost, told) = ended(&held, 0).await;
     ensure!(lost == 0, "{lost} connections: {told}");
     let kib = resident_kib(server)?;
     let beyond = open(server, 0, BEYOND, HEADER).await?;
-    sleep(TO_BE_ENDED).await;
-    let (refused, told) = ended(&beyond);
+    let (refused, told) = ended(&beyond, BEYOND).await;
     ensure!(refused == BEYOND, "only {refused} of {BEYOND} refused");
     healthy(server).await.context("a login afterwards")?;
     Ok((kib, format!("{refused} beyond the address's limit: {told}")))
@@ -165,7 +174,7 @@ async fn crowd(server: &Server) -> Result<String> {
     raise_file_limit()?;
     let before_kib = resident_kib(server)?;
     let (first_kib, refused) = gather(server).await?;
-    sleep(TO_BE_ENDED).await;
+    sleep(PAUSE).await;
     let (second_kib, _) = gather(server).await?;
     let each = first_kib.saturating_sub(before_kib) as f64 / CROWD as f64;
     let more = second_kib.saturating_sub(first_kib);

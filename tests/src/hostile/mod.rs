@@ -15,10 +15,29 @@ mod slow;
 mod storms;
 
 use anyhow::{Result, ensure};
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 
 use bench::Bench;
 use report::Row;
+
+/// A set of cases that can run on its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Part {
+    /// The protocol scripts.
+    Scripts,
+    /// SCRAM exchanges with false statements.
+    Logins,
+    /// Bad answers of the DNS.
+    Names,
+    /// Silent and slow connections.
+    Slow,
+    /// Clients that never read.
+    NeverReads,
+    /// Floods of stanzas and connections.
+    Storms,
+    /// Many connections that do not log in.
+    Crowds,
+}
 
 /// `hostile --help`.
 #[derive(Debug, Default, Parser)]
@@ -26,6 +45,9 @@ use report::Row;
 pub struct Options {
     /// Only cases whose group or name contains one of these words.
     pub words: Vec<String>,
+    /// Only the cases of this part.
+    #[arg(long)]
+    pub part: Option<Part>,
     /// Also 15,000 open connections, and storms of ten times the length.
     #[arg(long)]
     pub all: bool,
@@ -56,11 +78,17 @@ pub async fn run(options: &Options) -> Result<()> {
 }
 
 async fn cases(bench: &mut Bench<'_>, options: &Options) -> Result<()> {
-    scripted::cases(bench).await?;
-    logins::cases(bench).await?;
-    names::cases(bench).await?;
-    slow::cases(bench).await?;
-    never_reads::cases(bench).await?;
-    storms::cases(bench, options.all).await?;
-    crowd::cases(bench, options.all).await
+    let all = Part::value_variants().iter();
+    for part in all.filter(|part| options.part.is_none_or(|only| only == **part)) {
+        match part {
+            Part::Scripts => scripted::cases(bench).await?,
+            Part::Logins => logins::cases(bench).await?,
+            Part::Names => names::cases(bench).await?,
+            Part::Slow => slow::cases(bench).await?,
+            Part::NeverReads => never_reads::cases(bench).await?,
+            Part::Storms => storms::cases(bench, options.all).await?,
+            Part::Crowds => crowd::cases(bench, options.all).await?,
+        }
+    }
+    Ok(())
 }
