@@ -19,11 +19,12 @@ section! {
 }
 
 impl StreamManagement {
-    /// How long a session waits, given what the client asked for (`max`), in its bounds.
+    /// How long a session waits: the configured time, or what the client asked for (`max`) within its limits.
     pub fn resume(&self, wished_seconds: Option<u32>) -> Duration {
-        let seconds = wished_seconds
-            .filter(|w| *w > 0)
-            .unwrap_or(self.resume_seconds);
-        Duration::from_secs(seconds.clamp(60, self.resume_max_seconds.max(60)).into())
+        let seconds = match wished_seconds {
+            None | Some(0) => self.resume_seconds,
+            Some(wished) => wished.clamp(60, self.resume_max_seconds.max(60)),
+        };
+        Duration::from_secs(seconds.into())
     }
 }

@@ -340,7 +340,7 @@ fn streams<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     found.range(
         "stream_management.resume_seconds",
         sm.resume_seconds,
-        60..=3_600,
+        1..=3_600,
     );
     found.range(
         "stream_management.resume_max_seconds",

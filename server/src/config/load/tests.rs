@@ -212,7 +212,7 @@ fn keys_that_must_fit_each_other_are_checked() {
             "traffic.assign.0.class",
         ),
         (
-            "[stream_management]\nresume_seconds = 30",
+            "[stream_management]\nresume_seconds = 0",
             "stream_management.resume_seconds",
         ),
         (
