@@ -1,9 +1,10 @@
 //! What else ends a backend of PostgreSQL, or its transaction: a disk that takes no log, time-outs of a role, other roles.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::conformance::{OWED, account, at, row, single};
 use crate::server::Postgres;
+use crate::waiting::{Other, until};
 use eider_storage::{CommitError, Config, Error, PostgresConfig};
 
 /// From now on no backend of ours can write to a file: the next commit ends in a PANIC of the whole server.
@@ -35,11 +36,8 @@ async fn a_commit_that_ends_in_a_panic_may_have_happened() {
     let told = matches!(written, Err(CommitError::Failed(Error::Other(_))));
     assert!(!told, "{written:?}");
 
-    let began = Instant::now();
-    while s.meta_set("key", b"before").await.is_err() {
-        assert!(began.elapsed() < Duration::from_secs(20));
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let is_back = async || s.meta_set("key", b"before").await.is_ok();
+    until("the server has recovered", is_back).await;
     stop_writes(&server);
     let set = s.meta_set("key", b"panic").await;
     assert!(matches!(set, Err(Error::Unknown(_))), "{set:?}");
@@ -51,6 +49,8 @@ async fn a_commit_that_ends_in_a_panic_may_have_happened() {
 async fn time_outs_of_a_database_hold_for_others() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
     let url = server.database("eider").expect("makes");
+    // It connects before the timeouts are set, so they do not apply to it.
+    let mut other = Other::connect(&server, "eider").await;
     for name in [
         "idle_session_timeout",
         "idle_in_transaction_session_timeout",
@@ -74,17 +74,14 @@ async fn time_outs_of_a_database_hold_for_others() {
     assert_eq!(holder(), before);
 
     // Nor does a lock that somebody holds for a moment fail what waits for it.
-    let lock = "SET statement_timeout = 0; BEGIN; LOCK TABLE meta IN ACCESS EXCLUSIVE MODE; SELECT pg_sleep(1); COMMIT";
-    std::thread::scope(|scope| {
-        let other = scope.spawn(|| server.sql("eider", lock));
-        std::thread::sleep(Duration::from_millis(300));
-        tokio::task::block_in_place(|| {
-            tokio::runtime::Handle::current()
-                .block_on(s.meta_set("key", b"value"))
-                .expect("waits for the lock");
-        });
-        other.join().expect("no panic").expect("locks");
-    });
+    other.run("BEGIN; LOCK TABLE meta").await;
+    let release = async {
+        other.blocks(1).await;
+        tokio::time::sleep(Duration::from_millis(600)).await;
+        other.commit().await;
+    };
+    let (set, ()) = tokio::join!(s.meta_set("key", b"value"), release);
+    set.expect("waits for the lock");
     s.close().await;
 }
 
@@ -97,14 +94,15 @@ async fn a_lock_that_was_lost_is_taken_again() {
         .await
         .expect("opens");
     s.claim().await.expect("is free");
-    let end = "SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory'";
-    assert_eq!(server.sql("postgres", end).expect("ends it"), "t");
-    let began = Instant::now();
-    let holders = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND granted";
-    while server.sql("postgres", holders).expect("reads") != "1" {
-        assert!(began.elapsed() < Duration::from_secs(30));
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    let holder = "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND granted";
+    let holder = server.sql("postgres", holder).expect("reads");
+    let end = format!("SELECT pg_terminate_backend({holder})");
+    assert_eq!(server.sql("postgres", &end).expect("ends it"), "t");
+    let others = format!(
+        "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND granted AND pid <> {holder}"
+    );
+    let is_taken = async || server.sql("postgres", &others).expect("reads") == "1";
+    until("another connection has the lock", is_taken).await;
     s.close().await;
 }
 
@@ -153,7 +151,7 @@ async fn other_roles_are_seen() {
 }
 
 /// A start tries again then: the database may come back elsewhere, and nobody would tell a connection that waits.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn a_start_does_not_wait_for_ever_for_one_answer() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
     let url = server.database("eider").expect("makes");
@@ -161,7 +159,10 @@ async fn a_start_does_not_wait_for_ever_for_one_answer() {
         .await
         .expect("opens");
     server.pause();
+    // From timer to timer: the limit is checked exactly, without waiting for it.
+    tokio::time::pause();
     let claimed = tokio::time::timeout(Duration::from_secs(30), s.claim()).await;
+    tokio::time::resume();
     server.resume();
     let claimed = claimed.expect("an answer");
     assert!(matches!(claimed, Err(Error::Unavailable(_))), "{claimed:?}");

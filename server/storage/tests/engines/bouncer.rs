@@ -1,14 +1,15 @@
 //! PostgreSQL behind a PgBouncer with its defaults.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::conformance::{OWED, account, at, row, single};
-use crate::server::{Postgres, free_port};
+use crate::server::{Postgres, free_port, new_directory};
+use crate::waiting::TIMEOUT;
 use eider_storage::{Config, Error, Members, PostgresConfig, Run};
 
-const START: Duration = Duration::from_secs(20);
+const PGBOUNCER: &str = "/usr/sbin/pgbouncer";
 
 /// Ends PgBouncer when the test's process goes, however it goes.
 const GUARD: &str = r#""$@" & read -r end; kill $!; wait"#;
@@ -22,10 +23,11 @@ struct Bouncer {
 
 impl Bouncer {
     fn start(server: &Postgres, pool_mode: &str) -> Bouncer {
+        let is_installed = Path::new(PGBOUNCER).exists();
+        assert!(is_installed, "{PGBOUNCER} is missing: install pgbouncer");
         let port = free_port().expect("a port is free");
-        let name = format!("eider-bouncer-{}-{port}", std::process::id());
-        let directory = std::env::temp_dir().join(name);
-        std::fs::create_dir(&directory).expect("makes a directory");
+        let directory = new_directory(&std::env::temp_dir(), "eider-bouncer");
+        let directory = directory.expect("makes a directory");
         let file = directory.join("bouncer.ini");
         let settings = format!(
             "[databases]\neider = host=127.0.0.1 port={} user=postgres\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
@@ -34,14 +36,14 @@ impl Bouncer {
         );
         std::fs::write(&file, settings).expect("writes");
         let mut command = Command::new("/bin/sh");
-        command.args(["-c", GUARD, "guard", "/usr/sbin/pgbouncer", "--quiet"]);
+        command.args(["-c", GUARD, "guard", PGBOUNCER, "--quiet"]);
         if rustix::process::geteuid().is_root() {
             command.arg("--user=postgres");
         }
         let child = command.arg(&file).stdin(Stdio::piped()).spawn();
         let began = Instant::now();
         while std::net::TcpStream::connect(("127.0.0.1", port)).is_err() {
-            assert!(began.elapsed() < START, "no PgBouncer: tests/run install");
+            assert!(began.elapsed() < TIMEOUT, "PgBouncer does not listen");
             std::thread::sleep(Duration::from_millis(20));
         }
         Bouncer {

@@ -5,26 +5,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::conformance::account;
-use crate::failures::{check, send, writer};
+use crate::failures::{check, send, stores, writer};
 use crate::members::is_fenced;
-use crate::server::Postgres;
+use crate::server::{Postgres, free_port};
+use crate::waiting::{TIMEOUT, until};
 use eider_storage::{Config, Error, Members, PostgresConfig, Run, Storage};
 
 /// A primary, its standby, and the address of both, the standby first.
 fn pair() -> (Postgres, Postgres, PostgresConfig) {
     let primary = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
     primary.database("eider").expect("makes");
-    let standby = primary.standby().expect("a standby starts");
-    let synchronous = "ALTER SYSTEM SET synchronous_standby_names = '*'";
-    for sql in [synchronous, "SELECT pg_reload_conf()"] {
-        primary.sql("postgres", sql).expect("sets");
-    }
-    let waits = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'";
-    let began = Instant::now();
-    while primary.sql("postgres", waits).expect("reads") != "1" {
-        assert!(began.elapsed() < Duration::from_secs(20));
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    let standby = primary.synchronous_standby(free_port().expect("a port"));
+    let standby = standby.expect("a standby starts");
     let url = format!(
         "postgres://postgres@127.0.0.1:{},127.0.0.1:{}/eider?target_session_attrs=read-write",
         standby.port, primary.port
@@ -44,7 +36,7 @@ async fn until_done<T, F: Future<Output = Result<T, Error>>>(call: impl Fn() -> 
         match call().await {
             Ok(value) => return value,
             Err(failure) => assert!(
-                failure.is_transient() && began.elapsed() < Duration::from_secs(30),
+                failure.is_transient() && began.elapsed() < TIMEOUT,
                 "{failure}"
             ),
         }
@@ -63,12 +55,12 @@ async fn an_old_primary_is_left_though_it_goes_on() {
     let writers: Vec<_> = (0..4)
         .map(|name| writer(&s, alice, bob, name, &stop))
         .collect();
-    tokio::time::sleep(Duration::from_millis(500)).await;
+    stores(&primary, 50).await;
     standby
         .sql("postgres", "SELECT pg_promote()")
         .expect("is promoted");
     until_done(|| s.meta_set("key", b"after")).await;
-    tokio::time::sleep(Duration::from_millis(500)).await;
+    stores(&standby, 50).await;
     stop.store(true, Ordering::Relaxed);
     let mut outcomes = Vec::new();
     for writer in writers {
@@ -81,14 +73,8 @@ async fn an_old_primary_is_left_though_it_goes_on() {
     // A look lasts for a moment; and a commit that waits for its standby does not notice that its client has left.
     let stays = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'eider'
                  AND wait_event IS DISTINCT FROM 'SyncRep' AND backend_start < now() - interval '4 s'";
-    let began = Instant::now();
-    while primary.sql("postgres", stays).expect("reads") != "0" {
-        assert!(
-            began.elapsed() < Duration::from_secs(20),
-            "connections stay"
-        );
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    let have_left = async || primary.sql("postgres", stays).expect("reads") == "0";
+    until("no connection stays at the old primary", have_left).await;
     s.close().await;
 
     // Who starts now, and asks the old one first, is not taken in by it.
@@ -142,7 +128,7 @@ async fn members_follow_a_promotion() {
 /// Nothing of an address that cannot be used is told but its servers.
 #[tokio::test]
 async fn failures_name_servers_and_no_password() {
-    let ports = [(); 2].map(|()| crate::server::free_port().expect("a port"));
+    let ports = [(); 2].map(|()| free_port().expect("a port"));
     let open = async |dsn: String| {
         let config = Config::Postgres(PostgresConfig::new(dsn));
         eider_storage::open(&config).await.map(drop).unwrap_err()

@@ -2,11 +2,12 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::conformance::{NOW, OWED, SENT, account, at, row, single};
 use crate::postgres::VERSION_5;
 use crate::server::Postgres;
+use crate::waiting::{Other, TIMEOUT, finishes, until};
 use eider_storage::{
     AccountId, ArchiveFilter, CommitError, Config, Direction, Error, PageRequest, Position,
     PostgresConfig, Storage,
@@ -110,13 +111,7 @@ pub fn writer(
         let mut outcomes = Vec::new();
         while !stop.load(std::sync::atomic::Ordering::Relaxed) {
             let text = format!("{name}-{}", outcomes.len());
-            let began = Instant::now();
-            let result = send(&s, alice, bob, &text).await;
-            assert!(
-                began.elapsed() < Duration::from_secs(5),
-                "an answer took {:?}",
-                began.elapsed()
-            );
+            let result = finishes("a commit", send(&s, alice, bob, &text)).await;
             let failed = result.is_err();
             outcomes.push((text, settle(&s, result).await));
             if failed {
@@ -125,6 +120,15 @@ pub fn writer(
         }
         outcomes
     })
+}
+
+/// Waits until writers have stored this many more messages.
+pub async fn stores(server: &Postgres, more: i64) {
+    let mut other = Other::connect(server, "eider").await;
+    let messages = "SELECT count(*) FROM message";
+    let wanted = other.count(messages).await + more;
+    let are_stored = async || other.count(messages).await >= wanted;
+    until("messages are stored", are_stored).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -137,16 +141,13 @@ async fn crashes_during_commits() {
         .map(|name| writer(&s, alice, bob, name, &stop))
         .collect();
     for _ in 0..5 {
-        tokio::time::sleep(Duration::from_millis(400)).await;
+        stores(&server, 50).await;
         server.kill();
         server.run().expect("PostgreSQL starts again");
     }
     // It comes back by itself.
-    let began = Instant::now();
-    while send(&s, alice, alice, "back").await.is_err() {
-        assert!(began.elapsed() < Duration::from_secs(5));
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let is_back = async || send(&s, alice, alice, "back").await.is_ok();
+    until("commits succeed again", is_back).await;
     stop.store(true, std::sync::atomic::Ordering::Relaxed);
     let mut outcomes = Vec::new();
     for writer in writers {
@@ -167,11 +168,11 @@ async fn connections_lost_during_commits() {
         .map(|name| writer(&s, alice, bob, name, &stop))
         .collect();
     for _ in 0..25 {
-        tokio::time::sleep(Duration::from_millis(60)).await;
+        stores(&server, 4).await;
         let kill = "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE application_name = 'eider'";
         server.sql("postgres", kill).expect("backends can be ended");
     }
-    tokio::time::sleep(Duration::from_millis(200)).await;
+    stores(&server, 4).await;
     stop.store(true, std::sync::atomic::Ordering::Relaxed);
     let mut outcomes = Vec::new();
     for writer in writers {
@@ -181,7 +182,15 @@ async fn connections_lost_during_commits() {
     s.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// The default deadline of a call is four seconds.
+async fn by_the_deadline<T>(call: impl Future<Output = T>) -> T {
+    let answer = tokio::time::timeout(Duration::from_secs(5), call).await;
+    answer.expect("an answer by the deadline")
+}
+
+/// While the server hangs the runtime's clock is paused: it advances only from timer to timer, so the limit of five seconds
+/// is checked exactly, whatever the machine's load.
+#[tokio::test]
 async fn a_hanging_server() {
     let server = Postgres::start(&[]).expect("PostgreSQL starts");
     let s = open(&server).await;
@@ -190,29 +199,17 @@ async fn a_hanging_server() {
     let before = send(&s, alice, bob, "before").await;
     outcomes.push(("before".to_owned(), settle(&s, before).await));
     server.pause();
-    let within = |began: Instant| {
-        assert!(
-            began.elapsed() < Duration::from_secs(5),
-            "{:?}",
-            began.elapsed()
-        )
-    };
-    let began = Instant::now();
-    let login = s.account_login("example.org", "alice").await;
+    tokio::time::pause();
+    let login = by_the_deadline(s.account_login("example.org", "alice")).await;
     assert!(matches!(login, Err(Error::Unavailable(_))), "{login:?}");
-    within(began);
-    let began = Instant::now();
-    let hung = send(&s, alice, bob, "hung").await;
+    let hung = by_the_deadline(send(&s, alice, bob, "hung")).await;
     assert!(matches!(hung, Err(CommitError::Unknown(_))), "{hung:?}");
-    within(began);
     // While that one's fate is open nothing overtakes it.
-    let began = Instant::now();
-    let next = send(&s, alice, bob, "next").await;
+    let next = by_the_deadline(send(&s, alice, bob, "next")).await;
     assert!(
         matches!(next, Err(CommitError::Failed(Error::Unavailable(_)))),
         "{next:?}"
     );
-    within(began);
     outcomes.push(("next".into(), None));
     let Err(CommitError::Unknown(unknown)) = &hung else {
         unreachable!("checked above")
@@ -221,12 +218,11 @@ async fn a_hanging_server() {
         s.archive_resolve(unknown).await,
         Err(Error::Unavailable(_))
     ));
-    let began = Instant::now();
-    assert!(s.meta_set("k", b"v").await.is_err());
-    within(began);
+    assert!(by_the_deadline(s.meta_set("k", b"v")).await.is_err());
+    tokio::time::resume();
     server.resume();
-    let began = Instant::now();
-    outcomes.push(("hung".into(), settle(&s, hung).await));
+    let fate = finishes("looking up the commit", settle(&s, hung)).await;
+    outcomes.push(("hung".into(), fate));
     let after = send(&s, alice, bob, "after").await;
     let after = settle(&s, after).await;
     assert!(after.is_some());
@@ -237,7 +233,6 @@ async fn a_hanging_server() {
             .expect("it is back")
             .is_some()
     );
-    within(began);
     check(&s, bob, &outcomes).await;
     // Nothing late comes of what was given up.
     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -263,7 +258,9 @@ async fn a_read_only_server() {
             .expect("reloads");
     };
     set("on");
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    // The postmaster signals its backends before it starts one with the new setting.
+    let shown = || server.sql("postgres", "SHOW default_transaction_read_only");
+    until("it is read-only", async || shown().expect("reads") == "on").await;
     let refused = send(&s, alice, bob, "refused").await;
     assert!(
         matches!(refused, Err(CommitError::Failed(Error::Unavailable(_)))),
@@ -281,11 +278,8 @@ async fn a_read_only_server() {
     );
     assert!(s.describe().await.expect("describes").read_only);
     set("off");
-    let began = Instant::now();
-    while send(&s, alice, bob, "after").await.is_err() {
-        assert!(began.elapsed() < Duration::from_secs(5));
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let is_back = async || send(&s, alice, bob, "after").await.is_ok();
+    until("commits succeed again", is_back).await;
     s.meta_set("k", b"v").await.expect("writes again");
     assert_eq!(everything(&s, bob).await.len(), 2);
     s.close().await;
@@ -298,13 +292,14 @@ async fn pools_are_apart() {
     let mut config = PostgresConfig::new(&url);
     config.login_connections = 2;
     config.archive_connections = 2;
+    config.deadline = 2 * TIMEOUT;
     let s = eider_storage::open(&Config::Postgres(config))
         .await
         .expect("PostgreSQL opens");
     let (alice, bob) = (account(&s, "alice").await, account(&s, "bob").await);
     send(&s, alice, bob, "x").await.expect("commits");
     // Archive pages that hold every connection of theirs: a lock on the table stops them.
-    let lock = "BEGIN; LOCK TABLE message IN ACCESS EXCLUSIVE MODE; SELECT pg_sleep(3); COMMIT";
+    let mut other = Other::holding(&server, "eider", "LOCK TABLE message").await;
     let page = PageRequest {
         direction: Direction::Forward,
         anchor: None,
@@ -312,31 +307,16 @@ async fn pools_are_apart() {
         bytes_max: u64::MAX,
         count_max: 0,
     };
-    let pages: Vec<_> = std::thread::scope(|scope| {
-        let holder = scope.spawn(|| server.sql("eider", lock));
-        std::thread::sleep(Duration::from_millis(500));
-        let pages = (0..6).map(|_| {
-            let s = s.clone();
-            tokio::spawn(
-                async move { s.archive_query(bob, &ArchiveFilter::default(), &page).await },
-            )
-        });
-        let pages: Vec<_> = pages.collect();
-        std::thread::sleep(Duration::from_millis(200));
-        let login = tokio::task::block_in_place(|| {
-            tokio::runtime::Handle::current().block_on(async {
-                let began = Instant::now();
-                s.account_login("example.org", "alice")
-                    .await
-                    .expect("logins go on")
-                    .expect("alice");
-                began.elapsed()
-            })
-        });
-        assert!(login < Duration::from_secs(1), "{login:?}");
-        holder.join().expect("no panic").expect("locks");
-        pages
+    let pages = [(); 6].map(|()| {
+        let s = s.clone();
+        tokio::spawn(async move { s.archive_query(bob, &ArchiveFilter::default(), &page).await })
     });
+    other.blocks(2).await;
+    let are_queued = async || s.pools().iter().any(|pool| pool.waiting == 4);
+    until("the other pages wait for a connection", are_queued).await;
+    let login = finishes("a login", s.account_login("example.org", "alice")).await;
+    login.expect("logins go on").expect("alice");
+    other.commit().await;
     for page in pages {
         page.await
             .expect("no panic")
@@ -441,7 +421,12 @@ async fn partitions_by_month() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_server_has_the_database() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
-    let first = open(&server).await;
+    let sql = |sql: &str| server.sql("eider", sql).expect("is done");
+    let url = server.database("eider").expect("makes");
+    sql("CREATE ROLE one SUPERUSER LOGIN");
+    let config = PostgresConfig::new(url.replace("postgres@", "one@"));
+    let first = eider_storage::open(&Config::Postgres(config)).await;
+    let first = first.expect("opens");
     first.claim().await.expect("nobody has it");
     let (alice, bob) = (account(&first, "alice").await, account(&first, "bob").await);
     let second = open_again(&server).await;
@@ -453,19 +438,15 @@ async fn one_server_has_the_database() {
     send(&first, alice, bob, "undisturbed")
         .await
         .expect("commits");
-    // A process that is killed leaves nothing but a closed connection.
-    let kill = "SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory'";
-    server.sql("eider", kill).expect("the backend ends");
-    let began = Instant::now();
+    // A process that is killed leaves nothing but a closed connection. This one is alive and would take the lock again.
+    sql("ALTER ROLE one NOLOGIN");
+    sql("SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory'");
     second.claim().await.expect("the first is gone");
-    assert!(began.elapsed() < Duration::from_secs(5));
+    sql("ALTER ROLE one LOGIN");
     send(&second, alice, bob, "on").await.expect("commits");
     // It notices though nobody writes a message, and then changes nothing else either.
-    let began = Instant::now();
-    while !matches!(first.ping().await, Err(Error::InUse(_))) {
-        assert!(began.elapsed() < Duration::from_secs(5));
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let notices = async || matches!(first.ping().await, Err(Error::InUse(_)));
+    until("the first notices", notices).await;
     let set = first.meta_set("key", b"late").await;
     assert!(matches!(set, Err(Error::Unavailable(_))), "{set:?}");
     let swept = first.sweep(NOW).await;
@@ -508,27 +489,16 @@ async fn a_backup_keeps_nobody_waiting() {
     let s = eider_storage::open(&Config::Postgres(config)).await;
     let s = s.expect("opens");
     let folder = crate::sqlite::Directory::new();
-    let lock = "BEGIN; LOCK TABLE private_xml IN ACCESS EXCLUSIVE MODE; SELECT pg_sleep(3); COMMIT";
-    let backup = std::thread::scope(|scope| {
-        let holder = scope.spawn(|| server.sql("eider", lock));
-        std::thread::sleep(Duration::from_millis(500));
+    let mut other = Other::holding(&server, "eider", "LOCK TABLE private_xml").await;
+    let backup = tokio::spawn({
         let (s, file) = (s.clone(), folder.file("backup"));
-        let backup = tokio::spawn({
-            let s = s.clone();
-            async move { s.backup(&file, &|_, _| {}).await }
-        });
-        tokio::task::block_in_place(|| {
-            tokio::runtime::Handle::current().block_on(async {
-                tokio::time::sleep(Duration::from_millis(300)).await;
-                let began = Instant::now();
-                s.sweep(NOW).await.expect("sweeps");
-                s.describe().await.expect("describes");
-                assert!(!backup.is_finished() && began.elapsed() < Duration::from_secs(2));
-            });
-        });
-        holder.join().expect("no panic").expect("locks");
-        backup
+        async move { s.backup(&file, &|_, _| {}).await }
     });
+    other.blocks(1).await;
+    finishes("a sweep", s.sweep(NOW)).await.expect("sweeps");
+    finishes("a check", s.describe()).await.expect("describes");
+    assert!(!backup.is_finished());
+    other.commit().await;
     backup.await.expect("no panic").expect("is written");
     s.close().await;
 }
@@ -538,19 +508,17 @@ async fn a_backup_keeps_nobody_waiting() {
 async fn a_migration_may_take_longer_than_a_request() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
     let mut config = PostgresConfig::new(server.database("eider").expect("makes"));
-    config.deadline = Duration::from_secs(1);
-    let lock = "SELECT pg_advisory_lock(x'6569646572000001'::bigint), pg_sleep(2.5)";
-    std::thread::scope(|scope| {
-        let holder = scope.spawn(|| server.sql("eider", lock));
-        std::thread::sleep(Duration::from_millis(500));
-        tokio::task::block_in_place(|| {
-            tokio::runtime::Handle::current().block_on(async {
-                let s = eider_storage::open(&Config::Postgres(config)).await;
-                s.expect("opens in the end").close().await;
-            });
-        });
-        holder.join().expect("no panic").expect("locks");
-    });
+    let deadline = Duration::from_secs(2);
+    config.deadline = deadline;
+    let lock = "SELECT pg_advisory_xact_lock(x'6569646572000001'::bigint)";
+    let mut other = Other::holding(&server, "eider", lock).await;
+    let opening = tokio::spawn(async move { eider_storage::open(&Config::Postgres(config)).await });
+    other.blocks(1).await;
+    tokio::time::sleep(deadline + deadline / 4).await;
+    assert!(!opening.is_finished(), "it does not wait");
+    other.commit().await;
+    let s = opening.await.expect("no panic");
+    s.expect("opens in the end").close().await;
 }
 
 /// A database of the version before, with a restored message and one of a month without a partition.

@@ -17,3 +17,4 @@ mod replica;
 )]
 mod server;
 mod sqlite;
+mod waiting;

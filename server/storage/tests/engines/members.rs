@@ -1,12 +1,13 @@
 //! Several members of a cluster on one PostgreSQL, as a role that may do no more than it has to.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::conformance::{NOW, OWED, account, at, fill, row, single};
 use crate::postgres::VERSION_5;
 use crate::server::Postgres;
 use crate::sqlite::Directory;
+use crate::waiting::{Other, TIMEOUT, finishes, until};
 use eider_storage::{
     AccountId, CommitError, Config, Error, Expect, Founded, Members, Position, PostgresConfig,
     RosterItem, Run, Storage,
@@ -40,10 +41,7 @@ fn database(server: &Postgres, name: &str) -> PostgresConfig {
 }
 
 fn config(server: &Postgres, database: &str) -> PostgresConfig {
-    PostgresConfig::new(format!(
-        "postgres://eider@127.0.0.1:{}/{database}",
-        server.port
-    ))
+    PostgresConfig::new(server.url(database).replace("postgres@", "eider@"))
 }
 
 async fn try_open(server: &Postgres, run: Option<Run>) -> Result<Arc<dyn Storage>, Error> {
@@ -80,7 +78,14 @@ async fn a_dead_run_writes_nothing() {
     members.register(FIRST).await.expect("begins");
     members.register(SECOND).await.expect("begins");
     assert_eq!(members.connected().await, Ok(vec![]));
-    let (first, second) = (open(&server, FIRST).await, open(&server, SECOND).await);
+    // Its writes have to end by the kill, not by their deadline.
+    let patient = Config::Postgres(PostgresConfig {
+        run: Some(FIRST),
+        deadline: 2 * TIMEOUT,
+        ..config(&server, "eider")
+    });
+    let first = eider_storage::open(&patient).await.expect("opens");
+    let second = open(&server, SECOND).await;
     let here = vec!["127.0.0.1".to_owned()];
     assert_eq!(members.connected().await, Ok(here));
     first.claim().await.expect("is the home");
@@ -88,27 +93,16 @@ async fn a_dead_run_writes_nothing() {
     send(&first, alice).await.expect("commits");
 
     // A write that is under way waits for a lock.
-    let lock = "BEGIN; LOCK TABLE meta, archive IN EXCLUSIVE MODE; SELECT pg_sleep(5); COMMIT";
-    let (set, sent) = std::thread::scope(|scope| {
-        let holder = scope.spawn(|| server.sql("eider", lock));
-        std::thread::sleep(Duration::from_millis(500));
-        let under_way = tokio::task::block_in_place(|| {
-            tokio::runtime::Handle::current().block_on(async {
-                let s = first.clone();
-                let set = tokio::spawn(async move { s.meta_set("key", b"late").await });
-                let s = first.clone();
-                let sent = tokio::spawn(async move { send(&s, alice).await });
-                tokio::time::sleep(Duration::from_millis(300)).await;
-                let began = Instant::now();
-                members.kill(FIRST).await.expect("dies");
-                // The lock is held for longer: it was not waited for.
-                assert!(began.elapsed() < Duration::from_secs(4));
-                (set.await.expect("no panic"), sent.await.expect("no panic"))
-            })
-        });
-        holder.join().expect("no panic").expect("locks");
-        under_way
-    });
+    let lock = "LOCK TABLE meta, archive IN EXCLUSIVE MODE";
+    let mut other = Other::holding(&server, "eider", lock).await;
+    let kill = async {
+        other.blocks(2).await;
+        members.kill(FIRST).await.expect("dies");
+    };
+    let all = async { tokio::join!(first.meta_set("key", b"late"), send(&first, alice), kill) };
+    // The lock is held until then: it is not waited for.
+    let (set, sent, ()) = finishes("killing a run that waits for a lock", all).await;
+    other.commit().await;
     assert!(matches!(set, Err(Error::Unknown(_))), "{set:?}");
     let Err(CommitError::Unknown(unknown)) = sent else {
         panic!("{sent:?}");
@@ -134,8 +128,9 @@ async fn a_dead_run_writes_nothing() {
     second.close().await;
 }
 
-/// As a process leaves its connection that is stopped between two statements.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// As a process leaves its connection that is stopped between two statements. The runtime has one thread, so that each poll
+/// of the call gets at most one answer further.
+#[tokio::test]
 async fn a_frozen_transaction_keeps_nobody_waiting() {
     let server = server();
     let (members, first) = (members(&server).await, open(&server, FIRST).await);
@@ -151,7 +146,8 @@ async fn a_frozen_transaction_keeps_nobody_waiting() {
         assert!(done.is_none(), "it was too quick: {done:?}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    members.kill(FIRST).await.expect("dies");
+    let killed = finishes("killing a frozen run", members.kill(FIRST)).await;
+    killed.expect("dies");
     let put = put.await;
     assert!(put.is_err(), "{put:?}");
     assert!(is_fenced(&first).await);
@@ -266,10 +262,8 @@ async fn upkeep_is_done_by_one() {
     assert!(second.upkeep_turn().await.expect("asks").is_none());
     first.sweep(NOW).await.expect("sweeps");
     drop(turn);
-    let began = Instant::now();
-    while second.upkeep_turn().await.expect("asks").is_none() {
-        assert!(began.elapsed() < Duration::from_secs(5));
-    }
+    let is_free = async || second.upkeep_turn().await.expect("asks").is_some();
+    until("the other gets its turn", is_free).await;
     first.close().await;
     second.close().await;
 }
@@ -331,23 +325,20 @@ async fn a_copy_belongs_to_no_cluster() {
 /// Who reads tables for long, as a backup does, keeps a newer version waiting, and not the members that serve.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_serve_while_tables_change() {
-    let server = Arc::new(server());
+    let server = server();
     members(&server).await.close().await;
     server.sql("eider", VERSION_5).expect("is older");
-    let sql = |sql: &'static str| {
-        let server = server.clone();
-        tokio::task::spawn_blocking(move || server.sql("eider", sql).expect("is done"))
-    };
-    let reader =
-        sql("BEGIN; SELECT 1 FROM pubsub_node, pubsub_subscription; SELECT pg_sleep(6); COMMIT");
-    tokio::time::sleep(Duration::from_millis(500)).await;
+    let read = "SELECT 1 FROM pubsub_node, pubsub_subscription";
+    let mut reader = Other::holding(&server, "eider", read).await;
+    let mut serving = Other::connect(&server, "eider").await;
     let config = config(&server, "eider");
     let newer = tokio::spawn(async move { Members::open(&config).await.map(drop) });
-    while !reader.is_finished() {
-        let began = Instant::now();
-        let served = sql("SELECT 1 FROM pubsub_node, pubsub_subscription");
-        served.await.expect("no panic");
-        assert!(began.elapsed() < Duration::from_secs(3), "it waits");
+    // Each query gets in line behind an attempt of the migration, which has to give way while the reader stays.
+    for _ in 0..2 {
+        reader.blocks(1).await;
+        finishes("a query beside a migration", serving.run(read)).await;
     }
+    assert!(!newer.is_finished(), "the migration does not wait");
+    reader.commit().await;
     newer.await.expect("no panic").expect("the tables are new");
 }

@@ -1,10 +1,11 @@
 //! The outbox on PostgreSQL: an answer that is lost, and a backup that reads meanwhile.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use crate::conformance::outbox::{cleared, numbers, wait};
 use crate::failures::{open, settle};
 use crate::server::Postgres;
+use crate::waiting::TIMEOUT;
 use eider_storage::Commit;
 
 const FAR: &str = "far.example";
@@ -74,7 +75,7 @@ async fn clearing_is_cheap_beside_a_backup() {
     let began = Instant::now();
     let there = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'eider'";
     while server.sql("eider", there).expect("reads") != "0" {
-        assert!(began.elapsed() < Duration::from_secs(30));
+        assert!(began.elapsed() < TIMEOUT);
     }
     let read = "SELECT coalesce(sum(seq_tup_read + idx_tup_fetch), 0) + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes
                 WHERE relname = 'outbox') FROM pg_stat_user_tables WHERE relname = 'outbox'";

@@ -2,11 +2,11 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use crate::conformance::pubsub::{KEEP, SERVICE, TERMS, item, number, relation};
 use crate::conformance::{Bench, NOW, at};
 use crate::server::Postgres;
+use crate::waiting::Other;
 use eider_storage::{Config, PostgresConfig, PubsubKeep, PubsubRelation, PubsubTerms, Storage};
 
 /// Takes the tables back to what version 5 has left.
@@ -19,7 +19,7 @@ pub const VERSION_5: &str = "DROP TABLE upload, outbox, abuse_report, session_re
     DROP TABLE member_fence, member_address, cluster_founding; CREATE TABLE member_fence (token bigint);
     DELETE FROM schema_migration WHERE version > 5; SELECT 1";
 
-/// One server for all cases, each in a database of its own.
+/// One server for all cases of a process, each in a database of its own.
 fn shared() -> &'static Postgres {
     static SERVER: OnceLock<Postgres> = OnceLock::new();
     SERVER.get_or_init(|| {
@@ -46,13 +46,18 @@ async fn beside<T>(
     (first, then): (&str, &str),
     ours: impl Future<Output = T>,
 ) -> T {
-    let theirs = format!("BEGIN; {first}; SELECT pg_sleep(2); {then}; COMMIT");
-    let theirs = tokio::task::spawn_blocking(move || shared().sql(database, &theirs));
-    tokio::time::sleep(Duration::from_secs(1)).await;
-    let ours = ours.await;
-    let theirs = theirs.await.expect("no panic");
-    theirs.expect("nobody is in their way");
-    ours
+    let mut theirs = Other::holding(shared(), database, first).await;
+    let mut ours = std::pin::pin!(ours);
+    let unhindered = tokio::select! {
+        outcome = &mut ours => Some(outcome),
+        () = theirs.blocks(1) => None,
+    };
+    theirs.run(then).await;
+    theirs.commit().await;
+    match unhindered {
+        Some(outcome) => outcome,
+        None => ours.await,
+    }
 }
 
 /// A database with a pubsub node that keeps its item for 5 seconds, and its number.

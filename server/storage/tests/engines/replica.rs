@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use crate::conformance::archive::{BOB, forward, say};
 use crate::conformance::{account, bury};
 use crate::server::Postgres;
+use crate::waiting::TIMEOUT;
 use eider_storage::{AccountId, ArchiveFilter, Config, PageRequest, PostgresConfig, Storage};
 
 const BOUND: Duration = Duration::from_millis(400);
@@ -43,7 +44,7 @@ async fn page_from_replica(
         if replica {
             return texts;
         }
-        assert!(began.elapsed() < Duration::from_secs(20));
+        assert!(began.elapsed() < TIMEOUT);
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -121,10 +122,7 @@ async fn a_page_that_the_replica_cancels_comes_from_the_primary() {
     let request = forward(None, 2000);
     let began = Instant::now();
     while cancelled() < 3 {
-        assert!(
-            began.elapsed() < Duration::from_secs(60),
-            "nothing is cancelled"
-        );
+        assert!(began.elapsed() < TIMEOUT, "nothing is cancelled");
         let pages: Vec<_> = (0..4)
             .map(|_| {
                 let (s, filter) = (s.clone(), ArchiveFilter::default());

@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::conformance::archive::{BOB, forward, places, say};
 use crate::conformance::{ARCHIVED, Bench, NOW, account, row, single};
+use crate::server::new_directory;
+use crate::waiting::TIMEOUT;
 use eider_storage::{AccountId, ArchiveFilter, Config, Keep, SqliteConfig, Storage};
 
 /// A directory that goes with its value.
@@ -14,15 +15,8 @@ pub struct Directory(PathBuf);
 
 impl Directory {
     pub fn new() -> Directory {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let name = format!(
-            "eider-sqlite-{}-{}",
-            std::process::id(),
-            NEXT.fetch_add(1, Ordering::Relaxed)
-        );
-        let path = std::env::temp_dir().join(name);
-        std::fs::create_dir_all(&path).expect("a temporary directory can be made");
-        Directory(path)
+        let path = new_directory(&std::env::temp_dir(), "eider-sqlite");
+        Directory(path.expect("a temporary directory can be made"))
     }
 }
 
@@ -67,7 +61,7 @@ fn head(path: &std::path::Path) -> i64 {
 async fn until_indexed(path: &std::path::Path, up_to: i64) {
     let began = Instant::now();
     while head(path) < up_to {
-        assert!(began.elapsed() < Duration::from_secs(20), "{}", head(path));
+        assert!(began.elapsed() < TIMEOUT, "{}", head(path));
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -142,11 +136,7 @@ async fn words_of_the_first_version_are_kept() {
 const DATABASE: &str = "EIDER_TEST_DATABASE";
 
 /// The child: commits until the disk fails, and says what it is told.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn commits_in_a_process_of_its_own() {
-    let Some(path) = std::env::var_os(DATABASE) else {
-        return;
-    };
+async fn commit_until_the_disk_fails(path: std::ffi::OsString) {
     let config = Config::Sqlite(SqliteConfig::new(path));
     let s = eider_storage::open(&config).await.expect("opens");
     let alice = account(&s, "alice").await;
@@ -163,11 +153,14 @@ async fn commits_in_a_process_of_its_own() {
 /// A disk that fails in a commit may have the commit: the process ends without a word to anybody.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_commit_that_the_disk_fails_is_not_called_failed() {
+    if let Some(path) = std::env::var_os(DATABASE) {
+        return commit_until_the_disk_fails(path).await;
+    }
     let directory = Directory::new();
     let path = directory.file("eider.db");
     let child = std::process::Command::new("sh")
         .arg("-c")
-        .arg("trap '' XFSZ; ulimit -f 8000; exec \"$0\" --exact sqlite::commits_in_a_process_of_its_own --nocapture")
+        .arg("trap '' XFSZ; ulimit -f 8000; exec \"$0\" --exact sqlite::a_commit_that_the_disk_fails_is_not_called_failed --nocapture")
         .arg(std::env::current_exe().expect("this program has a path"))
         .env(DATABASE, &path)
         .output()
