@@ -19,7 +19,9 @@ use crate::account::presence::{Presence, RoomChange, RoomOrder};
 use crate::account::roster::Rosters;
 use crate::config::Config;
 use crate::metrics::Metrics;
-use crate::peers::{Parcel, Peers, Reply};
+pub use crate::peers::payload::Change;
+use crate::peers::payload::Told;
+use crate::peers::{Peers, parcel};
 use crate::sessions::control::Control;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::stream::Kick;
@@ -42,19 +44,6 @@ impl Account {
     pub fn jid(&self) -> String {
         format!("{}@{}", self.localpart, self.host)
     }
-}
-
-/// What is done to an account.
-#[derive(serde::Serialize, serde::Deserialize)]
-pub enum Change {
-    /// It is made, with this password.
-    Add(String),
-    /// Its password becomes this.
-    Password(String),
-    /// It goes, with all that belongs to it.
-    Remove,
-    /// It may log in, or not.
-    Enable(bool),
 }
 
 impl Change {
@@ -97,17 +86,6 @@ pub enum Error {
     /// Storage fails, or does not know what became of the change.
     #[error(transparent)]
     Storage(#[from] eider_storage::Error),
-}
-
-/// An [`Error`] on its way from the home of the account.
-#[derive(serde::Serialize, serde::Deserialize)]
-enum Told {
-    Exists(String),
-    Missing(String),
-    Password(String),
-    Failed(String),
-    Unavailable(String),
-    Unknown(String),
 }
 
 impl From<Error> for Told {
@@ -197,8 +175,8 @@ impl AccountChanges {
         // For any other reason a session ends itself.
         match peers.apart(&jid).filter(|_| reason == Kick::Administrator) {
             Some(slot) => {
-                let reply = peers.ask(slot, &Parcel::Kick(jid)).get().await;
-                reply.said().unwrap_or_default()
+                let reply = peers.ask(slot, &parcel::Kick { jid }).get().await;
+                reply.unwrap_or_default()
             }
             None => self.kick_here(&jid, reason).await,
         }
@@ -297,24 +275,29 @@ impl AccountChanges {
         else {
             return self.change_here(config, account, change, asking).await;
         };
-        let change = serde_json::to_string(&change).unwrap_or_default();
-        let reply = peers.ask(slot, &Parcel::Change(jid, change)).get().await;
+        let asked = parcel::Change {
+            account: jid,
+            change,
+        };
+        let reply = peers.ask(slot, &asked).get().await;
         let unknown = || eider_storage::Error::Unknown("its home does not answer".into());
-        let told: Result<usize, Told> = reply.said().ok_or_else(unknown)?;
+        let told = reply.ok_or_else(unknown)?;
         Ok(told?)
     }
 
     /// The same for another home.
-    pub async fn asked(&self, config: Arc<Config>, account: &BareJid, change: &str) -> Reply {
-        let Ok(change) = serde_json::from_str(change) else {
-            return Reply::Failed;
-        };
+    pub async fn asked(
+        &self,
+        config: Arc<Config>,
+        account: &BareJid,
+        change: Change,
+    ) -> Result<usize, Told> {
         let account = Account {
             localpart: account.localpart().unwrap_or_default().to_owned(),
             host: account.domain().to_owned(),
         };
         let changed = self.change_here(config, account, change, None).await;
-        Reply::saying(&changed.map_err(Told::from))
+        changed.map_err(Told::from)
     }
 
     async fn change_here(

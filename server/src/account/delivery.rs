@@ -14,7 +14,7 @@ use crate::account::message::Message;
 use crate::account::outside::Outside;
 use crate::account::stanza_ids::StanzaIds;
 use crate::account::writer::Deliver;
-use crate::peers::{Parcel, Reply};
+use crate::peers::parcel;
 use crate::sessions::elsewhere::Outbound;
 use crate::sessions::ledger::{Acknowledged, Holders};
 use crate::sessions::mailbox::{Delivery, Refused};
@@ -121,7 +121,7 @@ impl LocalDelivery {
     pub fn deliver(&self, message: &Message, positions: &[i64]) {
         // First: the sender's home stores its side before a reply can get there.
         if let Some(receipt) = &message.receipt {
-            receipt.answer(&Reply::Done);
+            receipt.done();
         }
         let stored = |outgoing: bool| {
             let rows = message.rows.iter().zip(positions);
@@ -234,7 +234,7 @@ impl LocalDelivery {
         }
         let peers = &self.sessions.peers;
         match reply.to().and_then(|sender| peers.apart(sender)) {
-            Some(slot) => peers.send(slot, &Parcel::Bounce(reply), drop),
+            Some(slot) => peers.send(slot, &parcel::Bounce { error: reply }, drop),
             None => self.bounce_here(&reply),
         }
     }

@@ -18,7 +18,7 @@ use quick_cache::sync::Cache;
 use tokio::time::Instant;
 
 use crate::config::ConfigWatch;
-use crate::peers::{Parcel, Peers};
+use crate::peers::{Peers, parcel};
 
 /// A total that leaves no room is believed for so long: what was paid since may not have been in storage yet.
 const FULL_BELIEVED: Duration = Duration::from_secs(5);
@@ -288,7 +288,10 @@ impl AccountFacts {
     /// Drops what is known of an account, because it has changed: also at other homes, whose rooms and services read it.
     pub fn forget(&self, account: &str) {
         self.forget_here(account);
-        let changed = || BareJid::parse(account).ok().map(Parcel::FactsChanged);
+        let changed = || {
+            let account = BareJid::parse(account).ok()?;
+            Some(parcel::FactsChanged { account })
+        };
         self.peers.tell_all(changed);
     }
 

@@ -20,7 +20,7 @@ use crate::account::strangers::Strangers;
 use crate::account::writer::{SERVICE_WEIGHT, Stored, WeakWriter, Writer};
 use crate::config::ConfigWatch;
 use crate::destination::Destination;
-use crate::peers::{Parcel, Peers, Receipt, Reply, Stay};
+use crate::peers::{Peers, Receipt, Stay, parcel};
 use crate::sessions::SessionHandle;
 use crate::sessions::answers::Answers;
 use crate::sessions::elsewhere::{Elsewhere, Outbound};
@@ -200,7 +200,10 @@ impl Outside {
         match self.enter(&outbound.stanza) {
             Ok(_stay) => way.send(outbound),
             Err(slot) => {
-                let parcel = Parcel::Outward(outbound.stanza, false);
+                let parcel = parcel::Outward {
+                    stanza: outbound.stanza,
+                    is_kept: false,
+                };
                 self.peers.send(slot, &parcel, drop);
                 Ok(())
             }
@@ -257,8 +260,11 @@ impl Outside {
                 None => false,
             },
             Err(slot) => {
-                let answer = self.peers.ask(slot, &Parcel::Outward(stanza, true));
-                matches!(answer.get().await, Reply::Done)
+                let parcel = parcel::Outward {
+                    stanza,
+                    is_kept: true,
+                };
+                self.peers.ask(slot, &parcel).get().await.is_some()
             }
         };
         let not_stored = StanzaError::new(StanzaCondition::ResourceConstraint);
@@ -357,7 +363,9 @@ impl Elsewhere for Outside {
         Box::pin(async move {
             let slot = self.peers.slot_of_domain(domain);
             if !self.peers.serves(slot) {
-                let asked = Parcel::HalfEmpty(domain.to_owned());
+                let asked = parcel::HalfEmpty {
+                    domain: domain.to_owned(),
+                };
                 self.peers.ask(slot, &asked).get().await;
             } else if let Some(way) = self.way(domain) {
                 way.half_empty(domain).await;

@@ -34,7 +34,7 @@ use crate::config::{Config, ConfigWatch, Feature};
 use crate::destination::Destination;
 use crate::errors::storage_error;
 use crate::metrics::Metrics;
-use crate::peers::Parcel;
+use crate::peers::parcel;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::Component;
@@ -381,7 +381,10 @@ impl Presence {
     /// A client has fallen asleep (XEP-0352), or is away: rooms of other homes cannot see that.
     pub fn asleep(&self, client: &Arc<SessionHandle>) {
         for seat in client.with_seats(|seats| seats.0.clone()) {
-            let asleep = || Parcel::Awake(self.sessions.who(client), seat.address.bare());
+            let asleep = || parcel::Awake {
+                who: self.sessions.who(client),
+                room: seat.address.bare(),
+            };
             self.ask_apart(&seat.address, asleep);
         }
     }

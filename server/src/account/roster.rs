@@ -23,7 +23,7 @@ use super::contacts::{Contacts, state_of};
 use super::subscription::{self, Entry, Inbound, Kept, Outbound, Presence, Request, State};
 
 use crate::errors::storage_error;
-use crate::peers::{Parcel, Peers};
+use crate::peers::{Peers, parcel};
 
 const LOCKS: usize = 256;
 /// Contacts that an account has in the mean, for the bound of the cache.
@@ -467,7 +467,7 @@ impl Rosters {
     /// Other homes read it for last items and for who may read a node.
     fn changed(&self, account: AccountId) {
         self.peers
-            .tell_all(|| Some(Parcel::RosterChanged(account.0)));
+            .tell_all(|| Some(parcel::RosterChanged { account: account.0 }));
     }
 
     /// Drops what is in memory of an account that is gone, or may have changed.

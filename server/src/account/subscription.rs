@@ -3,18 +3,7 @@
 //! Pure: a stanza and the state before it give the state after it and what follows.
 //! The state is the account's own; each side of a subscription keeps its own.
 
-/// The four presence types that manage subscriptions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
-pub enum Request {
-    /// Asks to see the other's presence.
-    Subscribe,
-    /// Lets the other see one's own presence.
-    Subscribed,
-    /// Gives up seeing the other's presence.
-    Unsubscribe,
-    /// Refuses or takes back the other's view of one's own presence.
-    Unsubscribed,
-}
+pub use crate::peers::payload::{Presence, Request};
 
 impl Request {
     /// The value of the presence stanza's `type`.
@@ -155,18 +144,6 @@ pub enum Deliver {
     Available,
     /// Those that have asked for the roster: the other three types (RFC 6121 §3.1.6).
     Interested,
-}
-
-/// What the contact gets to see of the account's presence because of the change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub enum Presence {
-    /// Nothing.
-    Nothing,
-    /// The current presence of each available resource, after the stanza.
-    Current,
-    /// Unavailable from each available resource: before an `unsubscribed` of the
-    /// account, after an `unsubscribe` of the contact.
-    Unavailable,
 }
 
 /// What becomes of the kept request of the contact.

@@ -32,7 +32,7 @@ use crate::component::external::Components;
 use crate::config::{Config, ConfigWatch};
 use crate::lifecycle::Lifecycle;
 use crate::metrics::resident_bytes;
-use crate::peers::Parcel;
+use crate::peers::parcel;
 use crate::s2s::Federation;
 use crate::stream::Kick;
 use crate::tls::TlsContext;
@@ -446,7 +446,7 @@ impl Commands {
         let done = registry.run(wanted).await;
         if changes {
             let peers = &live.accounts.sessions.peers;
-            peers.ask_all(&Parcel::ComponentsChanged).await;
+            peers.ask_all(&parcel::ComponentsChanged {}).await;
         }
         json(done?)
     }

@@ -1,57 +1,16 @@
 //! Other servers as administrators name them and see them.
 
 use eider_xmpp::jid::prepare_domain;
-use serde::{Deserialize, Serialize};
 
 use super::protocol::{Failure, FailureKind};
 use crate::config::Config;
-use crate::peers::{Parcel, Peers, Reply};
+pub use crate::peers::payload::{Done, FederationRequest};
+use crate::peers::{Peers, parcel};
 use crate::s2s::Federation;
 use crate::s2s::operators::PairInfo;
 
-/// What administrators want of streams with other servers.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "wanted", rename_all = "kebab-case")]
-pub enum FederationRequest {
-    /// Lists them; answered with a list of [`PairInfo`].
-    List,
-    /// Walks the way to a domain; answered with a list of [`Step`](crate::s2s::operators::Step).
-    Test {
-        /// Theirs.
-        domain: String,
-        /// Ours; `None`: the first host.
-        from: Option<String>,
-    },
-    /// Tries at once what waits for a domain; answered with [`Count`](super::protocol::Count).
-    Retry {
-        /// Theirs.
-        domain: String,
-    },
-    /// Ends the streams to a domain; answered with [`Count`](super::protocol::Count).
-    Close {
-        /// Theirs.
-        domain: String,
-    },
-}
-
-impl FederationRequest {
-    /// For another member.
-    pub fn parcel(&self) -> Parcel {
-        Parcel::Federation(serde_json::to_string(self).expect("texts"))
-    }
-}
-
-/// What came of a request.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Done {
-    /// What was listed.
-    pub pairs: Vec<PairInfo>,
-    /// What was tried or ended.
-    pub count: usize,
-}
-
-/// A test is walked by the member that is asked for it alone.
-fn here(federation: &Federation, wanted: &FederationRequest) -> Done {
+/// Carries out a request on this member. A test is walked by the member that is asked for it alone.
+pub fn here(federation: &Federation, wanted: &FederationRequest) -> Done {
     let mut done = Done::default();
     match wanted {
         FederationRequest::List => done.pairs = federation.list(),
@@ -60,12 +19,6 @@ fn here(federation: &Federation, wanted: &FederationRequest) -> Done {
         FederationRequest::Test { .. } => {}
     }
     done
-}
-
-/// Answers [`Parcel::Federation`].
-pub fn asked(federation: &Federation, wanted: &str) -> Reply {
-    let done = |wanted| Reply::saying(&here(federation, &wanted));
-    serde_json::from_str(wanted).map_or(Reply::Failed, done)
 }
 
 /// Has every member do it.
@@ -78,8 +31,9 @@ pub async fn everywhere(
     wanted: FederationRequest,
 ) -> Result<Done, Failure> {
     let mut all = here(federation, &wanted);
-    for reply in peers.ask_homes_of_domains(&wanted.parcel()).await {
-        let done: Done = reply.said().ok_or_else(|| {
+    let asked = parcel::Federation { request: wanted };
+    for reply in peers.ask_homes_of_domains(&asked).await {
+        let done = reply.ok_or_else(|| {
             let what = "a member that talks to other servers does not answer";
             Failure::new(FailureKind::Failed, what).hint("eider cluster status")
         })?;

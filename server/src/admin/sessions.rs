@@ -3,53 +3,19 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::UNIX_EPOCH;
 
-use serde::{Deserialize, Serialize};
-
 use crate::clock;
-use crate::peers::Parcel;
+use crate::peers::parcel;
+pub use crate::peers::payload::SessionInfo;
 use crate::sessions::{SessionHandle, Sessions};
-
-/// One session, as shown to administrators.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SessionInfo {
-    /// The full JID.
-    pub jid: String,
-    /// Address and port of the client; `None` while it is away.
-    pub address: Option<String>,
-    /// The listener the client came through, as `5222 starttls`.
-    pub listener: Option<String>,
-    /// Version and cipher suite of TLS, as `TLSv1.3 TLS13_AES_256_GCM_SHA384`.
-    pub tls: Option<String>,
-    /// The SASL mechanism of the login.
-    pub mechanism: String,
-    /// Seconds since the session was bound.
-    pub age_seconds: u64,
-    /// Seconds since anything was read from the client.
-    pub idle_seconds: u64,
-    /// `Some(seconds left)` where the session waits for its client to return (XEP-0198).
-    pub waiting_seconds: Option<u64>,
-    /// The presence last sent: `None` where the session is not available.
-    pub priority: Option<i8>,
-    /// Whether stream management is on.
-    pub stream_management: bool,
-    /// Whether carbons are on.
-    pub carbons: bool,
-    /// Whether the client said that its user looks elsewhere (XEP-0352).
-    pub inactive: bool,
-    /// Bytes waiting to be written or acknowledged.
-    pub queue_bytes: u64,
-    /// Stanzas read from the client.
-    pub stanzas_in: u64,
-    /// Stanzas written to the client.
-    pub stanzas_out: u64,
-}
 
 /// All sessions, or those of one account (bare JID), ordered by JID: of all homes that answer.
 pub async fn list(sessions: &Sessions, account: Option<&str>) -> Vec<SessionInfo> {
     let mut infos = here(sessions, account);
-    let asked = Parcel::Sessions(account.map(str::to_owned));
+    let asked = parcel::Sessions {
+        account: account.map(str::to_owned),
+    };
     for reply in sessions.peers.ask_all(&asked).await {
-        infos.extend(reply.said::<Vec<SessionInfo>>().unwrap_or_default());
+        infos.extend(reply.unwrap_or_default());
     }
     infos.sort_by(|a, b| a.jid.cmp(&b.jid));
     infos

@@ -20,7 +20,7 @@ use crate::account::outside::Outside;
 use crate::ban_lists::{BanLists, Hashes, News, Source, hashes_of, restored, stored};
 use crate::config::{Config, ConfigWatch};
 use crate::metrics::Metrics;
-use crate::peers::{Parcel, Peers};
+use crate::peers::{Peers, parcel};
 use crate::slots::Slot;
 use crate::spec::Component;
 use crate::xep::Routes;
@@ -192,14 +192,13 @@ impl Follower {
     async fn change(&self, list: &Source, news: News) {
         let max = entries_max(&self.config.borrow(), list);
         self.peers.tell_all(|| {
-            let (reader, added, gone) = (list.reader.to_string(), &news.added, &news.gone);
-            Some(Parcel::BanList(
-                reader,
-                list.name(),
-                stored(added),
-                stored(gone),
-                news.is_purged,
-            ))
+            Some(parcel::BanList {
+                reader: list.reader.to_string(),
+                list: list.name(),
+                added: stored(&news.added),
+                gone: stored(&news.gone),
+                is_purged: news.is_purged,
+            })
         });
         let new = self.lists.change(list, news, max);
         self.metrics.ban_list_entries.set(self.lists.len() as i64);

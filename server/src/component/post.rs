@@ -16,7 +16,7 @@ use crate::account::writer::{SERVICE_WEIGHT, Writer};
 use crate::config::ConfigWatch;
 use crate::destination::Destination;
 use crate::errors::storage_error;
-use crate::peers::{Parcel, Peers, Reply, Stay};
+use crate::peers::{Peers, Stay, Verdict, parcel};
 use crate::pipeline::{Ends, Next, Pipeline};
 use crate::sessions::resends::elsewhere::doubt_of;
 use crate::slots::Slot;
@@ -71,16 +71,16 @@ impl Post {
                 _ => None,
             },
             Err(slot) => {
-                let parcel = Parcel::Message {
+                let parcel = parcel::Message {
                     stanza: stanza.rewrite().to(to.clone()).build(),
                     weight: SERVICE_WEIGHT,
                     is_behind: false,
                     doubt,
                 };
                 match self.peers.ask(slot, &parcel).get().await {
-                    Reply::Done => return Ok(()),
-                    Reply::Refused(reply) => reply,
-                    Reply::Failed | Reply::Said(_) => return Err(not_stored()),
+                    Some(Verdict::Accepted) => return Ok(()),
+                    Some(Verdict::Refused(reply)) => reply,
+                    None => return Err(not_stored()),
                 }
             }
         };
@@ -132,7 +132,10 @@ impl Post {
         match self.peers.enter(&own.from) {
             Ok(_stay) => drop(self.commit(own).await),
             Err(slot) => {
-                let parcel = Parcel::Whispered(own.stanza.clone(), kept(&own));
+                let parcel = parcel::Whispered {
+                    stanza: own.stanza.clone(),
+                    kept: kept(&own),
+                };
                 self.peers.ask(slot, &parcel).get().await;
             }
         }

@@ -7,6 +7,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::doors::State;
+use super::protocol::Encode as _;
+use super::reply::Reply;
 use super::{Peer, Peers, Shared, parcel};
 use crate::slots::{NOBODY, Run, Slot, Slots, View};
 use crate::tasks::until;
@@ -48,10 +50,7 @@ impl Peers {
         let mut gates = shared.gates.lock();
         let lost: Vec<_> = dead.iter().flat_map(|run| gates.dead(*run)).collect();
         for (slot, parcel) in first.unwrap_or_default() {
-            let (from, parcel) = (
-                shared.slot_of_author(&parcel),
-                parcel::encode(&parcel).into(),
-            );
+            let (from, parcel) = (shared.slot_of_author(&parcel.route()), parcel.encode());
             gates.hold((from, slot), parcel, true, Box::new(drop));
             shared.doors.of(slot).is_busy.store(true, Ordering::SeqCst);
         }
@@ -61,7 +60,7 @@ impl Peers {
         gates.open_all(&view, &**shared);
         drop(gates);
         for waiter in lost {
-            waiter(parcel::Reply::Failed);
+            waiter(Reply::Failed);
         }
         if let Some(taker) = shared.taker().filter(|_| !heirs.is_empty()) {
             taker.have_heirs(&heirs);
@@ -71,7 +70,7 @@ impl Peers {
             .iter()
             .filter(|slot| before.home(**slot) == shared.own);
         let stayed: Slots = stayed.copied().collect();
-        self.tell_all(|| (!stayed.is_empty()).then_some(parcel::Parcel::Reopened(stayed)));
+        self.tell_all(|| (!stayed.is_empty()).then_some(parcel::Reopened { slots: stayed }));
     }
 
     /// These slots take no new sessions.
@@ -223,7 +222,7 @@ pub(super) async fn sweep(shared: Weak<Shared>) {
             tracing::warn!(parcels, "other homes have not answered in time");
         }
         for waiter in late {
-            waiter(parcel::Reply::Failed);
+            waiter(Reply::Failed);
         }
     }
 }

@@ -10,7 +10,7 @@ use foldhash::fast::RandomState;
 use tokio::time::Instant;
 
 use super::frame::{Address, Frame};
-use super::parcel::Reply;
+use super::reply::Reply;
 use crate::slots::{NOBODY, Run, Slot, View};
 
 /// For so long a parcel waits for its slot to have a home.
@@ -26,7 +26,7 @@ pub type Waiter = Box<dyn FnOnce(Reply) + Send>;
 struct Pending {
     /// `None`: its gate does not wait for it.
     slot: Option<Slot>,
-    /// The slot of its [author](super::Parcel::author).
+    /// The slot of its [author](super::Route::author).
     from: Option<Slot>,
     parcel: Bytes,
     /// Where it is; [`NOBODY`] while it is held.

@@ -13,7 +13,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::Parcel;
+use super::protocol::Route;
 
 type Work = BoxFuture<'static, ()>;
 
@@ -32,8 +32,8 @@ pub struct Lanes {
 impl Lanes {
     /// The lane of a parcel's sender. What has come by a stream has one of its own: it may wait for other members, and no
     /// other lane waits for it.
-    pub fn of(&self, parcel: &Parcel) -> Option<u64> {
-        Some(self.lane(parcel.sender()?, matches!(parcel, Parcel::Arrived(..))))
+    pub fn of(&self, route: &Route<'_>) -> Option<u64> {
+        Some(self.lane(route.sender?, route.is_from_stream))
     }
 
     fn lane(&self, sender: &str, has_arrived: bool) -> u64 {

@@ -1,6 +1,6 @@
 //! The other homes of a cluster: whether a name is served here, and the way to where it is.
 //!
-//! What is for a name elsewhere goes there as a [`Parcel`], by the gate of its slot and the channel to its home. A single server
+//! What is for a name elsewhere goes there as a [`parcel`], by the gate of its slot and the channel to its home. A single server
 //! has no peers, and everything is here.
 
 mod channel;
@@ -10,12 +10,18 @@ mod frame;
 mod gates;
 mod lanes;
 pub mod parcel;
+pub mod payload;
+mod protocol;
 mod receiving;
+mod reply;
 mod talkers;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod wire_tests;
 
 use std::collections::{HashMap, VecDeque};
+use std::marker::PhantomData;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -32,8 +38,9 @@ use tokio_util::sync::CancellationToken;
 
 pub use channel::Pipe;
 pub use doors::Stay;
-pub use parcel::{Parcel, Reply};
-pub use receiving::{Arrival, Push, Receipt, Taker};
+pub use protocol::{Handle, PeerMessage};
+pub use receiving::{Arrival, Push, Receipt, Source, Taker};
+pub use reply::{ReplyKind, Verdict};
 
 use crate::config::ConfigWatch;
 use crate::destination::{Destination, is_served};
@@ -45,7 +52,9 @@ use doors::{Doors, State};
 use frame::Frame;
 use gates::{Gates, Waiter, Ways};
 use lanes::{Held, Lanes};
-use receiving::{Ask, Reading};
+use protocol::{Encode, Route};
+use receiving::{Ask, Reading, Rejections};
+use reply::Reply;
 use talkers::Talkers;
 
 /// Parcels that are not answered yet; more are refused.
@@ -84,8 +93,9 @@ struct Shared {
     peers: RwLock<HashMap<Run, Option<Arc<Peer>>, RandomState>>,
     lanes: Arc<Lanes>,
     talkers: Mutex<Talkers>,
+    rejections: Mutex<Rejections>,
     taker: OnceLock<Weak<dyn Taker>>,
-    /// See [`Arrival::repeated`].
+    /// See [`Source::repeated`].
     repeated: AtomicI64,
     /// See [`Peers::inherited`].
     inherited: Mutex<Option<(Instant, Timestamp)>>,
@@ -101,8 +111,8 @@ impl Shared {
         Some(self.peers.read().get(&run)?.as_ref()?.channel.clone())
     }
 
-    fn slot_of_author(&self, parcel: &Parcel) -> Option<Slot> {
-        parcel.author().map(|name| Slot::of(self.key, name))
+    fn slot_of_author(&self, route: &Route<'_>) -> Option<Slot> {
+        route.author.map(|name| Slot::of(self.key, name))
     }
 
     /// Whether a slot is closed, and still ours.
@@ -128,41 +138,41 @@ impl Ways for Shared {
     }
 }
 
-/// An answer that is to come.
-pub struct Answer {
+/// The reply to a message of type `M`, or `None` if it failed or its outcome is unknown.
+pub type Outcome<M> = Option<<<M as PeerMessage>::Reply as ReplyKind>::Value>;
+
+/// A pending reply of kind `K`.
+pub struct Answer<K = ()> {
     reply: oneshot::Receiver<Reply>,
     /// The slot of who asks is being given away: all its sessions wait meanwhile, and so may the answer.
     holds_move_up: bool,
+    kind: PhantomData<fn() -> K>,
 }
 
-impl Answer {
-    fn new() -> (Waiter, Answer) {
-        let (told, reply) = oneshot::channel();
-        let answer = Answer {
-            reply,
-            holds_move_up: false,
-        };
-        (Box::new(|reply| drop(told.send(reply))), answer)
+impl<K: ReplyKind> Answer<K> {
+    /// Waits for the reply. `None` if the message failed or its outcome is unknown.
+    pub async fn get(self) -> Option<K::Value> {
+        K::decode(self.reply.await.ok()?)
     }
+}
 
-    /// Waits for it.
-    pub async fn get(self) -> Reply {
-        self.reply.await.unwrap_or(Reply::Failed)
-    }
+fn reply_channel() -> (Waiter, oneshot::Receiver<Reply>) {
+    let (sender, receiver) = oneshot::channel();
+    (Box::new(|reply| drop(sender.send(reply))), receiver)
 }
 
 /// Waits until parcels are handled, so that what follows them elsewhere comes after them as on a single server. But not for a
 /// home that is away, nor in a slot that goes: they arrive all the same.
-pub async fn handled(answers: impl IntoIterator<Item = Answer>) {
+pub async fn handled<K>(answers: impl IntoIterator<Item = Answer<K>>) {
     let mut answers = answers
         .into_iter()
         .filter(|one| !one.holds_move_up)
         .peekable();
     if answers.peek().is_some() {
-        let answers: Vec<Answer> = answers.collect();
+        let replies: Vec<_> = answers.map(|answer| answer.reply).collect();
         let all = async {
-            for answer in answers {
-                answer.get().await;
+            for reply in replies {
+                let _ = reply.await;
             }
         };
         let _ = timeout(COURTESY, all).await;
@@ -222,6 +232,7 @@ impl Peers {
             peers: RwLock::default(),
             lanes: Arc::default(),
             talkers: Mutex::new(Talkers::new(Instant::now())),
+            rejections: Mutex::default(),
             taker: OnceLock::new(),
             repeated: AtomicI64::new(0),
             inherited: Mutex::default(),
@@ -322,7 +333,7 @@ impl Peers {
         self.enter(to).err()
     }
 
-    /// Gives a message that a stream here has brought its turn among those of its sender that come as [`Parcel::Arrived`].
+    /// Gives a message that a stream here has brought its turn among those of its sender that come as [`parcel::Arrived`].
     pub async fn lane_of_arrivals(&self, from: &Jid) -> Option<Held> {
         self.0.as_ref()?.lanes.hold(from.bare_str()).await
     }
@@ -362,34 +373,54 @@ impl Peers {
 
     /// Sends a parcel to the home of a slot, behind all that were sent there before. `then` is told what became of it, in the
     /// order of the answers, and must not wait.
-    pub fn send(&self, slot: Slot, parcel: &Parcel, then: impl FnOnce(Reply) + Send + 'static) {
+    pub fn send<M: PeerMessage + 'static>(
+        &self,
+        slot: Slot,
+        parcel: &M,
+        then: impl FnOnce(Outcome<M>) + Send + 'static,
+    ) {
+        let then = move |reply| then(M::Reply::decode(reply));
+        self.send_raw(slot, parcel, Box::new(then));
+    }
+
+    fn send_raw(&self, slot: Slot, parcel: &dyn Encode, then: Waiter) {
         let Some(shared) = &self.0 else {
             return then(Reply::Failed);
         };
-        for name in [parcel.sender(), parcel.addressee()].into_iter().flatten() {
+        let route = parcel.route();
+        for name in [route.sender, route.addressee].into_iter().flatten() {
             shared.talkers.lock().count(name);
         }
-        let (from, parcel) = (shared.slot_of_author(parcel), parcel::encode(parcel).into());
+        let (from, parcel) = (shared.slot_of_author(&route), parcel.encode());
         let mut gates = shared.gates.lock();
         if gates.bytes > PENDING_BYTES {
             drop(gates);
             shared.metrics.refused("between_homes");
             return then(Reply::Failed);
         }
-        gates.hold((from, slot), parcel, false, Box::new(then));
+        gates.hold((from, slot), parcel, false, then);
         gates.open(slot, &shared.view.borrow(), &**shared);
     }
 
     /// The same for who may wait.
-    pub fn ask(&self, slot: Slot, parcel: &Parcel) -> Answer {
-        let (waiter, mut answer) = Answer::new();
-        if let Some(shared) = &self.0 {
-            let own = shared.slot_of_author(parcel);
-            // Who sends many waits all the same: nothing else slows it down.
-            answer.holds_move_up = own.is_some_and(|own| shared.is_going(own)) && !self.is_busy();
+    pub fn ask<M: PeerMessage>(&self, slot: Slot, parcel: &M) -> Answer<M::Reply> {
+        let (reply, holds_move_up) = self.ask_raw(slot, parcel);
+        Answer {
+            reply,
+            holds_move_up,
+            kind: PhantomData,
         }
-        self.send(slot, parcel, waiter);
-        answer
+    }
+
+    fn ask_raw(&self, slot: Slot, parcel: &dyn Encode) -> (oneshot::Receiver<Reply>, bool) {
+        let (waiter, reply) = reply_channel();
+        let holds_move_up = self.0.as_ref().is_some_and(|shared| {
+            let own = shared.slot_of_author(&parcel.route());
+            // Who sends many waits all the same: nothing else slows it down.
+            own.is_some_and(|own| shared.is_going(own)) && !self.is_busy()
+        });
+        self.send_raw(slot, parcel, waiter);
+        (reply, holds_move_up)
     }
 
     /// Parcels a second that this run has sent lately, by their busiest senders and addressees. A name may come twice.
@@ -409,32 +440,36 @@ impl Peers {
     }
 
     /// Tells a run, if it lives.
-    pub fn tell_run(&self, run: Run, parcel: &Parcel) {
+    pub fn tell_run(&self, run: Run, parcel: &dyn Encode) {
         if let Some(channel) = self.channel(run) {
-            channel.send(&Frame::Tell(0, parcel::encode(parcel).into()));
+            channel.send(&Frame::Tell(0, parcel.encode()));
         }
     }
 
     /// The same for who waits for an answer.
-    pub fn ask_run(&self, run: Run, parcel: &Parcel) -> Answer {
-        let (waiter, answer) = Answer::new();
+    fn ask_run(&self, run: Run, parcel: &dyn Encode) -> oneshot::Receiver<Reply> {
+        let (waiter, answer) = reply_channel();
         if let Some((shared, channel)) = self.0.as_ref().zip(self.channel(run)) {
             let number = shared.gates.lock().expect(run, waiter);
-            channel.send(&Frame::Tell(number, parcel::encode(parcel).into()));
+            channel.send(&Frame::Tell(number, parcel.encode()));
         }
         answer
     }
 
     /// The same for who waits a moment at most: after that the run is not prompt until it has answered anything. False
     /// where it has refused.
-    pub fn ask_promptly(&self, run: Run, parcel: &Parcel) -> impl Future<Output = bool> + use<> {
+    pub fn ask_promptly(
+        &self,
+        run: Run,
+        parcel: &dyn PeerMessage<Reply = ()>,
+    ) -> impl Future<Output = bool> + use<> {
         let (answer, channel) = (self.ask_run(run, parcel), self.channel(run));
         async move {
-            let reply = timeout(COURTESY, answer.get()).await;
+            let reply = timeout(COURTESY, answer).await;
             if let Some(channel) = channel.filter(|_| reply.is_err()) {
                 channel.is_slow.store(true, Ordering::Relaxed);
             }
-            matches!(reply, Ok(Reply::Done) | Err(_))
+            matches!(reply, Ok(Ok(Reply::Done)) | Err(_))
         }
     }
 
@@ -471,7 +506,7 @@ impl Peers {
     }
 
     /// Tells all other runs.
-    pub fn tell_all(&self, parcel: impl FnOnce() -> Option<Parcel>) {
+    pub fn tell_all<M: PeerMessage>(&self, parcel: impl FnOnce() -> Option<M>) {
         let others = self.others();
         if let Some(parcel) = (!others.is_empty()).then(parcel).flatten() {
             for run in others {
@@ -481,7 +516,7 @@ impl Peers {
     }
 
     /// Tells all runs, this one too; whether all have taken it at once.
-    pub async fn give_all(&self, parcel: &Parcel) -> bool {
+    pub async fn give_all(&self, parcel: &dyn PeerMessage<Reply = ()>) -> bool {
         let mut runs = self.others();
         runs.extend(self.0.as_ref().map(|shared| shared.own));
         let replies = self.ask_each(runs, parcel, COURTESY).await;
@@ -489,25 +524,33 @@ impl Peers {
     }
 
     /// What all other runs answer.
-    pub async fn ask_all(&self, parcel: &Parcel) -> Vec<Reply> {
-        self.ask_each(self.others(), parcel, ALL_PATIENCE).await
+    pub async fn ask_all<M: PeerMessage>(&self, parcel: &M) -> Vec<Outcome<M>> {
+        let replies = self.ask_each(self.others(), parcel, ALL_PATIENCE).await;
+        replies.into_iter().map(M::Reply::decode).collect()
     }
 
     /// The same of those that can be homes of other servers.
-    pub async fn ask_homes_of_domains(&self, parcel: &Parcel) -> Vec<Reply> {
+    pub async fn ask_homes_of_domains<M: PeerMessage>(&self, parcel: &M) -> Vec<Outcome<M>> {
         let mut runs = self.others();
         runs.retain(|run| {
             self.views()
                 .is_some_and(|view| view.borrow().knows_domains(*run))
         });
-        self.ask_each(runs, parcel, ALL_PATIENCE).await
+        let replies = self.ask_each(runs, parcel, ALL_PATIENCE).await;
+        replies.into_iter().map(M::Reply::decode).collect()
     }
 
     /// Who does not answer in time has failed.
-    async fn ask_each(&self, runs: Vec<Run>, parcel: &Parcel, patience: Duration) -> Vec<Reply> {
-        let ask = |run| timeout(patience, self.ask_run(run, parcel).get());
+    async fn ask_each(
+        &self,
+        runs: Vec<Run>,
+        parcel: &dyn Encode,
+        patience: Duration,
+    ) -> Vec<Reply> {
+        let ask = |run| timeout(patience, self.ask_run(run, parcel));
         let replies = join_all(runs.into_iter().map(ask)).await.into_iter();
-        replies.map(|one| one.unwrap_or(Reply::Failed)).collect()
+        let received = replies.map(|one| one.ok().and_then(Result::ok));
+        received.map(|one| one.unwrap_or(Reply::Failed)).collect()
     }
 
     /// The way to the mailboxes of a run that lives.

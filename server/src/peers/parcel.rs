@@ -1,6 +1,7 @@
-//! What homes send each other, and what they answer.
+//! The messages that members send each other: number, fields, reply and route of each.
 //!
-//! Members of neighbouring versions read each other: a new kind goes to the end of its list, and none is ever changed.
+//! Members of neighbouring versions talk to each other during a rolling upgrade, so the number, the fields and the reply of a
+//! released message never change, and a number is never reused. `CLUSTER.md` describes how to add a message.
 
 use std::net::IpAddr;
 
@@ -9,6 +10,9 @@ use eider_xmpp::stanza::Stanza;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::payload;
+use super::protocol::{self, Route};
+use super::reply::{Json, Verdict};
 use crate::slots::{Slot, Slots};
 
 /// A session, as other homes know it: there it is a guest.
@@ -84,179 +88,182 @@ pub struct Moving {
     pub state: String,
 }
 
-/// See the module's documentation. Those for a name go to its home, the others to one run or to all.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub enum Parcel {
-    /// A message that has passed its sender's stages. `is_behind`: it must not pass those that wait for their commit.
-    Message {
+protocol::messages! {
+    /// A message stanza that has passed its sender's stages.
+    0 => Message {
         stanza: Stanza,
+        /// The weight of the sender's traffic class.
         weight: u32,
+        /// It must not overtake messages that wait for their commit.
         is_behind: bool,
         doubt: Option<Doubt>,
-    },
-    /// The same for a room.
-    RoomMessage(Who, Stanza, Kept, Option<Doubt>),
-    /// A room has passed a private message on: its sender's account keeps it.
-    Whispered(Stanza, Kept),
-    /// Any other stanza of a session that is answered where its addressee is.
-    Stanza(Who, Stanza),
-    /// An error for a client: nobody took what it sent.
-    Bounce(Stanza),
+    } -> Verdict, route: |m| Route::by(m.stanza.from()).to(m.stanza.to());
+
+    /// A message stanza for a room that has passed its sender's stages.
+    1 => RoomMessage { who: Who, stanza: Stanza, kept: Kept, doubt: Option<Doubt> } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str()).to(m.stanza.to());
+
+    /// A room has passed a private message on, and its sender's account stores it.
+    2 => Whispered { stanza: Stanza, kept: Kept } -> (), route: |m| Route::by(m.stanza.from());
+
+    /// Any other stanza of a session that is handled at the home of its addressee.
+    3 => SessionStanza { who: Who, stanza: Stanza } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str()).to(m.stanza.to());
+
+    /// An error for a client whose stanza could not be delivered.
+    4 => Bounce { error: Stanza } -> (), route: |m| Route::by(m.error.from()).without_author();
+
     /// A presence for the available clients of a contact.
-    Presence(BareJid, Stanza),
-    /// A presence with this address.
-    Directed(Jid, Stanza),
-    /// A session is to be shown the presence of a contact; the number says what goes before.
-    Show(Who, BareJid, u8),
-    /// A stanza that manages a subscription.
-    Subscription(Stanza),
-    /// `to` is shown the presence of `from`, or that there is none; `is_news`: because a subscription has changed.
-    Shown {
+    5 => Presence { to: BareJid, stanza: Stanza } -> (),
+        route: |m| Route { addressee: Some(m.to.as_str()), ..Route::by(m.stanza.from()) };
+
+    /// A directed presence.
+    6 => Directed { to: Jid, stanza: Stanza } -> (),
+        route: |m| Route::by(m.stanza.from()).to(Some(&m.to));
+
+    /// Shows the presence of a contact to a session.
+    7 => Show {
+        viewer: Who,
+        contact: BareJid,
+        /// Whether an unavailable presence is sent first: 0 never, 1 if the contact is offline, 2 always.
+        before: u8,
+    } -> (), route: |m| Route { author: Some(m.viewer.full.bare_str()), ..Route::default() };
+
+    /// A stanza that manages a subscription. The reply is `None` if the recipient ignores it.
+    8 => Subscription { stanza: Stanza } -> Json<Option<payload::Follows>>,
+        route: |m| Route::by(m.stanza.from()).to(m.stanza.to());
+
+    /// Shows the presence of one account to another.
+    9 => Shown {
         from: BareJid,
         to: BareJid,
+        /// Its clients are shown as unavailable.
         gone: bool,
+        /// A subscription has changed.
         is_news: bool,
-    },
-    /// Which clients of an account are available, and which of them want to hear of this pubsub node.
-    Resources(BareJid, String),
-    /// A notice of a pubsub node, for who is there now. `true`: the node is an account's.
-    Notice(Jid, Stanza, bool),
-    /// The clients of the first account see more of the second: they get its last items.
-    LastItems(BareJid, BareJid),
-    /// A session is inside a room by this address and has heard it up to this position; one of the two has a new home.
-    Back(Who, Jid, i64),
-    /// A session has fallen asleep, or wants to hear all of a room again.
-    Awake(Who, BareJid),
-    /// What an administrator does to a room, as JSON.
-    RoomOrder(BareJid, String),
-    /// What is done to an account, as JSON.
-    Change(BareJid, String),
-    /// An administrator ends sessions.
-    Kick(Jid),
-    /// A stanza of another server or a component.
-    Arrived(Stanza, Option<Doubt>),
-    /// A stanza for one; `true`: it is kept until that has it.
-    Outward(Stanza, bool),
-    /// An error for an account whose message another server never got.
-    Returned(Stanza),
-    /// An answer that somebody may wait for.
-    Answer(Stanza),
+    } -> ();
+
+    /// Lists the available clients of an account, and whether each wants notifications from a pubsub node.
+    10 => Resources { account: BareJid, node: String } -> Json<Vec<(Jid, bool)>>;
+
+    /// A pubsub notification for the clients that are online now.
+    11 => Notice {
+        to: Jid,
+        stanza: Stanza,
+        /// The node belongs to an account, not to a pubsub service.
+        is_pep: bool,
+    } -> (), route: |m| Route::by(m.stanza.from()).to(Some(&m.to));
+
+    /// The viewer may now see more of an account, so its clients get that account's last items.
+    12 => LastItems { viewer: BareJid, account: BareJid } -> ();
+
+    /// A session or its room has a new home. The session is the occupant `address`, and has received the room's archive up
+    /// to `position`.
+    13 => Back { who: Who, address: Jid, position: i64 } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str());
+
+    /// A session has become inactive, or wants all traffic of a room again.
+    14 => Awake { who: Who, room: BareJid } -> (), route: |m| Route::by_name(m.who.full.bare_str());
+
+    /// An administrator changes or destroys a room.
+    15 => RoomOrder { room: BareJid, #[serde(with = "payload::json")] order: payload::Order } -> ();
+
+    /// Creates, changes or removes an account. The reply is the number of sessions that were closed.
+    16 => Change { account: BareJid, #[serde(with = "payload::json")] change: payload::Change }
+        -> Json<Result<usize, payload::Told>>;
+
+    /// An administrator closes one session, or all of an account. The reply is their number.
+    17 => Kick { jid: Jid } -> Json<usize>;
+
+    /// A stanza from a remote server or a component.
+    18 => Arrived { stanza: Stanza, doubt: Option<Doubt> } -> (), route: |m| Route {
+        is_from_stream: true,
+        ..Route::by(m.stanza.from()).to(m.stanza.to()).without_author()
+    };
+
+    /// A stanza for a remote server or a component.
+    19 => Outward {
+        stanza: Stanza,
+        /// It is stored in the outbox until it is delivered.
+        is_kept: bool,
+    } -> (), route: |m| Route::by(m.stanza.from()).to(m.stanza.to());
+
+    /// An error for an account whose message never reached a remote server. The reply is whether the account exists, or
+    /// `None` if the database failed.
+    20 => Returned { error: Stanza } -> Json<Option<bool>>,
+        route: |m| Route::by(m.error.from()).without_author();
+
+    /// An IQ response to a host or a service, which any member may be waiting for.
+    21 => Answer { stanza: Stanza } -> ();
+
     /// Presence may have been lost on the way to this domain.
-    Gap(String),
-    /// This domain has begun a stream.
-    Met(String),
-    /// A presence of the first did not get to the second.
-    NotTold(Jid, Jid),
-    /// An account's facts have changed.
-    FactsChanged(BareJid),
-    /// An account's roster has.
-    RosterChanged(i64),
-    /// An account is no more.
-    AccountGone(BareJid),
-    /// The components that were added by command are others.
-    ComponentsChanged,
-    /// A ban list, by its reader and name, has gained and lost entries; `true`: and all that it had before.
-    BanList(String, String, Vec<u8>, Vec<u8>, bool),
-    /// Asks for the sessions of a run, or those of one account, as administrators see them.
-    Sessions(Option<String>),
-    /// A room has let a session in by this address, when its archive ended there.
-    Seated(u64, Jid, i64),
-    /// The session of a guest has no room, or has some again.
-    Full(BareJid, u64, bool),
-    /// The session of a guest is not at this run any more.
-    Gone(BareJid, u64),
-    /// For the mirror of a session.
-    Mirror(MirrorNews),
-    /// The session needs this mirror no more.
-    Unmirror(u64),
-    /// These slots were closed, and stay where they were.
-    Reopened(Slots),
-    /// What a room has told this client of another server or a component did not get there.
-    Missed(BareJid, Jid),
-    /// Answered once the way to this domain is half empty.
-    HalfEmpty(String),
-    /// For whoever gets its slot.
-    Anonymous(Moving),
-    /// What an administrator wants of a run's streams with other servers, as JSON.
-    Federation(String),
-    /// Asks who has made the run's traffic to other homes.
-    Talkers,
-}
+    22 => Gap { domain: String } -> ();
 
-impl Parcel {
-    /// Whose parcels this one must not pass.
-    pub fn sender(&self) -> Option<&str> {
-        match self {
-            Parcel::Message { stanza, .. }
-            | Parcel::Whispered(stanza, _)
-            | Parcel::Bounce(stanza)
-            | Parcel::Presence(_, stanza)
-            | Parcel::Directed(_, stanza)
-            | Parcel::Subscription(stanza)
-            | Parcel::Notice(_, stanza, _)
-            | Parcel::Arrived(stanza, _)
-            | Parcel::Outward(stanza, _)
-            | Parcel::Returned(stanza) => stanza.from().map(Jid::bare_str),
-            Parcel::RoomMessage(who, ..)
-            | Parcel::Stanza(who, _)
-            | Parcel::Back(who, ..)
-            | Parcel::Awake(who, _) => Some(who.full.bare_str()),
-            Parcel::BanList(reader, ..) => Some(reader),
-            _ => None,
-        }
-    }
+    /// This domain has opened a stream.
+    23 => Met { domain: String } -> ();
 
-    /// The account or room whose home sends it, where a later home of that must not come first.
-    pub fn author(&self) -> Option<&str> {
-        match self {
-            Parcel::Arrived(..) | Parcel::Bounce(_) | Parcel::Returned(_) => None,
-            Parcel::Show(who, ..) => Some(who.full.bare_str()),
-            _ => self.sender().filter(|name| name.contains('@')),
-        }
-    }
+    /// A presence was not delivered.
+    24 => NotTold { from: Jid, to: Jid } -> ();
 
-    /// Whom the stanza in it is for.
-    pub fn addressee(&self) -> Option<&str> {
-        match self {
-            Parcel::Message { stanza, .. }
-            | Parcel::RoomMessage(_, stanza, ..)
-            | Parcel::Stanza(_, stanza)
-            | Parcel::Subscription(stanza)
-            | Parcel::Arrived(stanza, _)
-            | Parcel::Outward(stanza, _) => stanza.to().map(Jid::bare_str),
-            Parcel::Directed(to, _) | Parcel::Notice(to, ..) => Some(to.bare_str()),
-            Parcel::Presence(to, _) => Some(to.as_str()),
-            _ => None,
-        }
-    }
-}
+    /// The cached facts of an account are out of date.
+    25 => FactsChanged { account: BareJid } -> ();
 
-/// What became of a parcel.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub enum Reply {
-    /// It is handled.
-    Done,
-    /// It is not, or nobody knows.
-    Failed,
-    /// Nobody takes it; with what its sender is told.
-    Refused(Option<Stanza>),
-    /// What was asked for, as JSON.
-    Said(String),
-}
+    /// The cached roster of an account is out of date.
+    26 => RosterChanged { account: i64 } -> ();
 
-impl Reply {
-    /// With this in it.
-    pub fn saying(what: &impl Serialize) -> Reply {
-        serde_json::to_string(what).map_or(Reply::Failed, Reply::Said)
-    }
+    /// An account was removed.
+    27 => AccountGone { account: BareJid } -> ();
 
-    /// What is in it.
-    pub fn said<T: DeserializeOwned>(&self) -> Option<T> {
-        match self {
-            Reply::Said(json) => serde_json::from_str(json).ok(),
-            Reply::Done | Reply::Failed | Reply::Refused(_) => None,
-        }
-    }
+    /// A command has added or removed components.
+    28 => ComponentsChanged {} -> ();
+
+    /// A ban list has gained and lost entries.
+    29 => BanList {
+        /// The address that subscribes to the list.
+        reader: String,
+        list: String,
+        added: Vec<u8>,
+        gone: Vec<u8>,
+        /// All earlier entries are removed.
+        is_purged: bool,
+    } -> (), route: |m| Route::by_name(&m.reader);
+
+    /// Lists the sessions of a run, or those of one account.
+    30 => Sessions { account: Option<String> } -> Json<Vec<payload::SessionInfo>>;
+
+    /// A room has admitted the session `key` as the occupant `address`, when its archive ended at `position`.
+    31 => Seated { key: u64, address: Jid, position: i64 } -> ();
+
+    /// The mailbox of a guest's session is full, or has room again.
+    32 => Full { account: BareJid, key: u64, is_full: bool } -> ();
+
+    /// The session of a guest is no longer at this run.
+    33 => Gone { account: BareJid, key: u64 } -> ();
+
+    /// Updates the mirror of a session.
+    34 => Mirror { news: MirrorNews } -> ();
+
+    /// The session no longer needs this mirror.
+    35 => Unmirror { key: u64 } -> ();
+
+    /// These slots were closed for a move, and stay where they were.
+    36 => Reopened { slots: Slots } -> ();
+
+    /// A stanza from a room did not reach an occupant on a remote server or a component.
+    37 => Missed { room: BareJid, visitor: Jid } -> ();
+
+    /// Answered once the queue to this domain is half empty.
+    38 => HalfEmpty { domain: String } -> ();
+
+    /// An anonymous session, for whichever run gets its slot.
+    39 => Anonymous { session: Moving } -> ();
+
+    /// An administrator lists, retries or closes a run's streams with remote servers.
+    40 => Federation { #[serde(with = "payload::json")] request: payload::FederationRequest }
+        -> Json<payload::Done>;
+
+    /// Lists the names that cause most of a run's traffic to other members, with their messages per second.
+    41 => Talkers {} -> Json<Vec<(String, f64)>>;
 }
 
 /// As it travels.

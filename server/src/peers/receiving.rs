@@ -1,22 +1,30 @@
 //! What comes by a channel. Its reader waits for nothing, so that answers always get through.
 
 use std::collections::VecDeque;
+use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
 use eider_storage::Timestamp;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::channel::{Channel, Incoming, Pipe};
 use super::doors::Stay;
 use super::frame::{Address, Frame};
-use super::parcel::{self, Parcel, Reply};
+use super::parcel::{self, Message, Outward, Parcel};
+use super::protocol::DecodeError;
+use super::reply::{Reply, ReplyKind, Verdict};
 use super::{Peer, Peers, Shared};
 use crate::destination::is_served;
 use crate::slots::{Run, Slot, Slots};
+
+/// Messages that cannot be decoded are logged at most once in this interval.
+pub(super) const REJECTION_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Takes what other homes send.
 pub trait Taker: Send + Sync {
@@ -29,7 +37,7 @@ pub trait Taker: Send + Sync {
 
     /// These slots get another home, and these runs are dead. What the new homes have to know before anything else. Must not
     /// wait.
-    fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, Parcel)>;
+    fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, parcel::Back)>;
 
     /// These slots have another heir by now. Must not wait.
     fn have_heirs(&self, slots: &Slots);
@@ -44,30 +52,36 @@ pub struct Push {
 
 /// A parcel that has come.
 pub struct Arrival {
-    /// From where.
-    pub run: Run,
+    pub source: Source,
     pub parcel: Parcel,
-    /// Where it went to a home before that has died: it was sent after this time.
-    pub repeated: Option<Timestamp>,
-    pub receipt: Receipt,
+    pub receipt: RawReceipt,
 }
 
-/// The answer that a parcel is owed. Dropped without one, it says that the parcel has failed.
-pub struct Receipt {
+/// Where a parcel comes from.
+#[derive(Clone, Copy)]
+pub struct Source {
+    /// The run that sent it.
+    pub run: Run,
+    /// Where it went to a home before that has died: it was sent after this time.
+    pub repeated: Option<Timestamp>,
+}
+
+/// The untyped part of a [`Receipt`]. Dropping it without a reply sends [`Reply::Failed`].
+pub struct RawReceipt {
     channel: Arc<Channel>,
     /// 0 once nobody waits.
     owed: Mutex<(u64, Stay)>,
 }
 
-impl std::fmt::Debug for Receipt {
+impl std::fmt::Debug for RawReceipt {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Receipt({})", self.owed.lock().0)
     }
 }
 
-impl Receipt {
+impl RawReceipt {
     /// Answers; only the first counts.
-    pub fn answer(&self, reply: &Reply) {
+    pub(super) fn answer(&self, reply: &Reply) {
         let number = std::mem::take(&mut self.owed.lock().0);
         if number != 0 {
             let reply = parcel::encode(reply).into();
@@ -75,8 +89,7 @@ impl Receipt {
         }
     }
 
-    /// The answer may take long, or wait for other members: no gate waits for it. The slot stays here while the result lives.
-    pub fn begun(&self) -> Stay {
+    fn begun(&self) -> Stay {
         let mut owed = self.owed.lock();
         if owed.0 != 0 {
             self.channel.send(&Frame::Begun(owed.0));
@@ -85,9 +98,71 @@ impl Receipt {
     }
 }
 
-impl Drop for Receipt {
+impl Drop for RawReceipt {
     fn drop(&mut self) {
         self.answer(&Reply::Failed);
+    }
+}
+
+/// The reply that a handler owes, of the kind that its message declares. Dropping it without a reply reports a failure.
+#[derive(Debug)]
+pub struct Receipt<K = ()>(RawReceipt, PhantomData<fn(K)>);
+
+impl<K: ReplyKind> Receipt<K> {
+    pub(super) fn new(raw: RawReceipt) -> Receipt<K> {
+        Receipt(raw, PhantomData)
+    }
+
+    /// Sends the reply. Only the first call has an effect.
+    pub fn answer(&self, value: K::Value) {
+        self.0.answer(&K::encode(value));
+    }
+
+    /// The answer may take long, or wait for other members: no gate waits for it. The slot stays here while the result lives.
+    pub fn begun(&self) -> Stay {
+        self.0.begun()
+    }
+}
+
+impl Receipt {
+    /// Acknowledges the message.
+    pub fn done(&self) {
+        self.0.answer(&Reply::Done);
+    }
+}
+
+impl Receipt<Verdict> {
+    /// For a stanza that can no longer be refused: [`Receipt::done`] on the result replies [`Verdict::Accepted`].
+    pub fn accepting(self) -> Receipt {
+        Receipt::new(self.0)
+    }
+}
+
+/// Limits the log to one line per interval about messages that cannot be decoded.
+#[derive(Default)]
+pub(super) struct Rejections {
+    logged: Option<Instant>,
+    /// Rejections since the last line.
+    suppressed: u64,
+}
+
+impl Rejections {
+    fn log(&mut self, run: Run, error: &DecodeError) {
+        if self
+            .logged
+            .is_some_and(|at| at.elapsed() < REJECTION_LOG_INTERVAL)
+        {
+            self.suppressed += 1;
+            return;
+        }
+        self.logged = Some(Instant::now());
+        let suppressed = std::mem::take(&mut self.suppressed);
+        tracing::warn!(
+            run,
+            %error,
+            suppressed,
+            "rejected a message from another member; if that member runs a newer version, upgrade this one"
+        );
     }
 }
 
@@ -233,7 +308,8 @@ impl Shared {
         if named != Slot::KEEPER || self.view.borrow().knows_domains(run) {
             return None;
         }
-        let (Parcel::Message { stanza, .. } | Parcel::Outward(stanza, _)) = parcel::decode(parcel)?
+        let (Parcel::Message(Message { stanza, .. }) | Parcel::Outward(Outward { stanza, .. })) =
+            Parcel::decode(parcel).ok()?
         else {
             return None;
         };
@@ -251,18 +327,21 @@ impl Shared {
         parcel: &[u8],
         is_repeated: bool,
     ) {
-        let receipt = Receipt {
+        let receipt = RawReceipt {
             channel: channel.clone(),
             owed: Mutex::new(owed),
         };
-        let (Some(taker), Some(parcel)) = (self.taker(), parcel::decode::<Parcel>(parcel)) else {
-            return;
+        // An early return drops the receipt, which replies with a failure that every version understands.
+        let Some(taker) = self.taker() else { return };
+        let parcel = match Parcel::decode(parcel) {
+            Ok(parcel) => parcel,
+            Err(error) => return self.rejections.lock().log(run, &error),
         };
-        let lane = self.lanes.of(&parcel);
+        let lane = self.lanes.of(&parcel.message().route());
+        let repeated = is_repeated.then(|| Timestamp(self.repeated.load(Ordering::Relaxed)));
         let arrival = Arrival {
-            run,
+            source: Source { run, repeated },
             parcel,
-            repeated: is_repeated.then(|| Timestamp(self.repeated.load(Ordering::Relaxed))),
             receipt,
         };
         self.lanes.run(lane, taker.take(arrival));

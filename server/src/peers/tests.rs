@@ -15,7 +15,9 @@ use tokio::io::duplex;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
+use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 
+use super::parcel::Parcel;
 use super::*;
 use crate::slots::{NOBODY, Slots, mixed};
 
@@ -191,12 +193,11 @@ impl Home {
                     self.run,
                     slot.index()
                 );
-                let parcel = Parcel::Bounce(Stanza::parse_stored(text.into()).expect("a stanza"));
+                let error = Stanza::parse_stored(text.into()).expect("a stanza");
                 *self.waiting.lock() += 1;
                 let home = self.clone();
-                let then =
-                    move |reply| *home.waiting.lock() -= u32::from(matches!(reply, Reply::Done));
-                self.peers.send(slot, &parcel, then);
+                let then = move |reply| *home.waiting.lock() -= u32::from(reply == Some(()));
+                self.peers.send(slot, &parcel::Bounce { error }, then);
             }
             self.world.pause(30).await;
         }
@@ -220,7 +221,7 @@ impl Home {
 impl Taker for Home {
     fn take(self: Arc<Self>, arrival: Arrival) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let Parcel::Bounce(stanza) = &arrival.parcel else {
+            let Parcel::Bounce(parcel::Bounce { error: stanza }) = &arrival.parcel else {
                 return;
             };
             if self.world.below(8) == 0 {
@@ -231,14 +232,15 @@ impl Taker for Home {
             let (slot, number) = id.split_once(' ').expect("two numbers");
             let slot = slot.parse().ok().and_then(Slot::numbered).expect("a slot");
             let number = number.parse().expect("a number");
-            self.note((arrival.run, slot), number, arrival.repeated.is_some());
+            let Source { run, repeated } = arrival.source;
+            self.note((run, slot), number, repeated.is_some());
             arrival.receipt.answer(&Reply::Done);
         })
     }
 
     fn pushed(&self, _: Run, _: u64, _: &Push) {}
 
-    fn moved(&self, _: &Slots, _: &[Run]) -> Vec<(Slot, Parcel)> {
+    fn moved(&self, _: &Slots, _: &[Run]) -> Vec<(Slot, parcel::Back)> {
         Vec::new()
     }
 
@@ -310,6 +312,10 @@ async fn two_homes() -> (Arc<World>, [(Peers, Slot); 2]) {
     (world, homes)
 }
 
+fn subscription(stanza: Stanza) -> parcel::Subscription {
+    parcel::Subscription { stanza }
+}
+
 /// Of a name in such a slot.
 fn presence(peers: &Peers, fits: impl Fn(Slot) -> bool) -> Stanza {
     let mut names = (0..).map(|number| format!("{number}@h"));
@@ -327,12 +333,13 @@ async fn two_that_give_away_at_once_wait_only_for_what_their_slots_have_sent() {
         let slots = Slots::from([*own]);
         let of_who_stays = presence(peers, |slot| slot != *own);
         let of_who_goes = presence(peers, |slot| slot == *own);
-        peers.send(*closed, &Parcel::Subscription(of_who_stays), drop);
-        peers.send(*closed, &Parcel::Arrived(of_who_goes.clone(), None), drop);
+        peers.send(*closed, &subscription(of_who_stays), drop);
+        let (stanza, doubt) = (of_who_goes.clone(), None);
+        peers.send(*closed, &parcel::Arrived { stanza, doubt }, drop);
         let began = Instant::now();
         assert_eq!(peers.flush_slots(&slots, PATIENCE).await, Slots::new());
         assert!(began.elapsed() < PATIENCE);
-        peers.send(*closed, &Parcel::Subscription(of_who_goes), drop);
+        peers.send(*closed, &subscription(of_who_goes), drop);
         assert_eq!(peers.flush_slots(&slots, PATIENCE).await, slots);
     }
 }
@@ -355,7 +362,50 @@ async fn who_ends_in_a_closed_slot_does_not_wait_for_its_presence() {
     for (is_in_it, waits) in [(true, Duration::ZERO), (false, COURTESY)] {
         let gone = presence(&peers, |slot| (slot == own) == is_in_it);
         let began = Instant::now();
-        handled([peers.ask(own, &Parcel::Subscription(gone))]).await;
+        handled([peers.ask(own, &subscription(gone))]).await;
         assert_eq!(began.elapsed(), waits);
+    }
+}
+
+/// A message that only a newer version declares.
+struct Newer;
+
+impl Encode for Newer {
+    fn encode(&self) -> Bytes {
+        parcel::encode(&(1000_u32, "a field")).into()
+    }
+}
+
+/// Counts the warnings of the receiving side.
+struct Warnings(Arc<Mutex<u32>>);
+
+impl<S: tracing::Subscriber> Layer<S> for Warnings {
+    fn on_event(&self, event: &tracing::Event<'_>, _: Context<'_, S>) {
+        let about = event.metadata();
+        if *about.level() == tracing::Level::WARN && about.target().ends_with("peers::receiving") {
+            *self.0.lock() += 1;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unknown_message_fails_and_is_logged_and_the_channel_goes_on() {
+    let warnings = Arc::new(Mutex::new(0));
+    let subscriber = tracing_subscriber::registry().with(Warnings(warnings.clone()));
+    let _logging = tracing::subscriber::set_default(subscriber);
+    let (_world, [(peers, _), (_, there)]) = two_homes().await;
+    for round in 1..=2 {
+        let began = Instant::now();
+        peers.tell_run(2, &Newer);
+        let (for_run, (for_slot, _)) = (peers.ask_run(2, &Newer), peers.ask_raw(there, &Newer));
+        let text = format!("<presence id='{} {round}'/>", there.index());
+        let error = Stanza::parse_stored(text.into()).expect("a stanza");
+        let known = peers.ask(there, &parcel::Bounce { error });
+        assert!(matches!(for_run.await, Ok(Reply::Failed)));
+        assert!(matches!(for_slot.await, Ok(Reply::Failed)));
+        assert_eq!(known.get().await, Some(()));
+        assert!(began.elapsed() < PATIENCE, "replies, not timeouts");
+        assert_eq!(*warnings.lock(), round, "one line for three messages");
+        sleep(receiving::REJECTION_LOG_INTERVAL).await;
     }
 }

@@ -14,7 +14,7 @@ use crate::account::message::{Message, Outward};
 use crate::account::writer::NotStored;
 use crate::destination::Destination;
 use crate::peers::parcel::{Doubt, Kept};
-use crate::peers::{Parcel, Receipt, Reply};
+use crate::peers::{Receipt, Verdict, parcel};
 use crate::pipeline::{Ends, Next};
 use crate::sessions::SessionHandle;
 use crate::sessions::resends::arrival_key;
@@ -88,7 +88,7 @@ impl Router {
         if let Some(step) = self.sent_before(from, stanza, &own) {
             return step;
         }
-        let parcel = Parcel::Message {
+        let parcel = parcel::Message {
             stanza: own.stanza.clone(),
             weight: from.weight(),
             is_behind: turn == Turn::AfterCommits,
@@ -97,8 +97,8 @@ impl Router {
         let (done, handled) = oneshot::channel();
         let (writer, from) = (self.writer.weak(), from.clone());
         let then = move |reply| match (reply, writer.upgrade()) {
-            (Reply::Done, Some(writer)) => keep_own(&writer, own, from.weight(), done),
-            (Reply::Refused(reply), _) => {
+            (Some(Verdict::Accepted), Some(writer)) => keep_own(&writer, own, from.weight(), done),
+            (Some(Verdict::Refused(reply)), _) => {
                 answer(&from, reply);
                 let _ = done.send(Ok(0));
             }
@@ -114,7 +114,7 @@ impl Router {
         stanza: Stanza,
         (weight, is_behind): (u32, bool),
         (run, doubt): (Run, Option<Doubt>),
-        receipt: Receipt,
+        receipt: Receipt<Verdict>,
     ) {
         let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return;
@@ -123,7 +123,7 @@ impl Router {
         let is_doubtful = doubts.tell(from, run, doubt.as_ref());
         let mut message = match self.post.staged(&stanza, to, Ends::Recipient).await {
             Ok(Next::Deliver(message) | Next::Commit(message)) => message,
-            Ok(Next::End(reply)) => return receipt.answer(&Reply::Refused(reply)),
+            Ok(Next::End(reply)) => return receipt.answer(Verdict::Refused(reply)),
             Ok(_) | Err(_) => return,
         };
         let owner = self.known_by(&mut message).await;
@@ -139,13 +139,13 @@ impl Router {
             }
             if seen == Seen::Again {
                 self.metrics.resends_recognised.inc();
-                return receipt.answer(&Reply::Done);
+                return receipt.answer(Verdict::Accepted);
             }
         }
         if let Some(error) = self.over_bound(&message) {
-            return receipt.answer(&Reply::Refused(error_reply(&message.stanza, &error)));
+            return receipt.answer(Verdict::Refused(error_reply(&message.stanza, &error)));
         }
-        message.receipt = Some(receipt);
+        message.receipt = Some(receipt.accepting());
         match message.is_stored() || is_behind {
             true => drop(self.writer.submit(message, weight)),
             false => self.delivery.deliver(&message, &[]),
@@ -162,12 +162,17 @@ impl Router {
         let is_to_all = own.stanza.message_type() == MessageType::Groupchat;
         let doubt = is_to_all.then(|| self.doubt(from, own)).flatten();
         let who = self.sessions.who(from);
-        let parcel = Parcel::RoomMessage(who, own.stanza.clone(), kept(own), doubt);
+        let parcel = parcel::RoomMessage {
+            who,
+            stanza: own.stanza.clone(),
+            kept: kept(own),
+            doubt,
+        };
         let (done, handled) = oneshot::channel();
         self.sessions.peers.send(slot, &parcel, move |reply| {
             let _ = done.send(match reply {
-                Reply::Done => Ok(0),
-                _ => Err(NotStored::Unavailable),
+                Some(()) => Ok(0),
+                None => Err(NotStored::Unavailable),
             });
         });
         Step::Committing(handled)
@@ -189,7 +194,7 @@ impl Router {
                 Ok(stored) => {
                     return drop(tokio::spawn(async move {
                         if let Ok(Ok(_)) = stored.await {
-                            receipt.answer(&Reply::Done);
+                            receipt.done();
                         }
                     }));
                 }
@@ -201,11 +206,14 @@ impl Router {
 
     /// Has any other stanza answered at the home of its addressee.
     pub(super) fn ask_apart(&self, from: &Arc<SessionHandle>, stanza: &Stanza, slot: Slot) -> Step {
-        let parcel = Parcel::Stanza(self.sessions.who(from), stanza.clone());
+        let parcel = parcel::SessionStanza {
+            who: self.sessions.who(from),
+            stanza: stanza.clone(),
+        };
         let answer = self.sessions.peers.ask(slot, &parcel);
         let (from, stanza) = (from.clone(), stanza.clone());
         Step::Run(Box::pin(async move {
-            if !matches!(answer.get().await, Reply::Done) {
+            if answer.get().await.is_none() {
                 let error = StanzaError::new(StanzaCondition::ResourceConstraint)
                     .kind(ErrorType::Wait)
                     .text("its home does not answer: whether it was done is not known");
@@ -236,7 +244,7 @@ impl Router {
             while let Step::Run(run) = route()
                 && run.await == After::Again
             {}
-            receipt.answer(&Reply::Done);
+            receipt.done();
             drop(stay);
         });
     }

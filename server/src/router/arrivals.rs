@@ -17,8 +17,7 @@ use crate::account::message::{Message, Row};
 use crate::account::writer::SERVICE_WEIGHT;
 use crate::config::Config;
 use crate::destination::Destination;
-use crate::peers::parcel::Doubt;
-use crate::peers::{Parcel, Reply};
+use crate::peers::parcel::{self, Doubt};
 use crate::sessions::SessionHandle;
 use crate::sessions::elsewhere::{Arrivals, Outbound, StreamNews};
 use crate::slots::Run;
@@ -54,8 +53,11 @@ impl Arrivals for Router {
                 }
                 Err(slot) => {
                     let doubt = self.resends.elsewhere.to_tell(from, to);
-                    let parcel = Parcel::Arrived(stanza.clone(), doubt);
-                    if let Reply::Failed = peers.ask(slot, &parcel).get().await {
+                    let parcel = parcel::Arrived {
+                        stanza: stanza.clone(),
+                        doubt,
+                    };
+                    if peers.ask(slot, &parcel).get().await.is_none() {
                         self.not_stored(&self.outside.visitor(from), &stanza);
                     }
                 }
@@ -74,7 +76,8 @@ impl Arrivals for Router {
                 let peers = &self.sessions.peers;
                 match peers.apart(from) {
                     Some(slot) => {
-                        peers.send(slot, &Parcel::NotTold(from.clone(), to.clone()), drop)
+                        let (from, to) = (from.clone(), to.clone());
+                        peers.send(slot, &parcel::NotTold { from, to }, drop);
                     }
                     None => self.presence.not_told(from, to),
                 }
@@ -98,13 +101,15 @@ impl Arrivals for Router {
         self.resends.elsewhere.stream(theirs, ours, news);
         if news == StreamNews::Began {
             self.presence.met(theirs);
-            (self.sessions.peers).tell_all(|| Some(Parcel::Met(theirs.to_owned())));
+            let domain = theirs.to_owned();
+            (self.sessions.peers).tell_all(|| Some(parcel::Met { domain }));
         }
     }
 
     fn gap(&self, theirs: &str) {
         self.presence.gap(theirs);
-        (self.sessions.peers).tell_all(|| Some(Parcel::Gap(theirs.to_owned())));
+        let domain = theirs.to_owned();
+        (self.sessions.peers).tell_all(|| Some(parcel::Gap { domain }));
     }
 }
 
@@ -150,7 +155,11 @@ impl Router {
         }
         if stanza.kind() == Kind::Iq && to.is_domain() && request_kind(&stanza).is_none() {
             // Any home may have asked in the name of a host or a service.
-            (self.sessions.peers).tell_all(|| Some(Parcel::Answer(stanza.clone())));
+            (self.sessions.peers).tell_all(|| {
+                Some(parcel::Answer {
+                    stanza: stanza.clone(),
+                })
+            });
         }
         if let Some(component) = config.component(from.domain())
             && self.is_privileged(&config, component, &stanza).await
@@ -265,8 +274,8 @@ impl Router {
         match peers.enter(reply.to()?) {
             Ok(_stay) => self.keep_here(reply).await,
             Err(slot) => {
-                let answer = peers.ask(slot, &Parcel::Returned(reply.clone()));
-                answer.get().await.said()?
+                let error = reply.clone();
+                peers.ask(slot, &parcel::Returned { error }).get().await?
             }
         }
     }

@@ -13,25 +13,7 @@ use super::outgoing::{self, Opened};
 use super::rules;
 use super::{Federation, Shared};
 use crate::config::Direction;
-
-/// How it is between one of our domains and one of theirs, as commands show it.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PairInfo {
-    /// Ours.
-    pub from: String,
-    /// Theirs.
-    pub to: String,
-    /// How the other server knows us, while there is a stream to it: `external`, `dialback` or `their stream`.
-    pub proof: Option<String>,
-    /// How we know it, while it may send by a stream: `certificate`, `dialback` or `unproven-dialback`.
-    pub their_proof: Option<String>,
-    /// Stanzas that wait, or that it has not confirmed.
-    pub waiting: u64,
-    /// For how long the oldest has waited.
-    pub oldest_seconds: u64,
-    /// Why it was not reached the last time.
-    pub failure: Option<String>,
-}
+pub use crate::peers::payload::PairInfo;
 
 /// One step on the way to another server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -20,6 +20,7 @@ use crate::cluster::{self, End, Link, Place};
 use crate::component::external::{self, Components};
 use crate::config::{TlsMode, WebTls};
 use crate::listener::Admitted;
+use crate::peers::parcel;
 use crate::s2s::{self, Federation, Onward};
 use crate::slots::Run;
 use crate::stream;
@@ -218,10 +219,23 @@ impl Member {
         let stop = self.begun.lifecycle.soft_stop();
         if stop.run_until_cancelled(&mut relaying).await.is_none() {
             let domain = onward.domain;
-            let close = FederationRequest::Close { domain };
-            self.peers.tell_run(home, &close.parcel());
+            let request = FederationRequest::Close { domain };
+            self.peers.tell_run(home, &parcel::Federation { request });
             timeout(LAST_WORDS, relaying).await.ok()?;
         }
         Some(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// It is read by another member, which may run another version.
+    #[test]
+    fn a_relayed_connection_keeps_its_json() {
+        let pinned = r#"{"peer":"192.0.2.1:4711","direct":true}"#;
+        let said: Said = serde_json::from_str(pinned).expect("it is read");
+        assert_eq!(serde_json::to_string(&said).expect("JSON"), pinned);
     }
 }

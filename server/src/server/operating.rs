@@ -23,7 +23,7 @@ use crate::c2s::mirrors::Mirrors;
 use crate::clock;
 use crate::cluster::{self, Homes, Link, Sight, Spread};
 use crate::metrics::Metrics;
-use crate::peers::{Parcel, Peers};
+use crate::peers::{Peers, parcel};
 use crate::slots::Slot;
 
 /// How long the leader is waited for, where another member is asked what that alone knows.
@@ -314,8 +314,8 @@ impl ClusterCommands for Operating {
     }
 
     async fn busiest(&self) -> Result<Vec<Talker>, Failure> {
-        let others = self.peers.ask_all(&Parcel::Talkers).await;
-        let others = others.iter().filter_map(|reply| reply.said::<Vec<_>>());
+        let others = self.peers.ask_all(&parcel::Talkers {}).await;
+        let others = others.into_iter().flatten();
         let mut rates = HashMap::<String, f64>::new();
         for (name, rate) in others.flatten().chain(self.peers.talkers()) {
             if let Ok((name, _)) = self.named(&name) {

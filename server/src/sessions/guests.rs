@@ -21,7 +21,7 @@ use super::mailbox::{Delivery, Mailbox, Origin, Refused};
 use super::outlet::Outlet;
 use super::{SessionHandle, Sessions};
 use crate::peers::parcel::Who;
-use crate::peers::{Mailboxes, Parcel, Push};
+use crate::peers::{Mailboxes, Push, parcel};
 use crate::slots::{NOBODY, Run};
 
 /// So many are known before those who have left are looked for.
@@ -269,16 +269,14 @@ impl Sessions {
 
     /// The full JIDs of the sessions of all homes, or those of one account.
     pub async fn everywhere(&self, account: Option<&str>) -> Vec<Jid> {
-        #[derive(serde::Deserialize)]
-        struct Listed {
-            jid: Jid,
-        }
         let here = account.map_or_else(|| self.all(), |account| self.of(account));
         let mut all: Vec<Jid> = here.iter().map(|one| one.full.clone()).collect();
-        let asked = Parcel::Sessions(account.map(str::to_owned));
+        let asked = parcel::Sessions {
+            account: account.map(str::to_owned),
+        };
         for reply in self.peers.ask_all(&asked).await {
-            let listed = reply.said::<Vec<Listed>>().unwrap_or_default();
-            all.extend(listed.into_iter().map(|one| one.jid));
+            let listed = reply.unwrap_or_default();
+            all.extend(listed.iter().filter_map(|one| Jid::parse(&one.jid).ok()));
         }
         all
     }
@@ -287,7 +285,11 @@ impl Sessions {
     pub fn seat(&self, session: &SessionHandle, address: &Jid, position: i64) {
         match session.mailbox.home() {
             Some(run) => {
-                let seated = Parcel::Seated(session.key, address.clone(), position);
+                let seated = parcel::Seated {
+                    key: session.key,
+                    address: address.clone(),
+                    position,
+                };
                 self.peers.tell_run(run, &seated);
             }
             None if self.peers.is_member() => session.seat(address, position),
@@ -299,7 +301,7 @@ impl Sessions {
     pub fn take_push(&self, run: Run, key: u64, push: &Push) -> Option<Arc<SessionHandle>> {
         let Some(session) = self.guests.abroad(key) else {
             let account = self.guests.abroad.lock().all.get(&key)?.1.clone();
-            self.peers.tell_run(run, &Parcel::Gone(account, key));
+            self.peers.tell_run(run, &parcel::Gone { account, key });
             return None;
         };
         let delivery = Delivery {
@@ -310,7 +312,10 @@ impl Sessions {
         match session.mailbox.push_over(delivery) {
             Ok(()) => {}
             Err(Refused::Closed) => {
-                let gone = Parcel::Gone(session.bare.clone(), key);
+                let gone = parcel::Gone {
+                    account: session.bare.clone(),
+                    key,
+                };
                 self.peers.tell_run(run, &gone);
             }
             Err(Refused::Full | Refused::Owed) => self.tell_full(run, &session),
@@ -324,12 +329,30 @@ impl Sessions {
             return;
         }
         let session = session.clone();
-        peers.tell_run(run, &Parcel::Full(session.bare.clone(), session.key, true));
+        let mut news = parcel::Full {
+            account: session.bare.clone(),
+            key: session.key,
+            is_full: true,
+        };
+        peers.tell_run(run, &news);
         tokio::spawn(async move {
             session.mailbox.taken().await;
             session.mailbox.half_empty().await;
-            peers.tell_run(run, &Parcel::Full(session.bare.clone(), session.key, false));
+            news.is_full = false;
+            peers.tell_run(run, &news);
             full.lock().remove(&(run, session.key));
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The position in [`ORIGINS`] is sent to other members, which may run another version.
+    #[test]
+    fn origins_keep_their_numbers() {
+        use Origin::{Answer, Copy, Direct, Push, Room};
+        assert_eq!(ORIGINS[..5], [Direct, Copy, Room, Push, Answer]);
     }
 }

@@ -24,7 +24,7 @@ use crate::account::outside::Outside;
 use crate::account::presence::PresenceWatcher;
 use crate::account::roster::Rosters;
 use crate::config::{ConfigWatch, Feature};
-use crate::peers::Parcel;
+use crate::peers::parcel;
 use crate::pubsub::{self, ACCOUNT_FEATURES, Call, Engine, SERVICE_FEATURES};
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
@@ -408,11 +408,10 @@ impl Pep {
         let peers = &self.parts.sessions.peers;
         match peers.apart(&contact.to_jid()) {
             _ if !sees_more => {}
-            Some(slot) => peers.send(
-                slot,
-                &Parcel::LastItems(contact.clone(), account.clone()),
-                drop,
-            ),
+            Some(slot) => {
+                let (viewer, account) = (contact.clone(), account.clone());
+                peers.send(slot, &parcel::LastItems { viewer, account }, drop);
+            }
             None => self.show_last_items(contact, account),
         }
     }

@@ -7,16 +7,17 @@ use eider_xmpp::stanza::Stanza;
 
 use super::broadcast::Before;
 use super::{Own, Presence};
-use crate::account::subscription::{Presence as Shown, Request};
-use crate::peers::{Answer, Parcel, Reply};
+use crate::peers::payload::Follows;
+use crate::peers::{Answer, PeerMessage};
 use crate::sessions::SessionHandle;
-
-/// What follows for its sender from a subscription stanza: the reply, and what it is shown.
-pub type Follows = (Option<Request>, Shown);
 
 impl Presence {
     /// Sends a parcel to the home of an address, where that is another one.
-    pub(super) fn ask_apart(&self, to: &Jid, parcel: impl FnOnce() -> Parcel) -> Option<Answer> {
+    pub(super) fn ask_apart<M: PeerMessage>(
+        &self,
+        to: &Jid,
+        parcel: impl FnOnce() -> M,
+    ) -> Option<Answer<M::Reply>> {
         let peers = &self.sessions.peers;
         Some(peers.ask(peers.apart(to)?, &parcel()))
     }
@@ -29,7 +30,7 @@ impl Presence {
         }
     }
 
-    /// See [`Parcel::Presence`].
+    /// See [`Presence`](crate::peers::parcel::Presence).
     pub async fn tell_here(&self, to: &BareJid, stanza: &Stanza) {
         if let Some(from) = stanza.from()
             && !self.tell(to, from, stanza, None)
@@ -39,7 +40,7 @@ impl Presence {
         }
     }
 
-    /// See [`Parcel::Show`].
+    /// See [`Show`](crate::peers::parcel::Show).
     pub async fn show_guest(&self, viewer: &SessionHandle, contact: &BareJid, before: u8) {
         let before = Before::numbered(before);
         let own = match self.sessions.of(contact.as_str()).is_empty() {
@@ -51,25 +52,24 @@ impl Presence {
         }
     }
 
-    /// A probe of a session of another home.
-    pub async fn probed(self: &Arc<Self>, from: &Arc<SessionHandle>, probe: &Stanza) -> Reply {
+    /// A probe of a session of another home. `None` is a failure.
+    pub async fn probed(self: &Arc<Self>, from: &Arc<SessionHandle>, probe: &Stanza) -> Option<()> {
         let config = self.config.borrow().clone();
         let (Some(to), Ok(own)) = (probe.to(), self.own(&from.bare).await) else {
-            return Reply::Failed;
+            return None;
         };
-        let probed = self.probe(&config, from, probe, to, &own).await;
-        probed.map_or(Reply::Failed, |()| Reply::Done)
+        self.probe(&config, from, probe, to, &own).await.ok()
     }
 
-    /// See [`Parcel::Subscription`]; the reply says what [`Follows`].
-    pub async fn subscription_here(&self, stanza: &Stanza) -> Reply {
+    /// See [`Subscription`](crate::peers::parcel::Subscription). The outer `None` is a failure.
+    pub async fn subscription_here(&self, stanza: &Stanza) -> Option<Option<Follows>> {
         let config = self.config.borrow().clone();
         let request = stanza.presence_type().ok().and_then(super::request_of);
         let (Some(from), Some(to), Some(request)) = (stanza.from(), stanza.to(), request) else {
-            return Reply::Failed;
+            return None;
         };
         let (from, to) = (from.bare(), to.bare());
         let received = self.receive(&config, &from, &to, request, stanza).await;
-        received.map_or(Reply::Failed, |follows| Reply::saying(&follows))
+        received.ok()
     }
 }

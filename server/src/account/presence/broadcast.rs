@@ -10,7 +10,7 @@ use eider_xmpp::stanza::{Kind, Stanza};
 
 use super::{Own, Presence, push, refuses, show, unavailable_of};
 use crate::account::facts::Facts;
-use crate::peers::{Answer, Parcel, handled};
+use crate::peers::{Answer, handled, parcel};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Missed;
 
@@ -94,7 +94,11 @@ impl Presence {
             if own.blocks(&to) || !while_current.is_none_or(is_current) {
                 continue;
             }
-            match self.ask_apart(&to, || Parcel::Presence(to.bare(), stanza.clone())) {
+            let presence = || parcel::Presence {
+                to: to.bare(),
+                stanza: stanza.clone(),
+            };
+            match self.ask_apart(&to, presence) {
                 Some(answer) => told.push(answer),
                 None if self.tell(&contact.jid, from, stanza, while_current) => {}
                 None => unknown.push(&contact.jid),
@@ -177,7 +181,11 @@ impl Presence {
         viewer: &Arc<SessionHandle>,
         before: Before,
     ) -> Option<Answer> {
-        let show = || Parcel::Show(self.sessions.who(viewer), contact.clone(), before as u8);
+        let show = || parcel::Show {
+            viewer: self.sessions.who(viewer),
+            contact: contact.clone(),
+            before: before as u8,
+        };
         self.ask_apart(&contact.to_jid(), show)
     }
 
@@ -338,14 +346,14 @@ impl Presence {
     /// The presence of each available resource of `from`, to the available resources of `to`:
     /// as it is, or, with `gone`, as unavailable. `is_news`: because a subscription has changed.
     pub(super) async fn shown_to(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
-        let shown = || Parcel::Shown {
+        let shown = || parcel::Shown {
             from: from.clone(),
             to: to.clone(),
             gone,
             is_news,
         };
         match self.ask_apart(&from.to_jid(), shown) {
-            Some(answer) => drop(answer.get().await),
+            Some(answer) => _ = answer.get().await,
             None => self.shown_here(from, to, gone, is_news).await,
         }
     }
@@ -386,11 +394,30 @@ impl Presence {
                 for viewer in viewers.iter().filter(|v| v.priority().is_some()) {
                     push(viewer, presence.clone());
                 }
-                told.extend(
-                    apart.map(|slot| peers.ask(slot, &Parcel::Presence(to.clone(), presence))),
-                );
+                if let Some(slot) = apart {
+                    let (to, stanza) = (to.clone(), presence);
+                    told.push(peers.ask(slot, &parcel::Presence { to, stanza }));
+                }
             }
         });
         told
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The number is sent to other members, which may run another version.
+    #[test]
+    fn before_keeps_its_numbers() {
+        for (before, number) in [
+            (Before::Nothing, 0),
+            (Before::GoneIfNone, 1),
+            (Before::Gone, 2),
+        ] {
+            assert_eq!(before as u8, number);
+            assert!(Before::numbered(number) == before);
+        }
     }
 }

@@ -16,7 +16,7 @@ use crate::account::subscription::{Request, State};
 use crate::config::Config;
 use crate::destination::Destination;
 use crate::errors::storage_error;
-use crate::peers::{Parcel, handled};
+use crate::peers::{handled, parcel};
 use crate::sessions::SessionHandle;
 use crate::sessions::elsewhere::Outbound;
 use crate::sessions::mailbox::Delivery;
@@ -42,7 +42,10 @@ impl Presence {
                 return Ok(());
             }
             PresenceType::Probe if !is_outside => {
-                let probe = || Parcel::Stanza(self.sessions.who(from), stanza.clone());
+                let probe = || parcel::SessionStanza {
+                    who: self.sessions.who(from),
+                    stanza: stanza.clone(),
+                };
                 return match self.ask_apart(to, probe) {
                     Some(answer) => {
                         answer.get().await;
@@ -96,7 +99,11 @@ impl Presence {
         if self.outside.has(to) {
             return self.outside.tell(stanza.rewrite().to(to.clone()).build());
         }
-        match self.ask_apart(to, || Parcel::Directed(to.clone(), stanza.clone())) {
+        let directed = || parcel::Directed {
+            to: to.clone(),
+            stanza: stanza.clone(),
+        };
+        match self.ask_apart(to, directed) {
             Some(answer) => handled([answer]).await,
             None => self.deliver_here(to, stanza).await,
         }

@@ -14,7 +14,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
 use super::{Presence, unavailable_of};
-use crate::peers::Parcel;
+use crate::peers::parcel;
 use crate::sessions::{Entry, SessionHandle};
 use crate::slots::Slots;
 
@@ -230,7 +230,8 @@ impl Presence {
                 self.outside.tell(gone.rewrite().to(to).build());
             } else if !is_seen {
                 // Also where that is here: no two accounts are locked at once.
-                peers.send(peers.slot(to.bare_str()), &Parcel::Directed(to, gone), drop);
+                let slot = peers.slot(to.bare_str());
+                peers.send(slot, &parcel::Directed { to, stanza: gone }, drop);
             }
         });
     }

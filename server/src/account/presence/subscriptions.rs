@@ -15,7 +15,6 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::blocking::blocked_error;
 use eider_xmpp::stanza::Stanza;
 
-use super::apart::Follows;
 use super::{Presence, push, refuses};
 use crate::account::roster::{Limits, Removal};
 use crate::account::subscription::{Deliver, Entry, Kept, Presence as Shown, Request, removal};
@@ -23,7 +22,8 @@ use crate::clock;
 use crate::config::Config;
 use crate::destination::Destination;
 use crate::errors::storage_error;
-use crate::peers::{Parcel, Reply};
+use crate::peers::parcel;
+use crate::peers::payload::Follows;
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Delivery;
 
@@ -278,9 +278,10 @@ impl Presence {
                 received.map_err(|error| error.to_string())
             }
             Err(slot) => {
-                let answer = peers.ask(slot, &Parcel::Subscription(stanza.clone()));
-                let reply: Reply = answer.get().await;
-                reply.said().ok_or_else(|| "its home has failed".to_owned())
+                let stanza = stanza.clone();
+                let answer = peers.ask(slot, &parcel::Subscription { stanza });
+                let reply = answer.get().await;
+                reply.ok_or_else(|| "its home has failed".to_owned())
             }
         };
         follows.unwrap_or_else(|error| {

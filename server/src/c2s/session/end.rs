@@ -10,8 +10,7 @@ use tokio::time::Instant;
 use super::{Session, SessionParts};
 use crate::c2s::bind;
 use crate::c2s::saved::Saved;
-use crate::peers::Parcel;
-use crate::peers::parcel::Moving;
+use crate::peers::parcel::{self, Moving};
 use crate::sessions::SessionHandle;
 use crate::sessions::control::Control;
 use crate::sessions::ledger::Acknowledged;
@@ -215,7 +214,7 @@ impl Session {
                 id,
                 state,
             };
-            return peers.give_all(&Parcel::Anonymous(moving)).await;
+            return peers.give_all(&parcel::Anonymous { session: moving }).await;
         };
         let (moves, until) = (self.parting.is_some(), Instant::now() + SAVING);
         while let Some(stored) = saved.stored(id.clone(), account) {

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 use super::Session;
 use crate::c2s::saved::{self, Orphaned, Saved};
-use crate::peers::parcel::MirrorNews;
-use crate::peers::{Heir, Parcel};
+use crate::peers::Heir;
+use crate::peers::parcel::{self, MirrorNews};
 use crate::sessions::mailbox::Missed;
 use crate::slots::{NOBODY, Run, Slot};
 
@@ -58,7 +58,9 @@ impl Session {
     /// It needs none any more.
     pub(super) fn end_mirror(&mut self) {
         if let Some(mirrored) = self.mirrored.take() {
-            let end = Parcel::Unmirror(self.handle.key);
+            let end = parcel::Unmirror {
+                key: self.handle.key,
+            };
             self.parts.sessions.peers.tell_run(mirrored.run, &end);
         }
     }
@@ -133,7 +135,8 @@ impl Session {
         let is_whole = heir != mirrored.run;
         if is_whole {
             let before = std::mem::replace(&mut mirrored.run, heir);
-            peers.tell_run(before, &Parcel::Unmirror(self.handle.key));
+            let key = self.handle.key;
+            peers.tell_run(before, &parcel::Unmirror { key });
         }
         let writes = self.wire.as_ref().is_some_and(|wire| wire.unwritten() > 0);
         let is_news = is_whole
@@ -151,9 +154,10 @@ impl Session {
         if heir == NOBODY || !(is_news || is_due) {
             return false;
         }
-        let Some(news) = self.mirror_news(is_whole).map(Parcel::Mirror) else {
+        let Some(news) = self.mirror_news(is_whole) else {
             return false;
         };
+        let news = parcel::Mirror { news };
         let peers = &self.parts.sessions.peers;
         if !waits {
             peers.tell_run(heir, &news);

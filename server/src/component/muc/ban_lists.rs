@@ -46,7 +46,7 @@ impl Rooms {
         Arc::new(follower).start().await;
     }
 
-    /// See [`Parcel::BanList`](crate::peers::Parcel::BanList).
+    /// See [`BanList`](crate::peers::parcel::BanList).
     pub async fn ban_list_news(
         &self,
         (reader, name): (&str, &str),

@@ -7,7 +7,6 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
-use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
 use super::room::Event;
@@ -15,15 +14,9 @@ use super::service::{Rooms, Shared};
 use super::task::{Job, What};
 use crate::account::presence::{RoomChange, RoomOrder, RoomPresence};
 use crate::account::writer::Stored;
-use crate::peers::{Parcel, Reply, handled};
+use crate::peers::payload::Order;
+use crate::peers::{handled, parcel};
 use crate::sessions::SessionHandle;
-
-/// A [`RoomOrder`] on its way to the room's home.
-#[derive(Serialize, Deserialize)]
-enum Order {
-    End(i64, Option<String>, Option<String>),
-    Set(Vec<(String, String)>, Vec<(String, String)>),
-}
 
 impl From<RoomOrder> for Order {
     fn from(order: RoomOrder) -> Order {
@@ -78,16 +71,8 @@ impl Rooms {
         }
     }
 
-    /// See [`Parcel::RoomOrder`].
-    pub async fn order_here(&self, room: &BareJid, order: &str) -> Reply {
-        let Ok(order) = serde_json::from_str::<Order>(order) else {
-            return Reply::Failed;
-        };
-        self.obey(room, order.into()).await;
-        Reply::Done
-    }
-
-    async fn obey(&self, room: &BareJid, order: RoomOrder) {
+    /// Carries out an order for a room whose home is here.
+    pub async fn obey(&self, room: &BareJid, order: RoomOrder) {
         let (done, answer) = oneshot::channel();
         let job = Job {
             what: What::Event(Event::Ordered(order)),
@@ -114,10 +99,13 @@ impl RoomPresence for Weak<Shared> {
                     }
                 }
                 Err(slot) => {
-                    let parcel = Parcel::Stanza(sessions.who(from), stanza);
+                    let parcel = parcel::SessionStanza {
+                        who: sessions.who(from),
+                        stanza,
+                    };
                     let answer = sessions.peers.ask(slot, &parcel);
                     match enters {
-                        true => drop(answer.get().await),
+                        true => _ = answer.get().await,
                         false => handled([answer]).await,
                     }
                 }
@@ -137,7 +125,10 @@ impl RoomPresence for Weak<Shared> {
             let sessions = &rooms.0.sessions;
             match sessions.peers.apart(&room.to_jid()) {
                 Some(slot) => {
-                    let awake = Parcel::Awake(sessions.who(client), room.clone());
+                    let awake = parcel::Awake {
+                        who: sessions.who(client),
+                        room: room.clone(),
+                    };
                     sessions.peers.send(slot, &awake, drop);
                 }
                 None => rooms.awake_here(client, room).await,
@@ -149,7 +140,9 @@ impl RoomPresence for Weak<Shared> {
         Box::pin(async move {
             if let Some(rooms) = self.upgrade().map(Rooms) {
                 rooms.account_gone_here(account).await;
-                let gone = Parcel::AccountGone(account.clone());
+                let gone = parcel::AccountGone {
+                    account: account.clone(),
+                };
                 rooms.0.sessions.peers.ask_all(&gone).await;
             }
         })
@@ -164,8 +157,10 @@ impl RoomPresence for Weak<Shared> {
             let Some(slot) = peers.apart(&room.to_jid()) else {
                 return rooms.obey(room, order).await;
             };
-            let order = serde_json::to_string(&Order::from(order)).unwrap_or_default();
-            let order = Parcel::RoomOrder(room.clone(), order);
+            let order = parcel::RoomOrder {
+                room: room.clone(),
+                order: order.into(),
+            };
             peers.ask(slot, &order).get().await;
         })
     }

@@ -197,7 +197,7 @@ impl Shared {
 }
 
 impl Rooms {
-    /// See [`Parcel::Back`](crate::peers::Parcel::Back). Done once the room takes it next.
+    /// See [`Back`](crate::peers::parcel::Back). Done once the room takes it next.
     pub async fn come_back(&self, session: Arc<SessionHandle>, address: Jid, position: i64) {
         let room = address.bare();
         let what = What::Back(session, address, position);
@@ -209,7 +209,7 @@ impl Rooms {
         self.0.await_absent(self.0.loaded(|_| true));
     }
 
-    /// See [`Parcel::Missed`](crate::peers::Parcel::Missed).
+    /// See [`Missed`](crate::peers::parcel::Missed).
     pub async fn has_missed(&self, room: &BareJid, visitor: Jid) {
         let what = What::Missed(Visitors::One(visitor));
         self.0.tell(room, Job { what, done: None }).await;

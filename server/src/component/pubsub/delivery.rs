@@ -10,7 +10,7 @@ use eider_xmpp::stanza::{MessageType, Stanza};
 
 use super::service::{PubsubServices, Shared, admins};
 use super::telling::RETRY_PAUSE;
-use crate::peers::{Parcel, handled};
+use crate::peers::{handled, parcel};
 use crate::pubsub::{Carrier, Notice};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Delivery;
@@ -60,7 +60,7 @@ impl Shared {
 }
 
 impl PubsubServices {
-    /// See [`Parcel::Notice`].
+    /// See [`parcel::Notice`].
     pub async fn notify_here(&self, to: &Jid, notice: &Stanza) {
         self.0.notify_here(to, notice).await;
     }
@@ -86,7 +86,12 @@ impl Carrier for Shared {
                 self.notify_here(to, message).await;
                 return true;
             };
-            let told = peers.ask(slot, &Parcel::Notice(to.clone(), message.clone(), false));
+            let notice = parcel::Notice {
+                to: to.clone(),
+                stanza: message.clone(),
+                is_pep: false,
+            };
+            let told = peers.ask(slot, &notice);
             if peers.is_busy() {
                 handled([told]).await;
             }

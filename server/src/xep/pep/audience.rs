@@ -10,7 +10,7 @@ use crate::account::contacts::{self, Contacts};
 use crate::account::facts::{AccountFacts, Facts};
 use crate::account::outside::Outside;
 use crate::account::roster::Rosters;
-use crate::peers::Parcel;
+use crate::peers::parcel;
 use crate::pubsub::{Audience, Contact};
 use crate::sessions::{SessionHandle, Sessions};
 
@@ -114,7 +114,8 @@ impl Audience for Accounts {
         let Some(slot) = peers.apart(&entity.to_jid()) else {
             return resources_here(&self.sessions, &self.outside, entity, node);
         };
-        let asked = peers.ask(slot, &Parcel::Resources(entity.clone(), node.to_owned()));
-        asked.get().await.said().unwrap_or_default()
+        let (account, node) = (entity.clone(), node.to_owned());
+        let asked = peers.ask(slot, &parcel::Resources { account, node });
+        asked.get().await.unwrap_or_default()
     }
 }

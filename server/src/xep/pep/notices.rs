@@ -6,7 +6,7 @@ use eider_xmpp::stanza::Stanza;
 use super::Pep;
 use super::audience::resources_here;
 use crate::account::facts::Facts;
-use crate::peers::{Parcel, handled};
+use crate::peers::{handled, parcel};
 use crate::pubsub::Notice;
 use crate::sessions::mailbox::Delivery;
 
@@ -19,7 +19,12 @@ impl Pep {
             for to in notice.to {
                 match peers.apart(&to) {
                     Some(slot) => {
-                        told.push(peers.ask(slot, &Parcel::Notice(to, stanza.clone(), true)))
+                        let notice = parcel::Notice {
+                            to,
+                            stanza: stanza.clone(),
+                            is_pep: true,
+                        };
+                        told.push(peers.ask(slot, &notice));
                     }
                     None => self.notify_here(&to, &stanza).await,
                 }
@@ -31,7 +36,7 @@ impl Pep {
         handled(told).await;
     }
 
-    /// See [`Parcel::Resources`].
+    /// See [`parcel::Resources`].
     pub fn resources(&self, account: &BareJid, node: &str) -> Vec<(Jid, bool)> {
         resources_here(&self.parts.sessions, &self.parts.outside, account, node)
     }
