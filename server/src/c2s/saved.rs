@@ -249,3 +249,23 @@ fn restored_delivery(saved: &SavedDelivery) -> Option<Sent> {
         origin,
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Mirrors and anonymous sessions are sent in this form to other members, which may run another version.
+    #[test]
+    fn a_saved_session_keeps_its_json() {
+        let pinned = concat!(
+            r#"{"version":1,"jid":"a@h/1","mechanism":"PLAIN","since_micros":2,"resume_seconds":3,"#,
+            r#""handled":4,"acknowledged":5,"presence":{"stanza":"<presence/>","priority":6},"#,
+            r#""carbons":true,"interested":false,"blocking_interest":true,"directed":["b@h"],"#,
+            r#""sent":[7,8],"left":[[9,true]],"queue":[{"stanza":"<message/>","debt":10,"copy":true}],"#,
+            r#""seats":[{"address":"r@m/n","since":11,"heard":12}],"mirrored":[13,[[14,15]]],"#,
+            r#""is_unsure":true,"has_missed":true}"#,
+        );
+        let saved: Saved = serde_json::from_str(pinned).expect("it is read");
+        assert_eq!(serde_json::to_string(&saved).expect("JSON"), pinned);
+    }
+}

@@ -209,4 +209,24 @@ mod tests {
         assert_eq!(Frame::decode(Bytes::from_static(b"\x7f\0\0\0\0")), None);
         assert_eq!(Frame::decode(Bytes::from_static(b"\x02\0")), None);
     }
+
+    #[test]
+    fn words_keep_their_bytes() {
+        let hello = Word::Hello {
+            own: 1,
+            peer: 2,
+            had: 3,
+        };
+        let written: [(Word, &[u8]); 2] = [
+            (
+                hello,
+                b"\x08\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\x03",
+            ),
+            (Word::Had(4), b"\x09\0\0\0\0\0\0\0\x04"),
+        ];
+        for (word, bytes) in written {
+            assert_eq!(word.encode(), bytes);
+            assert_eq!(Word::decode(bytes), Some(word));
+        }
+    }
 }

@@ -92,4 +92,10 @@ mod tests {
         );
         assert_eq!(Record::decode(Bytes::from_static(b"\x02")), None);
     }
+
+    #[test]
+    fn states_keep_their_numbers() {
+        let states = [State::Over, State::Serves, State::Ends];
+        assert_eq!(states.map(|state| state as u8), [0, 1, 2]);
+    }
 }

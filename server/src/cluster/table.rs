@@ -104,4 +104,26 @@ mod tests {
         let read = Table::decode(&written).expect("it is read");
         assert_eq!((read.entry(name), read.entry(domain)), (7, KEEPERS));
     }
+
+    #[test]
+    fn the_table_keeps_its_bytes() {
+        let (name, domain) = (Slot::numbered(0), Slot::numbered(4097));
+        let mut table = Table::default();
+        for slot in [name, domain].map(|slot| slot.expect("a slot")) {
+            table.homes[slot.index()] = 7;
+            table.pins.insert(slot, (3, "x".into()));
+        }
+        table.leaving.insert(8);
+        table.fenced.insert(9);
+        let pinned: [&[u8]; 6] = [
+            b"\x01\x80\x20\x07",
+            &[0; 4095],
+            b"\x01\0\x03\x01x\x01\x08\x01\x09",
+            b"\x80\x02\x07",
+            &[0; 255],
+            b"\x01\x81\x20\x03\x01x",
+        ];
+        assert_eq!(table.encode(), pinned.concat());
+        assert_eq!(Table::decode(&pinned.concat()), Some(table));
+    }
 }

@@ -79,3 +79,21 @@ impl Secured {
         Ok((channel, Peer::new(shown, self.version.into())))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// It is read by another member, which may run another version.
+    #[test]
+    fn a_handed_stream_keeps_its_bytes() {
+        let secured = Secured {
+            address: ([192, 0, 2, 1], 300).into(),
+            chain: vec![vec![1, 2]],
+            version: 0x0304,
+            read: b"<s".to_vec(),
+        };
+        let pinned = b"\0\xc0\0\x02\x01\xac\x02\x01\x02\x01\x02\x84\x06\x02<s";
+        assert_eq!(parcel::encode(&secured), pinned);
+    }
+}

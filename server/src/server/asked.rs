@@ -229,3 +229,27 @@ pub async fn bosh(bosh: &Bosh, request: &[u8], mut asker: End) {
     }
     asker.close();
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::server::clients::{CLIENT, CLIENT_SINCE};
+    use crate::server::failed_logins::FAILED_LOGINS;
+    use crate::server::guests::{COMPONENT, SERVER, SERVER_HANDED};
+    use crate::server::housing::PARCELS;
+
+    /// The first byte of a wire is read by another member, which may run another version.
+    #[test]
+    fn wires_keep_their_kinds() {
+        assert_eq!([CLIENT, CLIENT_SINCE, PARCELS, FAILED_LOGINS], *b"cCpf");
+        assert_eq!([REGISTRATION, COMMAND, BOSH], *b"rab");
+        assert_eq!([COMPONENT, SERVER, SERVER_HANDED], *b"ksS");
+    }
+
+    #[test]
+    fn a_registration_keeps_its_json() {
+        let pinned = r#"{"host":"h","peer":"192.0.2.1:4711","stanza":"<iq/>"}"#;
+        let asker: Asker = serde_json::from_str(pinned).expect("it is read");
+        assert_eq!(serde_json::to_string(&asker).expect("JSON"), pinned);
+    }
+}
