@@ -51,6 +51,8 @@ fn in_a_cell(again: Again, script: fn(Ground)) {
             assert!(status.success(), "{status}");
         }
         Err(reason) => {
+            let is_ci = std::env::var("CI").is_ok_and(|value| value == "true");
+            assert!(!is_ci, "CI needs network namespaces: {reason}");
             eprintln!("no network namespaces here, so no link is cut: {reason}");
             script(Ground::Loopback);
         }

@@ -30,7 +30,7 @@ macro_rules! scenarios {
     )*};
 }
 
-// The short form. The same seeds come each time: after a change here, run more of them by the command above.
+// Seeds of the long form; a quarter of them run by default. They are the same each time, so run more after a change.
 scenarios! {
     alone ALONE 5
     calm CALM 2

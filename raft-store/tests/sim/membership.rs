@@ -61,7 +61,7 @@ fn shape(members: usize, world: u64) -> Shape {
     }
 }
 
-/// Runs `count` seeds, or as many as `SEEDS` says from `FIRST` on.
+/// Runs the seeds that [`simulation::seeds`] selects.
 pub fn seeds(script: Script, count: u64) {
     let name = script.name;
     simulation::seeds(name, runner::COMMAND, count, move |seed| {

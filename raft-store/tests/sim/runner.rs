@@ -21,7 +21,7 @@ pub fn one(scenario: &Scenario, seed: u64) -> Result<Report, Failure> {
 /// Repeats a seed, with its variables before and its name behind.
 pub const COMMAND: &str = "cargo test -p raft-store --test sim";
 
-/// Runs `count` seeds, or as many as `SEEDS` says from `FIRST` on. Panics with the first that fails.
+/// Runs the seeds that [`simulation::seeds`] selects. Panics with the first that fails.
 pub fn seeds(scenario: &'static Scenario, count: u64) {
     let reports = simulation::seeds(scenario.name, COMMAND, count, |seed| one(scenario, seed));
     let mut total = Totals::default();
