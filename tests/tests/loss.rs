@@ -1,6 +1,7 @@
 //! The loss test in short: each kill point once, a few kills, cuts, drains, on each engine.
 //!
-//! `target/debug/loss` runs it in full; `--help` says how.
+//! `target/debug/loss` runs it in full; `--help` says how. Each test prints its seed, and `EIDER_LOSS_SEED`
+//! sets it.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
@@ -8,7 +9,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Parser as _;
 use eider_tests::harness::{Cluster, Front, eider};
-use eider_tests::loss::{Options, run};
+use eider_tests::loss::{BrokenPromise, Options, run};
 use tokio::task::block_in_place;
 
 async fn lossless(arguments: &[&str]) -> Result<()> {
@@ -23,9 +24,10 @@ async fn loses(arguments: &[&str]) -> Result<()> {
     let Err(error) = lossless(arguments).await else {
         bail!("nothing was lost, or it was not noticed");
     };
+    let broken = error.downcast_ref::<BrokenPromise>();
     ensure!(
-        error.to_string().contains("broke a promise"),
-        "not what was looked for: {error:#}"
+        broken.is_some_and(|broken| broken.missing > 0),
+        "the run failed, but not because acknowledged messages were missing: {error:#}"
     );
     Ok(())
 }
@@ -86,11 +88,11 @@ fn nothing_is_lost_on_the_way_to_another_server() {
 
 /// The member that serves the accounts reaches its clients alone, and another goes on.
 #[test]
-fn nothing_is_lost_when_the_home_is_cut_off() {
-    if !rustix::process::geteuid().is_root() {
-        println!("skipped: a network of its own needs root");
-        return;
-    }
+fn nothing_is_lost_when_the_home_is_cut_off_as_root() {
+    assert!(
+        rustix::process::geteuid().is_root(),
+        "this test creates network namespaces and must run as root; leave it out with `--skip _as_root`"
+    );
     block_on(lossless(&[
         "--members=3",
         "--rooms",
@@ -130,6 +132,32 @@ async fn nothing_is_lost_at_a_service_that_runs_elsewhere() -> Result<()> {
     let table = told.collect::<Result<Vec<_>, _>>()?.join("\n");
     ensure!(loss.wait()?.success(), "{table}");
     ensure!(table.contains("outside"), "{table}");
+    Ok(())
+}
+
+/// Runs that would test nothing fail, and the error names the seed.
+#[test]
+fn runs_that_would_test_nothing_are_refused() -> Result<()> {
+    let same = eider()?;
+    let cases = [
+        ("--only=no such fault", None, "select no fault"),
+        ("--upgrade", None, "set EIDER_OLDER"),
+        ("--upgrade", Some(&same), "the same binary"),
+    ];
+    for (argument, older, expected) in cases {
+        let mut loss = Command::new(env!("CARGO_BIN_EXE_loss"));
+        loss.args([argument, "--members=3", "--eider"]).arg(&same);
+        loss.env("EIDER_LOSS_SEED", "42").env_remove("EIDER_OLDER");
+        let output = loss
+            .envs(older.map(|older| ("EIDER_OLDER", older)))
+            .output()?;
+        let error = String::from_utf8_lossy(&output.stderr);
+        let is_explained = error.contains(expected) && error.contains("--seed 42");
+        ensure!(
+            !output.status.success() && is_explained,
+            "{argument}: {error}"
+        );
+    }
     Ok(())
 }
 

@@ -16,6 +16,8 @@ use crate::load::wire::attribute;
 
 /// How long a step of a login may take; the server may be starting.
 const STEP: Duration = Duration::from_secs(10);
+/// Attempts at a login that prepares a run. On a busy machine one may take longer than [`STEP`].
+const SETUP_ATTEMPTS: u32 = 6;
 /// A server that has said nothing for so long is asked for a sign of life, and taken for gone after as long again: a machine
 /// that vanishes closes nothing.
 const SILENCE: Duration = Duration::from_secs(15);
@@ -124,6 +126,17 @@ pub async fn open(
             return opened;
         }
     }
+}
+
+/// Logs in to prepare a run, and tries again after a timeout.
+pub async fn open_for_setup(doors: &Doors, account: u32, manner: &Manner) -> Result<Channel> {
+    for _ in 1..SETUP_ATTEMPTS {
+        match open(doors, account, manner, None).await {
+            Err(error) if error.is::<tokio::time::error::Elapsed>() => {}
+            opened => return opened,
+        }
+    }
+    open(doors, account, manner, None).await
 }
 
 async fn open_now(

@@ -30,6 +30,8 @@ const SPECIAL: u32 = SENDERS + Habit::ALL.len() as u32;
 
 /// Once all members run, everybody talks again within this time.
 const TALKS: Duration = Duration::from_secs(60);
+/// Additional time at the start for each client of `--waiting`.
+const LOGIN: Duration = Duration::from_secs(1);
 
 /// All accounts; the last are in rooms.
 pub fn accounts(options: &Options) -> u32 {
@@ -73,6 +75,8 @@ pub struct Crowd {
     receiving: JoinSet<()>,
     stop_receiving: Arc<AtomicBool>,
     rooms: Option<Rooms>,
+    /// Whether the run is meant to lose messages, so that waiting for them is pointless.
+    expects_loss: bool,
 }
 
 impl Crowd {
@@ -83,9 +87,16 @@ impl Crowd {
         let (stop_sending, stop_receiving) = (Arc::default(), Arc::default());
         let senders = send(options, doors, &record, &stop_sending);
         let receivers = receivers(options, doors, &record, &stop_receiving);
-        let receiving = receivers.iter().cloned().map(Receiver::run).collect();
+        let receive = |receiver: &Receiver| {
+            let name = format!("receiver {}/{}", receiver.account, receiver.resource);
+            receiver.clone().run(options.random(&name))
+        };
+        let receiving = receivers.iter().map(receive).collect();
+        let began = Instant::now();
         let come = |receiver: &&Receiver| receiver.habit != Habit::Offline;
         while record.came() < receivers.iter().filter(come).count() {
+            let is_late = began.elapsed() > TALKS + LOGIN * options.waiting;
+            ensure!(!is_late, "only {} receivers have logged in", record.came());
             tokio::time::sleep(LOOK).await;
         }
         let rooms = match options.rooms {
@@ -101,6 +112,7 @@ impl Crowd {
             receiving,
             stop_receiving,
             rooms,
+            expects_loss: options.no_sync,
         })
     }
 
@@ -137,7 +149,13 @@ impl Crowd {
         };
         self.stop_receiving.store(true, Ordering::Relaxed);
         self.receiving.join_all().await;
-        let collecting: JoinSet<()> = self.receivers.into_iter().map(Receiver::collect).collect();
+        let mut expected = self.record.acknowledged();
+        expected.retain(|account, _| !self.expects_loss && !self.accounts.unsure.contains(account));
+        let collect = |receiver: Receiver| {
+            let expected = expected.get(&receiver.account).cloned();
+            receiver.collect(expected.unwrap_or_default())
+        };
+        let collecting: JoinSet<()> = self.receivers.into_iter().map(collect).collect();
         collecting.join_all().await;
         Ok(Seen {
             record: self.record,
@@ -173,7 +191,7 @@ async fn prefer(options: &Options, doors: &Doors) -> Result<Accounts> {
             carbons: false,
             priority: None,
         };
-        let mut connection = channel::open(doors, account, &manner, None)
+        let mut connection = channel::open_for_setup(doors, account, &manner)
             .await?
             .connection;
         connection.push(

@@ -4,12 +4,12 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use raft_store::random::{Random as _, Seeded};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use super::Moment;
 use super::members::kill;
-use super::receiver::random;
 use crate::harness::Cluster;
 use crate::harness::network::{DATABASE, Network};
 
@@ -119,7 +119,7 @@ fn home(cluster: &Cluster, leads: bool) -> Result<usize> {
 }
 
 /// Cuts, waits until whoever is cut off has left the service, and heals.
-pub fn cut(cluster: &Cluster, cut: Cut) -> Result<()> {
+pub fn cut(cluster: &Cluster, cut: Cut, random: &Seeded) -> Result<()> {
     let home = match cut {
         Cut::Led => home(cluster, true)?,
         Cut::Apart => home(cluster, false)?,
@@ -140,6 +140,7 @@ pub fn cut(cluster: &Cluster, cut: Cut) -> Result<()> {
     );
     network(cluster)?.cut(&ways)?;
     left(cluster, leaves, home)?;
+    std::thread::sleep(Duration::from_millis(random.below(LONGER_MS)));
     network(cluster)?.cut(&[])
 }
 
@@ -164,6 +165,5 @@ fn left(cluster: &Cluster, member: usize, home: usize) -> Result<()> {
     }
     let after = began.elapsed().as_millis();
     println!("    member {member} has left the service after {after} ms");
-    std::thread::sleep(Duration::from_millis(random(LONGER_MS)));
     Ok(())
 }

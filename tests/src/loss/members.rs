@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use eider_storage::{Config, PostgresConfig};
+use raft_store::random::{Random as _, Seeded};
 use tokio::runtime::Runtime;
 use tokio::task::block_in_place;
 use tokio::time::Instant;
 
 use super::channel::Doors;
 use super::crowd::{self, Crowd};
-use super::receiver::random;
 use super::remote::{self, Remote};
 use super::run::Options;
 use super::verdict::Verdict;
-use super::{Moment, cuts, points, scale};
+use super::{Moment, cuts, points, scale, upgrade};
 use crate::harness::{Cluster, network};
 use crate::load::certs;
 use crate::load::client::{Clients, localpart};
@@ -77,6 +77,7 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
     let cluster = block_in_place(|| {
         let cluster = match options.scale {
             Some(_) => scale::begin(options.members, &extra),
+            None if options.upgrade => upgrade::begin(options.members, &extra),
             None if options.cuts > 0 => Cluster::start_apart(options.members, &extra),
             None => Cluster::start(options.members, &extra),
         }?;
@@ -96,19 +97,21 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
     let crowd = Crowd::begin(options, &doors).await?;
     let mut met = 0;
     for (moment, times) in moments.iter().copied() {
+        let random = &options.random(moment.name());
         met += match moment {
-            Moment::Mixed => mixed(&cluster, &crowd, Duration::from_secs(60) * times)?,
-            Moment::Point(point) => points::hit_members(&cluster, &crowd, point, times)?,
-            Moment::InTurn => in_turn(&cluster, &crowd, Duration::from_secs(60) * times)?,
+            Moment::Mixed => mixed(&cluster, &crowd, Duration::from_secs(60) * times, random)?,
+            Moment::Point(point) => points::hit_members(&cluster, &crowd, point, times, random)?,
+            Moment::InTurn => in_turn(&cluster, &crowd, Duration::from_secs(60) * times, random)?,
+            Moment::Upgrade => upgrade::replace_all(&cluster, &crowd, options).await?,
             Moment::Scaled => scale::many(&cluster, times).await?,
             Moment::OtherServer | Moment::NoWay => {
                 remote
                     .as_ref()
                     .context("no other server")?
-                    .meet(moment, times)
+                    .meet(moment, times, random)
                     .await?
             }
-            _ => many(&cluster, &crowd, moment, times)?,
+            _ => many(&cluster, &crowd, moment, times, random)?,
         };
         crowd.talks().await?;
     }
@@ -134,37 +137,43 @@ fn doors(cluster: &Cluster) -> Result<Doors> {
     Ok(Doors::new(clients, addresses))
 }
 
-fn many(cluster: &Cluster, crowd: &Crowd, moment: Moment, times: u32) -> Result<u32> {
+fn many(
+    cluster: &Cluster,
+    crowd: &Crowd,
+    moment: Moment,
+    times: u32,
+    random: &Seeded,
+) -> Result<u32> {
     for time in 0..times {
         // Every second comes while clients have just come back and sent again what the last one cut off.
         let pause = match time % 2 {
-            0 => 300 + random(1_500),
-            _ => random(200),
+            0 => 300 + random.below(1_500),
+            _ => random.below(200),
         };
-        blow(cluster, crowd, moment, Duration::from_millis(pause))?;
+        blow(cluster, crowd, moment, Duration::from_millis(pause), random)?;
     }
     Ok(times)
 }
 
 /// At random one or the other, for so long; how many it came to.
-fn mixed(cluster: &Cluster, crowd: &Crowd, time: Duration) -> Result<u32> {
+fn mixed(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seeded) -> Result<u32> {
     let (began, mut met) = (Instant::now(), 0);
     while began.elapsed() < time {
-        let chosen = usize::try_from(random(BLOWS.len() as u64))?;
-        let pause = Duration::from_millis(random(5_000));
-        blow(cluster, crowd, BLOWS[chosen], pause)?;
+        let chosen = usize::try_from(random.below(BLOWS.len() as u64))?;
+        let pause = Duration::from_millis(random.below(5_000));
+        blow(cluster, crowd, BLOWS[chosen], pause, random)?;
         met += 1;
     }
     Ok(met)
 }
 
 /// Kills one member after the other for so long, each once the one before has its share again; how many it came to.
-fn in_turn(cluster: &Cluster, crowd: &Crowd, time: Duration) -> Result<u32> {
+fn in_turn(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seeded) -> Result<u32> {
     let (began, mut met) = (Instant::now(), 0);
     while began.elapsed() < time {
         let member = met as usize % cluster.members.len();
         block_in_place(|| {
-            std::thread::sleep(Duration::from_millis(1_000 + random(2_000)));
+            std::thread::sleep(Duration::from_millis(1_000 + random.below(2_000)));
             crowd.meets(&format!("member {member} is killed"));
             kill(cluster, &[member])?;
             cluster.spread()?;
@@ -177,7 +186,13 @@ fn in_turn(cluster: &Cluster, crowd: &Crowd, time: Duration) -> Result<u32> {
 }
 
 /// One moment; afterwards all members run, and agree on a home.
-fn blow(cluster: &Cluster, crowd: &Crowd, moment: Moment, pause: Duration) -> Result<()> {
+fn blow(
+    cluster: &Cluster,
+    crowd: &Crowd,
+    moment: Moment,
+    pause: Duration,
+    random: &Seeded,
+) -> Result<()> {
     block_in_place(|| {
         std::thread::sleep(pause);
         let home = cluster.agreed()?;
@@ -191,7 +206,7 @@ fn blow(cluster: &Cluster, crowd: &Crowd, moment: Moment, pause: Duration) -> Re
             Moment::All => kill(cluster, &all),
             Moment::Rolling => all.iter().try_for_each(|member| restart(cluster, *member)),
             Moment::Frozen => freeze(cluster, home),
-            Moment::Cut(cut) => cuts::cut(cluster, cut),
+            Moment::Cut(cut) => cuts::cut(cluster, cut, random),
             Moment::FullHome => cuts::fill(cluster, home),
             Moment::FullOther => cuts::fill(cluster, other),
             _ => anyhow::bail!("{} is not for members", moment.name()),
@@ -215,7 +230,8 @@ pub fn kill(cluster: &Cluster, members: &[usize]) -> Result<()> {
     cluster.agreed().map(drop)
 }
 
-fn restart(cluster: &Cluster, member: usize) -> Result<()> {
+/// Stops a member with SIGTERM and starts it again: with the other version, if EIDER_OLDER names one.
+pub fn restart(cluster: &Cluster, member: usize) -> Result<()> {
     let code = cluster.members[member].terminate()?;
     ensure!(code == Some(0), "member {member} ended with {code:?}");
     cluster.members[member].change_version();

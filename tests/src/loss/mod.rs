@@ -5,6 +5,9 @@
 //! points ([`Moment::Point`]) or blindly, and started again. Afterwards every receiver collects what is
 //! owed, the server stops, and `verdict` compares what senders saw acknowledged with what the
 //! database holds and what receivers got.
+//!
+//! All random choices derive from one seed ([`Options::seed`]). The same seed repeats the same faults, pauses and client
+//! behaviour, but not the scheduling of threads and processes.
 
 mod administrator;
 mod channel;
@@ -26,9 +29,10 @@ mod run;
 mod scale;
 mod sender;
 mod table;
+mod upgrade;
 mod verdict;
 
-pub use run::{Options, run};
+pub use run::{BrokenPromise, Options, run};
 
 /// When the server is killed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -57,6 +61,8 @@ pub enum Moment {
     All,
     /// Each member in turn is told to stop and started again.
     Rolling,
+    /// Each member in turn is stopped and replaced by the new version.
+    Upgrade,
     /// The home sleeps until others have taken its accounts, and wakes.
     Frozen,
     /// Members join, and as many go, until all are others.
@@ -82,7 +88,7 @@ impl Moment {
     fn keeps_sessions(self) -> bool {
         matches!(
             self,
-            Moment::Drain | Moment::Rolling | Moment::Scaled | Moment::InTurn
+            Moment::Drain | Moment::Rolling | Moment::Upgrade | Moment::Scaled | Moment::InTurn
         )
     }
 
@@ -101,6 +107,7 @@ impl Moment {
             Moment::HomeAndOther => "home, other killed",
             Moment::All => "all killed",
             Moment::Rolling => "all restarted in turn",
+            Moment::Upgrade => "rolling upgrade",
             Moment::Frozen => "home frozen",
             Moment::Scaled => "grown, all replaced",
             Moment::Cut(cut) => cut.name(),

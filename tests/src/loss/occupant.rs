@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
+use raft_store::random::{Random as _, Seeded};
 use tokio::time::Instant;
 
 use super::channel::{self, Channel, Doors, Manner};
 use super::outbox::Outbox;
-use super::receiver::random;
 use super::record::{Fate, Message, Record};
 use crate::load::connection::{Connection, Management};
 use crate::load::wire::{attribute, contains};
@@ -30,6 +30,8 @@ pub struct Occupant {
     pub account: u32,
     /// Whether it comes and goes; half the time it resumes, half the time it enters anew.
     pub flaps: bool,
+    /// Its random choices.
+    pub random: Seeded,
     /// Whether its messages carry an origin-id.
     pub origin_ids: bool,
     /// Between two messages.
@@ -274,7 +276,7 @@ impl Occupant {
             }
             broke = Some(Instant::now());
             old = channel.connection.management.take();
-            if self.flaps && random(2) == 0 {
+            if self.flaps && self.random.below(2) == 0 {
                 old = None;
             }
         }
@@ -290,10 +292,23 @@ impl Occupant {
         Instant::now() > *state.leaves_at.get_or_insert_with(latest)
     }
 
-    /// Whether all has been said, and it has been quiet since.
+    /// Whether all has been said, and it has been quiet since. Silence alone is not enough: a busy server may still be
+    /// delivering acknowledged messages.
     fn is_done(&self, state: &State) -> bool {
         let is_said = self.leave.load(Ordering::Relaxed);
-        is_said && state.is_inside() && state.heard_at.elapsed() > QUIET
+        let has_all = |place: &Place| {
+            let heard: HashSet<&Message> = place.heard.iter().collect();
+            let expected = self
+                .record
+                .acknowledged()
+                .remove(&place.room)
+                .unwrap_or_default();
+            expected.iter().all(|message| heard.contains(message))
+        };
+        is_said
+            && state.is_inside()
+            && state.heard_at.elapsed() > QUIET
+            && state.places.iter().all(has_all)
     }
 
     /// Sees to what the last stream has left open.
@@ -326,8 +341,8 @@ impl Occupant {
     /// Until the stream ends, or it is done: then true.
     async fn talk(&self, state: &mut State, channel: &mut Channel) -> bool {
         // Who is in many rooms needs longer to get inside.
-        let stays =
-            Duration::from_millis(500 + random(3_000)) * state.places.len().div_ceil(4) as u32;
+        let stays = Duration::from_millis(500 + self.random.below(3_000))
+            * state.places.len().div_ceil(4) as u32;
         let began = Instant::now();
         while !self.is_late(state) {
             if self.is_done(state) {

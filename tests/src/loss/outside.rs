@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use eider_storage::{Config, PostgresConfig};
+use raft_store::random::Random as _;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
 use super::administrator::Administrator;
 use super::channel::Doors;
 use super::crowd::{self, Crowd};
-use super::receiver::random;
 use super::run::Options;
 use super::table;
 use super::verdict::{Seen, Verdict, verdict};
@@ -24,7 +24,8 @@ use crate::load::connection::Endpoint;
 use crate::load::scram::KeyCache;
 use crate::load::transport::Way;
 
-/// Runs take other accounts than those before them: the number of the first is below this.
+/// The seed selects the accounts of a run; the number of the first is below this. A failed run leaves its accounts behind:
+/// remove them before repeating its seed.
 const FIRST_MAX: u64 = 1 << 31;
 /// A page of an archive may take so long: the service has its own work.
 const PAGE: Duration = Duration::from_secs(60);
@@ -65,7 +66,7 @@ pub async fn run(options: &Options, service: &Service) -> Result<()> {
     let clients = service.clients()?;
     let endpoint = clients.endpoint.clone();
     let login = || Administrator::login(&endpoint, &service.administrator, &password);
-    let first = u32::try_from(random(FIRST_MAX))?;
+    let first = u32::try_from(options.random("first account").below(FIRST_MAX))?;
     let doors = Doors::new(clients, vec![service.address]).beginning_with(first);
     let all = 0..crowd::accounts(options);
     let jids: Vec<String> = all.map(|account| doors.jid(account)).collect();

@@ -3,13 +3,12 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
 use super::channel::{self, Doors, Manner};
-use super::receiver::random;
 use crate::load::connection::Connection;
 use crate::load::wire::{attribute, contains, text_after};
 
@@ -21,6 +20,8 @@ const PAUSE: Duration = Duration::from_millis(50);
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 /// How an error says that the change may have been made.
 const NOT_KNOWN: &str = "not known";
+/// The id of the next request.
+static NEXT_ID: AtomicU64 = AtomicU64::new(0);
 
 /// The account that has made the rooms.
 pub struct Owner {
@@ -172,7 +173,7 @@ async fn read(connection: &mut Connection, room: &str) -> Result<Listed> {
 
 async fn ask(connection: &mut Connection, room: &str, kind: &str, item: &str) -> Result<Vec<u8>> {
     // A home that dies behind its answer brings a second one, which must not be taken for that of the next request.
-    let id = random(u64::MAX).to_string();
+    let id = NEXT_ID.fetch_add(1, Ordering::Relaxed).to_string();
     connection.push(&format!(
         "<iq type='{kind}' id='{id}' to='{room}'><query xmlns='http://jabber.org/protocol/muc#admin'>{item}</query></iq>"
     ));

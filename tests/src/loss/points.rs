@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use raft_store::random::{Random as _, Seeded};
 use tokio::task::block_in_place;
 use tokio::time::Instant;
 
 use super::crowd::Crowd;
-use super::receiver::random;
 use super::rooms::ROOMS;
 use crate::harness::{self, Cluster};
 use crate::load::server::Server;
@@ -56,22 +56,22 @@ fn times_max(point: &str) -> u64 {
 
 /// Where the how many-th run kills itself. Every second does so while clients have just come back and sent again what the last
 /// one cut off.
-fn place(point: &str, run: u32) -> String {
+fn place(point: &str, run: u32, random: &Seeded) -> String {
     let times_max = match run % 2 {
         0 => times_max(point),
         _ => times_max(point).min(8),
     };
-    format!("{point}:{}", 1 + random(times_max))
+    format!("{point}:{}", 1 + random.below(times_max))
 }
 
 /// Has the server kill itself so often, and starts it again; how often it came to that.
-pub async fn hit(server: &mut Server, point: &str, hits: u32) -> Result<u32> {
+pub async fn hit(server: &mut Server, point: &str, hits: u32, random: &Seeded) -> Result<u32> {
     let mut killed = 0;
     for run in 0..hits {
         server.kill();
-        let place = place(point, run);
+        let place = place(point, run, random);
         let started = match point == LOADED && run % 2 == 1 {
-            true => take_over(server, &place).await,
+            true => take_over(server, &place, random).await,
             false => start(server, &place).await,
         };
         if let Err(error) = started {
@@ -107,18 +107,24 @@ async fn start(server: &mut Server, place: &str) -> Result<()> {
 }
 
 /// The same after a run that ends as it is told to: clients that are in rooms have their sessions still.
-async fn take_over(server: &mut Server, place: &str) -> Result<()> {
+async fn take_over(server: &mut Server, place: &str, random: &Seeded) -> Result<()> {
     start(server, "").await?;
-    tokio::time::sleep(Duration::from_millis(300 + random(1_200))).await;
+    tokio::time::sleep(Duration::from_millis(300 + random.below(1_200))).await;
     server.environment("EIDER_KILL_AT", place);
     server.restart().await.map(drop)
 }
 
 /// Has members kill themselves so often, and starts them again.
 /// How often it came to that.
-pub fn hit_members(cluster: &Cluster, crowd: &Crowd, point: &str, hits: u32) -> Result<u32> {
+pub fn hit_members(
+    cluster: &Cluster,
+    crowd: &Crowd,
+    point: &str,
+    hits: u32,
+    random: &Seeded,
+) -> Result<u32> {
     let outcome = || {
-        let met = hit_homes(cluster, crowd, point, hits)?;
+        let met = hit_homes(cluster, crowd, point, hits, random)?;
         start_members(cluster, |_| String::new())?;
         cluster.agreed()?;
         crowd.meets("all members run");
@@ -127,13 +133,19 @@ pub fn hit_members(cluster: &Cluster, crowd: &Crowd, point: &str, hits: u32) -> 
     block_in_place(outcome).with_context(|| format!("killing members at {point}"))
 }
 
-fn hit_homes(cluster: &Cluster, crowd: &Crowd, point: &str, hits: u32) -> Result<u32> {
+fn hit_homes(
+    cluster: &Cluster,
+    crowd: &Crowd,
+    point: &str,
+    hits: u32,
+    random: &Seeded,
+) -> Result<u32> {
     // A member may be the home of one room only, and every second gets through with loading.
     let at_first_room = format!("{LOADED}:1");
     let place = |run| match (point, run % 2) {
         (LOADED, 0) => at_first_room.clone(),
         (LOADED, _) => String::new(),
-        _ => place(point, run),
+        _ => place(point, run, random),
     };
     start_members(cluster, place)?;
     let (mut in_turn, mut run) = (cluster.members.iter().cycle(), 0);

@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-
-use super::receiver::random;
+use raft_store::random::{Random as _, Seeded};
 
 /// One write since the file's last sync.
 struct Write {
@@ -58,14 +57,16 @@ impl PowerCut {
 
     /// After the kill: unsynced writes are gone, in every other cut only a random part of them.
     /// How many writes were taken back.
-    pub fn cut(&self, all: bool) -> Result<usize> {
+    pub fn cut(&self, all: bool, random: &Seeded) -> Result<usize> {
         let mut undone = 0;
-        for entry in fs::read_dir(&self.journal)? {
-            let entry = entry?;
+        let mut entries = fs::read_dir(&self.journal)?.collect::<Result<Vec<_>, _>>()?;
+        // The order of a directory is arbitrary, and would change which file gets which random numbers.
+        entries.sort_by_key(fs::DirEntry::file_name);
+        for entry in entries {
             let file = self.data.join(entry.file_name());
             let writes = read_journal(&entry.path())?;
             if file.exists() {
-                undone += take_back(&file, &writes, all)?;
+                undone += take_back(&file, &writes, all, random)?;
             }
             fs::remove_file(entry.path())?;
         }
@@ -102,7 +103,7 @@ fn read_journal(path: &Path) -> Result<Vec<Write>> {
     Ok(writes)
 }
 
-fn take_back(path: &Path, writes: &[Write], all: bool) -> Result<usize> {
+fn take_back(path: &Path, writes: &[Write], all: bool, random: &Seeded) -> Result<usize> {
     let file = OpenOptions::new().write(true).open(path)?;
     for write in writes.iter().rev() {
         file.write_all_at(&write.old, write.offset)?;
@@ -111,7 +112,7 @@ fn take_back(path: &Path, writes: &[Write], all: bool) -> Result<usize> {
     let mut survivors = 0;
     for write in writes
         .iter()
-        .filter(|write| !all && !write.new.is_empty() && random(2) == 0)
+        .filter(|write| !all && !write.new.is_empty() && random.below(2) == 0)
     {
         survivors += 1;
         file.write_all_at(&write.new, write.offset)?;

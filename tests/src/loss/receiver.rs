@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Result;
-use aws_lc_rs::rand;
+use raft_store::random::{Random as _, Seeded};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -20,9 +20,7 @@ const WAITS: Duration = Duration::from_secs(1);
 /// Logins that are under way of thousands who wait. This program has no more processors than the servers beside it, and a
 /// login that takes longer than its client waits has cost both for nothing.
 static LOGINS: Semaphore = Semaphore::const_new(64);
-/// What was written before it leaves comes within this.
-const REST: Duration = Duration::from_secs(1);
-/// A collecting receiver leaves when nothing has come for so long.
+/// A collecting receiver that has all it expects waits this long for duplicates and unacknowledged messages.
 const QUIET: Duration = Duration::from_secs(4);
 /// At the longest it collects for.
 const COLLECT_MAX: Duration = Duration::from_secs(90);
@@ -152,7 +150,7 @@ impl Receiver {
     }
 
     /// Receives until told to leave.
-    pub async fn run(self) {
+    pub async fn run(self, random: Seeded) {
         if self.habit == Habit::Offline {
             return;
         }
@@ -176,7 +174,7 @@ impl Receiver {
                 self.record.bound(self.account, self.resource);
             }
             let mut open = true;
-            let leave_at = Instant::now() + Duration::from_millis(200 + random(800));
+            let leave_at = Instant::now() + Duration::from_millis(200 + random.below(800));
             while open && !self.stop.load(Ordering::Relaxed) {
                 if self.habit == Habit::Flapping && Instant::now() > leave_at {
                     break;
@@ -193,27 +191,27 @@ impl Receiver {
             }
             old = channel.connection.management.take();
             if self.habit == Habit::Flapping {
-                if random(2) == 0 {
+                if random.below(2) == 0 {
                     old = None;
                 }
                 drop(channel);
-                tokio::time::sleep(Duration::from_millis(random(500))).await;
+                tokio::time::sleep(Duration::from_millis(random.below(500))).await;
             }
         }
     }
 
-    /// Without stream management what was written is delivered: a client that leaves has read it.
+    /// Without stream management what was written is delivered, so the client ends its stream and reads until the server
+    /// has ended its own.
     async fn read_rest(&self, channel: &mut Channel) {
-        let mut came = true;
-        while came {
-            came = false;
-            let open = self.listen(channel, REST, |_| came = true).await;
-            came &= open;
-        }
+        channel.connection.push("</stream:stream>");
+        // If the connection is broken, reading notices it too.
+        let _ = channel.connection.flush().await;
+        self.listen(channel, COLLECT_MAX, |_| ()).await;
     }
 
-    /// After all is over: takes what is still owed.
-    pub async fn collect(self) {
+    /// After all is over: takes what is still owed. Silence ends this only once `expected` has arrived: a busy server may
+    /// pause for longer than [`QUIET`].
+    pub async fn collect(self, expected: Vec<Message>) {
         let until = Instant::now() + COLLECT_MAX;
         let manner = Manner {
             management: true,
@@ -233,7 +231,7 @@ impl Receiver {
                     came |= is_message(stanza);
                 });
                 let open = open.await;
-                if open && !came {
+                if open && !came && self.record.has_received(&expected, self.habit.resources()) {
                     let _ = channel.connection.close().await;
                     return;
                 }
@@ -243,11 +241,4 @@ impl Receiver {
             }
         }
     }
-}
-
-/// A number below `bound`.
-pub fn random(bound: u64) -> u64 {
-    let mut bytes = [0u8; 8];
-    rand::fill(&mut bytes).expect("the system has randomness");
-    u64::from_be_bytes(bytes) % bound
 }

@@ -278,6 +278,30 @@ impl Record {
         answered.is_some_and(|sent| sent > time)
     }
 
+    /// The acknowledged messages by recipient.
+    pub fn acknowledged(&self) -> HashMap<u32, Vec<Message>> {
+        let mut all: HashMap<u32, Vec<Message>> = HashMap::new();
+        for (message, fate) in &self.0.lock().sent {
+            if *fate == Fate::Acknowledged {
+                all.entry(message.recipient).or_default().push(*message);
+            }
+        }
+        all
+    }
+
+    /// Whether each of these messages has reached one of these resources of its recipient, itself or as a carbon copy.
+    pub fn has_received(&self, messages: &[Message], resources: &[(&'static str, i8)]) -> bool {
+        let inner = self.0.lock();
+        messages.iter().all(|message| {
+            let has_copy = |(resource, _): &(&'static str, i8)| {
+                inner
+                    .seen_so
+                    .contains(&(message.recipient, *resource, Way::Copied, *message))
+            };
+            inner.seen.contains(&(message.recipient, *message)) || resources.iter().any(has_copy)
+        })
+    }
+
     /// Everything sent, with its fate.
     pub fn all_sent(&self) -> BTreeMap<Message, Fate> {
         self.0.lock().sent.clone()

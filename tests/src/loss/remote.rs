@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use anyhow::Result;
 use eider_storage::{Config, SqliteConfig, Storage};
+use raft_store::random::{Random as _, Seeded};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
 use super::Moment;
 use super::channel::Doors;
 use super::crowd;
-use super::receiver::random;
 use super::run::Options;
 use super::verdict::{Seen, Verdict, verdict};
 use crate::harness::{Kind, Relay, Server, free_port};
@@ -77,12 +77,12 @@ impl Remote {
     }
 
     /// One of [`BLOWS`], so often.
-    pub async fn meet(&self, moment: Moment, times: u32) -> Result<u32> {
+    pub async fn meet(&self, moment: Moment, times: u32, random: &Seeded) -> Result<u32> {
         for time in 0..times {
             // Every second comes while the last one is being made good.
             let pause = match time % 2 {
-                0 => 1_200 + random(1_200),
-                _ => 100 + random(1_000),
+                0 => 1_200 + random.below(1_200),
+                _ => 100 + random.below(1_000),
             };
             sleep(Duration::from_millis(pause)).await;
             if moment == Moment::OtherServer {
@@ -90,7 +90,7 @@ impl Remote {
                 block_in_place(|| self.server.run())?;
             } else {
                 self.relays.iter().for_each(|relay| relay.cut(true));
-                sleep(Duration::from_millis(100 + random(1_000))).await;
+                sleep(Duration::from_millis(100 + random.below(1_000))).await;
                 self.relays.iter().for_each(|relay| relay.cut(false));
             }
         }

@@ -1,6 +1,6 @@
 //! Rooms that some of the crowd are in, and whether all of them have heard the same there.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -41,7 +41,7 @@ pub struct Rooms {
     occupants: JoinSet<Vec<Place>>,
     owner: JoinHandle<Lists>,
     accounts: std::ops::Range<u32>,
-    addresses: HashMap<u32, String>,
+    addresses: BTreeMap<u32, String>,
     stop: Arc<AtomicBool>,
     leave: Arc<AtomicBool>,
 }
@@ -51,7 +51,7 @@ pub struct Heard {
     record: Record,
     places: Vec<Place>,
     lists: Lists,
-    addresses: HashMap<u32, String>,
+    addresses: BTreeMap<u32, String>,
 }
 
 impl Rooms {
@@ -59,7 +59,7 @@ impl Rooms {
     pub async fn begin(options: &Options, doors: &Doors, first: u32) -> Result<Rooms> {
         let accounts = first..first + OCCUPANTS;
         let rooms = accounts.end..accounts.end + options.room_count;
-        let addresses: HashMap<u32, String> = rooms
+        let addresses: BTreeMap<u32, String> = rooms
             .clone()
             .map(|room| (room, address(doors, room)))
             .collect();
@@ -78,6 +78,7 @@ impl Rooms {
                 doors: doors.clone(),
                 account,
                 flaps,
+                random: options.random(&format!("occupant {account}")),
                 // What is sent again by who has not tried to resume is known by them alone.
                 origin_ids: flaps || account < first + WITH_ORIGIN_IDS,
                 interval,
@@ -144,7 +145,7 @@ async fn make(doors: &Doors, owner: u32, room: &str) -> Result<()> {
         carbons: false,
         priority: None,
     };
-    let channel = channel::open(doors, owner, &manner, None).await?;
+    let channel = channel::open_for_setup(doors, owner, &manner).await?;
     let mut connection = channel.connection;
     connection.push(&format!(
         "<presence to='{room}/owner'><x xmlns='http://jabber.org/protocol/muc'/></presence>\

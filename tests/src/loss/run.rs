@@ -6,15 +6,16 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use clap::Parser;
+use raft_store::random::{Random as _, Seeded, SystemRandom};
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::channel::Doors;
 use super::crowd::{self, Crowd};
 use super::powercut::PowerCut;
-use super::receiver::random;
 use super::remote::{self, Remote};
 use super::verdict::Verdict;
-use super::{Moment, cuts, founders, members, outside, points, rooms, table};
+use super::{Moment, cuts, founders, members, outside, points, rooms, table, upgrade};
+use crate::harness::{NAMED, temporary_directory};
 use crate::load::certs;
 use crate::load::postgres::Postgres;
 use crate::load::scram::KeyCache;
@@ -31,6 +32,9 @@ const ANEW_TOLD_MAX: usize = 20;
     about = "Kills the server at every moment and counts what was lost, doubled or disordered"
 )]
 pub struct Options {
+    /// The seed of all random choices; a random one by default. It is printed to standard error, and again on failure.
+    #[arg(long, env = "EIDER_LOSS_SEED", default_value_t = SystemRandom.u64(), hide_default_value = true)]
+    pub seed: u64,
     /// Where messages are kept.
     #[arg(long, value_enum, default_value = "sqlite")]
     pub engine: Engine,
@@ -61,8 +65,15 @@ pub struct Options {
     pub no_sync: bool,
     /// A cluster of so many members, which share a PostgreSQL. At each point the home kills itself so often, and whoever takes
     /// its accounts over. `--blind` kills the home so often, then another member, both, and all; `--drains` are rolling restarts.
-    #[arg(long, default_value_t = 1)]
+    #[arg(long, default_value_t = 1, default_value_if("upgrade", "true", "3"))]
     pub members: u8,
+    /// Run only a rolling upgrade: all members start with the binary that EIDER_OLDER names, and are replaced one at a time.
+    /// Implies `--rooms`, and `--members 3` unless that is given.
+    #[arg(long, conflicts_with_all = ["scale", "founders", "cuts", "minutes", "in_turn", "remote", "no_archive", "address"])]
+    pub upgrade: bool,
+    /// How long clients talk at each stage of `--upgrade`: before the first replacement, and after each one.
+    #[arg(long, value_name = "SECONDS", default_value_t = 20)]
+    pub stage_seconds: u64,
     /// So often the home of a cluster sleeps until others have taken its accounts, and wakes.
     #[arg(long, default_value_t = 3)]
     pub freezes: u32,
@@ -101,7 +112,7 @@ pub struct Options {
     #[arg(long, default_value_t = 0)]
     pub waiting: u32,
     /// Some are also in rooms, and talk there.
-    #[arg(long, conflicts_with_all = ["no_archive", "address"])]
+    #[arg(long, conflicts_with_all = ["no_archive", "address"], default_value_if("upgrade", "true", "true"))]
     pub rooms: bool,
     /// So many rooms.
     #[arg(long, default_value_t = rooms::ROOMS)]
@@ -122,6 +133,12 @@ pub struct Options {
 }
 
 impl Options {
+    /// The random numbers of one actor or one kind of fault. Each has its own stream, so the order in which tasks run does
+    /// not change what they draw.
+    pub(super) fn random(&self, name: &str) -> Seeded {
+        Seeded::new(self.seed, name)
+    }
+
     /// What is done, and how often.
     fn moments(&self) -> Vec<(Moment, u32)> {
         if self.members > 1 {
@@ -162,6 +179,9 @@ impl Options {
     }
 
     fn moments_of_members(&self) -> Vec<(Moment, u32)> {
+        if self.upgrade {
+            return vec![(Moment::Upgrade, self.members.into())];
+        }
         if let Some(minutes) = self.minutes {
             return vec![(Moment::Mixed, minutes)];
         }
@@ -186,28 +206,55 @@ impl Options {
     }
 }
 
+/// The error of a test that ran to its end and found a broken promise.
+#[derive(Debug, Default)]
+pub struct BrokenPromise {
+    /// Rows of the table that failed.
+    pub runs: usize,
+    /// Acknowledged messages that are missing from an archive, in all rows.
+    pub missing: usize,
+}
+
+impl std::fmt::Display for BrokenPromise {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "{} runs broke a promise", self.runs)
+    }
+}
+
+impl std::error::Error for BrokenPromise {}
+
 /// Runs and prints the table. Fails where a promise was broken.
 ///
 /// # Errors
-/// A broken promise, or a server that does not start.
+/// A [`BrokenPromise`], or a server that does not start. The error names the seed.
 pub async fn run(options: Options) -> Result<()> {
+    let seed = options.seed;
+    // Not on standard output, whose first line callers of `--outside` wait for.
+    eprintln!("seed {seed}");
+    let outcome = run_seeded(&options).await;
+    outcome.with_context(|| {
+        format!("the loss test failed; repeat it with --seed {seed} or EIDER_LOSS_SEED={seed}")
+    })
+}
+
+async fn run_seeded(options: &Options) -> Result<()> {
+    if let Some(binary) = &options.eider {
+        // Cluster members and the remote server are started by the harness.
+        NAMED.get_or_init(|| binary.clone());
+    }
+    if options.upgrade {
+        upgrade::check_preconditions(options)?;
+    }
     if let Some(times) = options.founders {
         return founders::run(options.members, times).await;
     }
     if let Some(service) = &options.service {
-        return outside::run(&options, service).await;
+        return outside::run(options, service).await;
     }
-    let directory = std::env::temp_dir().join(format!(
-        "eider-loss-{}-{}",
-        std::process::id(),
-        random(1 << 30)
-    ));
-    std::fs::create_dir_all(&directory)?;
-    let outcome = run_in(&options, directory.clone()).await;
+    let directory = temporary_directory()?;
+    let outcome = run_in(options, directory.clone()).await;
     let _ = std::fs::remove_dir_all(&directory);
-    let failed = outcome?;
-    ensure!(failed == 0, "{failed} runs broke a promise");
-    Ok(())
+    outcome
 }
 
 async fn site(options: &Options, directory: PathBuf) -> Result<Site> {
@@ -229,15 +276,19 @@ async fn site(options: &Options, directory: PathBuf) -> Result<Site> {
     })
 }
 
-async fn run_in(options: &Options, directory: PathBuf) -> Result<usize> {
+async fn run_in(options: &Options, directory: PathBuf) -> Result<()> {
     let mut site = match options.members {
         ..=1 => Some(site(options, directory).await?),
         _ => None,
     };
     let mut moments = options.moments();
     moments.retain(|(moment, _)| moment.name().contains(&options.only));
+    ensure!(
+        !moments.is_empty(),
+        "these options select no fault, so there is nothing to test"
+    );
     println!("{}", table::HEAD);
-    let mut failed = 0;
+    let mut broken = BrokenPromise::default();
     let rows: Vec<&[(Moment, u32)]> = match options.together {
         true => vec![&moments],
         false => moments.chunks(1).collect(),
@@ -263,9 +314,15 @@ async fn run_in(options: &Options, directory: PathBuf) -> Result<usize> {
                 "    account {account}, resource {resource}, could not resume after {away} ms"
             );
         }
-        failed += usize::from(!verdict.holds() || !lost.is_empty() || killed < wanted);
+        ensure!(
+            verdict.acknowledged > 0,
+            "{name}: no message was acknowledged, so nothing was tested"
+        );
+        broken.runs += usize::from(!verdict.holds() || !lost.is_empty() || killed < wanted);
+        broken.missing += verdict.missing;
     }
-    Ok(failed)
+    ensure!(broken.runs == 0, broken);
+    Ok(())
 }
 
 /// A server, without syncs where that is to be seen to lose.
@@ -310,21 +367,22 @@ async fn one(
     let crowd = Crowd::begin(options, &doors).await?;
     let mut killed = 0;
     for (moment, times) in moments.iter().copied() {
+        let random = &options.random(moment.name());
         killed += match moment {
-            Moment::Drain => drain(&mut server, times).await?,
-            Moment::PowerCut => cut_power(&mut server, site, times).await?,
-            Moment::Database => kill_database(site, times).await?,
-            Moment::Promotion => promote(site, times).await?,
+            Moment::Drain => drain(&mut server, times, random).await?,
+            Moment::PowerCut => cut_power(&mut server, site, &crowd, times, random).await?,
+            Moment::Database => kill_database(site, &crowd, times, random).await?,
+            Moment::Promotion => promote(site, times, random).await?,
             Moment::EachSecond => kill_each_second(&mut server, times).await?,
-            Moment::Point(point) => points::hit(&mut server, point, times).await?,
+            Moment::Point(point) => points::hit(&mut server, point, times, random).await?,
             Moment::OtherServer | Moment::NoWay => {
                 remote
                     .as_ref()
                     .context("no other server")?
-                    .meet(moment, times)
+                    .meet(moment, times, random)
                     .await?
             }
-            _ => kill_blindly(&mut server, times).await?,
+            _ => kill_blindly(&mut server, times, random).await?,
         };
     }
     let seen = crowd.end().await?;
@@ -334,7 +392,7 @@ async fn one(
 }
 
 /// Kills at random times, and starts again each time.
-async fn kill_blindly(server: &mut Server, kills: u32) -> Result<u32> {
+async fn kill_blindly(server: &mut Server, kills: u32, random: &Seeded) -> Result<u32> {
     for kill in 0..kills {
         server.kill();
         server
@@ -343,8 +401,8 @@ async fn kill_blindly(server: &mut Server, kills: u32) -> Result<u32> {
             .context("starting again after a kill")?;
         // Every second comes while clients have just come back and sent again what the last one cut off.
         let pause = match kill % 2 {
-            0 => 300 + random(1_200),
-            _ => 20 + random(180),
+            0 => 300 + random.below(1_200),
+            _ => 20 + random.below(180),
         };
         tokio::time::sleep(Duration::from_millis(pause)).await;
     }
@@ -367,7 +425,13 @@ async fn kill_each_second(server: &mut Server, seconds: u32) -> Result<u32> {
 }
 
 /// Cuts the power so often: killed, what was not synced taken back, started again.
-async fn cut_power(server: &mut Server, site: &Site, cuts: u32) -> Result<u32> {
+async fn cut_power(
+    server: &mut Server,
+    site: &Site,
+    crowd: &Crowd,
+    cuts: u32,
+    random: &Seeded,
+) -> Result<u32> {
     server.kill();
     let power = PowerCut::new(&site.directory, server.directory())?;
     for (key, value) in power.environment() {
@@ -378,9 +442,14 @@ async fn cut_power(server: &mut Server, site: &Site, cuts: u32) -> Result<u32> {
             .launch()
             .await
             .context("starting again after a power cut")?;
-        tokio::time::sleep(Duration::from_millis(300 + random(1_200))).await;
+        // A cut that discards all unsynced writes needs acknowledged messages to lose, however slow the machine is.
+        let discards_all = cut % 2 == 0;
+        if discards_all {
+            crowd.talks().await?;
+        }
+        tokio::time::sleep(Duration::from_millis(300 + random.below(1_200))).await;
         server.kill();
-        power.cut(cut % 2 == 0)?;
+        power.cut(discards_all, &Seeded::new(random.u64(), "writes"))?;
     }
     server.environment("LD_PRELOAD", "");
     server.launch().await?;
@@ -388,25 +457,29 @@ async fn cut_power(server: &mut Server, site: &Site, cuts: u32) -> Result<u32> {
 }
 
 /// Kills PostgreSQL so often under a server that goes on.
-async fn kill_database(site: &mut Site, kills: u32) -> Result<u32> {
+async fn kill_database(site: &mut Site, crowd: &Crowd, kills: u32, random: &Seeded) -> Result<u32> {
     let postgres = site
         .postgres
         .as_mut()
         .context("this moment needs PostgreSQL")?;
-    for _ in 0..kills {
-        tokio::time::sleep(Duration::from_millis(500 + random(1_500))).await;
+    for kill in 0..kills {
+        // Every second kill waits for traffic, however slow the machine is. The others may hit a server that is reconnecting.
+        if kill % 2 == 0 {
+            crowd.talks().await?;
+        }
+        tokio::time::sleep(Duration::from_millis(500 + random.below(1_500))).await;
         postgres.crash().await?;
     }
     Ok(kills)
 }
 
 /// Promotes a standby so often under a server that goes on, and says after how long messages are stored again.
-async fn promote(site: &mut Site, promotions: u32) -> Result<u32> {
+async fn promote(site: &mut Site, promotions: u32, random: &Seeded) -> Result<u32> {
     let primary = site.postgres.as_mut();
     let primary = primary.context("this moment needs PostgreSQL")?;
     for promotion in 0..promotions {
         let standby = primary.standby().await?;
-        tokio::time::sleep(Duration::from_millis(500 + random(1_500))).await;
+        tokio::time::sleep(Duration::from_millis(500 + random.below(1_500))).await;
         let goes_on = promotion % 2 == 1;
         let begun = Instant::now();
         if !goes_on {
@@ -437,9 +510,9 @@ async fn promote(site: &mut Site, promotions: u32) -> Result<u32> {
 }
 
 /// Stops the server by SIGTERM so often, and starts it again.
-async fn drain(server: &mut Server, drains: u32) -> Result<u32> {
+async fn drain(server: &mut Server, drains: u32, random: &Seeded) -> Result<u32> {
     for _ in 0..drains {
-        tokio::time::sleep(Duration::from_millis(300 + random(1_200))).await;
+        tokio::time::sleep(Duration::from_millis(300 + random.below(1_200))).await;
         server.restart().await?;
     }
     Ok(drains)
