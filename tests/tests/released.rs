@@ -2,6 +2,7 @@
 //!
 //! `tests/released/README.md` says what lies there and when a folder is added.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
@@ -33,18 +34,15 @@ const BYTES: u8 = 1;
 /// The home says nothing more on it.
 const CLOSE: u8 = 3;
 /// What they answer to what a member of then says.
-const ANSWERS: [&str; 5] = [
+const ANSWERS: [&str; 4] = [
     "<jid>anna@localhost/then</jid>",
     "id='barrier'",
-    "<iq type='result' id='register'/>",
-    "(end of wire 1)",
+    "<iq type='result' id='register'/>(end of wire)",
     "{\"reply\":\"done\"",
 ];
 /// Where a segment of the log says how long it is.
 const LENGTH_AT: usize = 44;
-/// Anybody may make an account, and there is a host whose certificate comes from a public authority.
-const OPEN: &str =
-    "hosts = [{ name = 'localhost', registration = true }, { name = 'eider.example' }]";
+/// The host whose certificate a cluster may have ordered.
 const ORDERED: &str = "eider.example";
 
 fn releases() -> Result<Vec<PathBuf>> {
@@ -174,11 +172,14 @@ async fn backups_are_restored_into_postgres() -> Result<()> {
 async fn members_go_on_beside_those_of_then() -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
     let clusters = releases()?.into_iter().map(|folder| folder.join("cluster"));
-    for (number, kept) in clusters.filter(|kept| kept.exists()).enumerate() {
+    let clusters: Vec<PathBuf> = clusters.filter(|kept| kept.exists()).collect();
+    ensure!(!clusters.is_empty(), "no released version has a cluster");
+    for (number, kept) in clusters.iter().enumerate() {
         let name = format!("cluster{number}");
         let (url, port) = (database.database(&name)?, free_port()?);
         database.load(&name, File::open(kept.join("database.sql"))?)?;
-        let server = Server::start(Kind::Eider, OPEN)?;
+        let ordered = kept.join(format!("{ORDERED}.pem"));
+        let server = Server::start(Kind::Eider, &hosts(ordered.exists()))?;
         server.terminate()?;
         server.change_config(&format!(
             "[cluster]\njoin_secret = '{JOIN_SECRET}'\naddress = '127.0.0.1'\nport = {port}\n\
@@ -193,7 +194,7 @@ async fn members_go_on_beside_those_of_then() -> Result<()> {
         ))?;
         server.run()?;
         find(&server, folder).await?;
-        shows(&server, &kept.join(format!("{ORDERED}.pem"))).await?;
+        shows(&server, &ordered).await?;
         if kept.join("link").exists() {
             let peer = Peer::join((Ipv4Addr::LOCALHOST, port).into(), JOIN_SECRET).await?;
             let answered = answered(&peer, &kept.join("link")).await;
@@ -202,6 +203,15 @@ async fn members_go_on_beside_those_of_then() -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// The hosts of a released cluster. Anyone may register, because `link` contains a registration.
+fn hosts(has_ordered: bool) -> String {
+    let ordered = match has_ordered {
+        true => format!(", {{ name = '{ORDERED}' }}"),
+        false => String::new(),
+    };
+    format!("hosts = [{{ name = 'localhost', registration = true }}{ordered}]")
 }
 
 /// Puts what users had uploaded where the server has it.
@@ -235,15 +245,20 @@ async fn answered(peer: &Peer, said: &Path) -> Result<()> {
         let length = said.get_u32() as usize;
         link.sender.send(&said.split_to(length)).await?;
     }
-    let mut told = String::new();
-    while let Some(missing) = ANSWERS.iter().find(|answer| !told.contains(**answer)) {
+    let mut wires: BTreeMap<u32, String> = BTreeMap::new();
+    let is_missing = |wires: &BTreeMap<u32, String>, answer: &str| {
+        !wires.values().any(|text| text.contains(answer))
+    };
+    while let Some(missing) = ANSWERS.iter().find(|answer| is_missing(&wires, answer)) {
         let frame = tokio::time::timeout(PATIENCE, link.receiver.receive()).await;
-        let frame = frame.with_context(|| format!("no {missing} in {told}"))??;
-        match frame[0] {
-            BYTES => told.push_str(&String::from_utf8_lossy(&frame[5..])),
-            CLOSE => told.push_str(&format!("(end of wire {})", frame[4])),
-            _ => {}
-        }
+        let frame = frame.with_context(|| format!("no {missing} in {wires:?}"))??;
+        let text = match frame[0] {
+            BYTES => String::from_utf8_lossy(&frame[5..]),
+            CLOSE => "(end of wire)".into(),
+            _ => continue,
+        };
+        let wire = (&frame[1..]).get_u32();
+        wires.entry(wire).or_default().push_str(&text);
     }
     Ok(())
 }
