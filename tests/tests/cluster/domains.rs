@@ -2,15 +2,15 @@
 
 use std::net::SocketAddr;
 use std::ops::Range;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use eider_tests::federation::certificates::{Authority, Certificate};
 use eider_tests::harness::{Cluster, Kind, Server, free_port};
 use eider_tests::scripts::client::{Client, PATIENCE, Received, SM};
 use eider_tests::scripts::elsewhere;
 use eider_tests::scripts::run::PASSWORD;
-use eider_tests::scripts::xml::Node;
+use eider_tests::scripts::xml::{Node, STREAMS};
 use sqlx::{Connection, Executor, PgConnection};
 use tokio::task::block_in_place;
 
@@ -18,8 +18,8 @@ use super::homes::{at_home, pin, reads, write};
 use super::{command, log_in};
 
 const FAR: &str = "far.example";
-/// What a stream has brought is at the home of its addressee by then.
-const COMES: Duration = Duration::from_millis(500);
+/// Attempts to arrange a race that must fit into one database timeout, which a busy machine may exceed.
+const RACE_ATTEMPTS: usize = 5;
 
 /// What a server is told to reach a domain there. Neither has a certificate that the other knows.
 fn reaching(domain: &str, door: SocketAddr) -> String {
@@ -150,28 +150,72 @@ fn of_juliet(user: &str, ids: Range<u32>) -> String {
     ids.map(message).collect::<String>() + &format!("<r xmlns='{SM}'/>")
 }
 
+/// Sends messages, and waits until the server has read them. It answers `<r/>` at once, with the number that it has handled.
+async fn deliver(stream: &mut Client, user: &str, ids: Range<u32>) -> Result<u32> {
+    stream.send(of_juliet(user, ids).as_bytes()).await?;
+    let answer = stream.until(|node| node.is("a", SM)).await?;
+    Ok(answer.attr("h").context("no h")?.parse()?)
+}
+
+/// The oldest query that waits to read the table `resend_key`, identified by its backend and start time.
+async fn blocked_comparison(database: &mut PgConnection) -> Result<Option<String>> {
+    let sql = "SELECT pid || ' ' || query_start FROM pg_stat_activity
+               WHERE wait_event_type = 'Lock' AND query LIKE 'SELECT % FROM resend_key %' ORDER BY query_start LIMIT 1";
+    Ok(sqlx::query_scalar(sql).fetch_optional(database).await?)
+}
+
+/// Has the old and the new home of the remote domain read the same message while the old one's copy is still being compared
+/// with stored messages. Returns the second stream, or `None` if that comparison timed out first.
+async fn race_two_homes(
+    cluster: &Cluster,
+    authority: &Authority,
+    user: &str,
+) -> Result<Option<Client>> {
+    pin(cluster, FAR, 1).await?;
+    let mut first = comes(authority, &cluster.members[1]).await?;
+    // A transaction sees only one snapshot of `pg_stat_activity`, so the lock needs its own connection.
+    let mut observer = PgConnection::connect(&cluster.dsn).await?;
+    let mut lock = PgConnection::connect(&cluster.dsn).await?;
+    lock.execute("BEGIN; LOCK TABLE resend_key").await?;
+    deliver(&mut first, user, 0..1).await?;
+    let began = Instant::now();
+    let comparison = loop {
+        if let Some(comparison) = blocked_comparison(&mut observer).await? {
+            break comparison;
+        }
+        ensure!(
+            began.elapsed() < PATIENCE,
+            "the first copy is not compared with stored messages"
+        );
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    };
+    first.cut();
+    pin(cluster, FAR, 0).await?;
+    let mut second = comes(authority, &cluster.members[0]).await?;
+    let handled = deliver(&mut second, user, 0..2).await?;
+    let has_raced = handled == 0 && blocked_comparison(&mut observer).await? == Some(comparison);
+    lock.close().await?;
+    Ok(has_raced.then_some(second))
+}
+
 /// The last home of a domain still hands on what it has read while the next one, which is the addressee's, gets it again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_two_homes_of_a_domain_have_read_comes_once() -> Result<()> {
     let authority = Authority::new()?;
     let cluster = block_in_place(|| trusting(&authority))?;
-    let mut romeo = somebody_at(&cluster, 0).await?;
-    let user = romeo.jid.split('@').next().context("no user")?.to_owned();
-    romeo.send(b"<presence/>").await?;
-    pin(&cluster, FAR, 1).await?;
-    let mut first = comes(&authority, &cluster.members[1]).await?;
-    // Who compares a message with what is stored waits, so that both streams are at it at once.
-    let mut database = PgConnection::connect(&cluster.dsn).await?;
-    database.execute("BEGIN; LOCK TABLE resend_key").await?;
-    first.send(of_juliet(&user, 0..1).as_bytes()).await?;
-    tokio::time::sleep(COMES).await;
-    first.cut();
-    pin(&cluster, FAR, 0).await?;
-    let mut second = comes(&authority, &cluster.members[0]).await?;
-    second.send(of_juliet(&user, 0..2).as_bytes()).await?;
-    tokio::time::sleep(COMES).await;
-    database.close().await?;
-    reads(&mut romeo, 0..2).await
+    for user in at_home(&cluster, 0, RACE_ATTEMPTS).await? {
+        let home = &cluster.members[0];
+        home.add_accounts(std::slice::from_ref(&user), PASSWORD)
+            .await?;
+        let mut romeo = log_in(home, &user, PASSWORD).await?;
+        romeo.send(b"<presence/>").await?;
+        romeo.barrier().await?;
+        if let Some(_stream) = race_two_homes(&cluster, &authority, &user).await? {
+            return reads(&mut romeo, 0..2).await;
+        }
+        eprintln!("the first comparison timed out before the second copy was read");
+    }
+    bail!("the race did not take place in {RACE_ATTEMPTS} attempts")
 }
 
 /// What a stream has brought waits for a home that hangs, for longer than the stream is waited for. The next one brings it too.
@@ -179,17 +223,45 @@ async fn what_two_homes_of_a_domain_have_read_comes_once() -> Result<()> {
 async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
     let authority = Authority::new()?;
     let cluster = block_in_place(|| trusting(&authority))?;
-    let (user, here) = (at_home(&cluster, 1, 1).await?, &cluster.members[0]);
+    // The keeper must not be the one that hangs: no member accepts a new stream without it.
+    let keeper = block_in_place(|| cluster.agreed())?;
+    let home = cluster.other_than(keeper);
+    let (user, here) = (at_home(&cluster, home, 1).await?, &cluster.members[keeper]);
     here.add_accounts(&user, PASSWORD).await?;
-    pin(&cluster, FAR, 0).await?;
+    pin(&cluster, FAR, keeper).await?;
     let mut first = comes(&authority, here).await?;
-    cluster.members[1].freeze(true)?;
-    first.send(of_juliet(&user[0], 0..1).as_bytes()).await?;
-    first.cut();
-    tokio::time::sleep(Duration::from_millis(5_200)).await;
+    // A successor has to fence the frozen member before it takes over, which this lock delays.
+    let mut database = PgConnection::connect(&cluster.dsn).await?;
+    database
+        .execute("BEGIN; LOCK TABLE member_fence IN EXCLUSIVE MODE")
+        .await?;
+    cluster.members[home].freeze(true)?;
+    deliver(&mut first, &user[0], 0..1).await?;
+    // Unlike a cut connection, a stream error lets this side see when the server stops waiting for the message.
+    let error = format!(
+        "<error xmlns='{STREAMS}'><reset xmlns='urn:ietf:params:xml:ns:xmpp-streams'/></error>"
+    );
+    first.send(error.as_bytes()).await?;
+    let last = first.until(|node| node.is("a", SM)).await?;
+    ensure!(
+        last.attr("h") == Some("0"),
+        "no race: the message was handled before its stream ended"
+    );
+    let end = first.read(PATIENCE).await?;
+    ensure!(
+        matches!(end, Received::End),
+        "the first stream does not end: {end:?}"
+    );
     let mut second = comes(&authority, here).await?;
-    second.send(of_juliet(&user[0], 0..2).as_bytes()).await?;
-    cluster.members[1].kill();
+    let handled = deliver(&mut second, &user[0], 0..2).await?;
+    let stored = sqlx::query_scalar("SELECT count(*) FROM message");
+    let stored: i64 = stored.fetch_one(&mut database).await?;
+    ensure!(
+        handled == 0 && stored == 0,
+        "no race: the first copy was stored before the second was read"
+    );
+    cluster.members[home].kill();
+    database.close().await?;
     let is_all = |node: &Node| node.is("a", SM) && node.attr("h") == Some("2");
     second.until(is_all).await?;
     let mut romeo = log_in(here, &user[0], PASSWORD).await?;
@@ -216,7 +288,7 @@ async fn a_server_is_answered_by_its_own_stream_from_any_home() -> Result<()> {
         match stream.read(PATIENCE).await? {
             Received::End => break,
             Received::Node(node) if node.name != "message" => {}
-            other => anyhow::bail!("its stream does not end cleanly: {other:?}"),
+            other => bail!("its stream does not end cleanly: {other:?}"),
         }
     }
     write(&mut romeo, &juliet, 6..9, "outlives its home").await?;
