@@ -165,6 +165,19 @@ impl BanLists {
 
     /// Takes a message that tells `to` of a list; false where it is about something else.
     pub fn takes(&self, to: &Jid, message: &Stanza) -> bool {
+        self.if_notice(to, message, |list, event| {
+            if list.notices.try_send(event.clone()).is_err() {
+                list.missed.notify_one();
+            }
+        })
+    }
+
+    /// Whether [`BanLists::takes`] would take the message.
+    pub fn is_notice(&self, to: &Jid, message: &Stanza) -> bool {
+        self.if_notice(to, message, |_, _| {})
+    }
+
+    fn if_notice(&self, to: &Jid, message: &Stanza, then: impl FnOnce(&List, &Element)) -> bool {
         if !to.is_domain() {
             return false;
         }
@@ -179,12 +192,7 @@ impl BanLists {
                 && source.service.as_str() == from.as_str()
                 && event.attr("node") == Some(source.node.as_str())
         });
-        if let Some((_, list)) = found
-            && list.notices.try_send(event.clone()).is_err()
-        {
-            list.missed.notify_one();
-        }
-        found.is_some()
+        found.map(|(_, list)| then(list, event)).is_some()
     }
 
     /// Whether anybody goes by a list.

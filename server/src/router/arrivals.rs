@@ -20,7 +20,7 @@ use crate::destination::Destination;
 use crate::peers::parcel::{self, Doubt};
 use crate::sessions::SessionHandle;
 use crate::sessions::elsewhere::{Arrivals, Outbound, StreamNews};
-use crate::slots::Run;
+use crate::slots::{Run, Slot};
 use crate::xep::request_kind;
 
 fn may_be_kept(stanza: &Stanza) -> bool {
@@ -40,7 +40,12 @@ impl Arrivals for Router {
                 .flatten();
             let name = said.as_ref().and_then(Stanza::from).unwrap_or(to);
             let peers = &self.sessions.peers;
-            match peers.enter(name) {
+            // Only the keeper follows ban lists.
+            let entered = match self.rooms.ban_lists().is_notice(to, &stanza) {
+                true => peers.enter_slot(Slot::KEEPER),
+                false => peers.enter(name),
+            };
+            match entered {
                 // It stays here, in the lane: a stream at another member may be bringing the same message.
                 Ok(_stay) if may_be_kept(&stanza) => {
                     let _lane = peers.lane_of_arrivals(from).await;
