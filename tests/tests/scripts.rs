@@ -1,59 +1,94 @@
-//! Runs the protocol scripts of `tests/scripts/`, all at once over a few servers; then those that need no configuration of
-//! their own against a cluster, each client at another member than the one before it, each account at another home.
-//!
-//! `cargo test --test scripts -- NAME…` runs those whose name contains one of the words, `-- --members` all against
-//! clusters.
+//! Runs the protocol scripts of `tests/scripts/` in four passes: by TCP, by WebSocket, by BOSH, and against a cluster.
+//! `tests/scripts/README.md` describes the command line and which scripts each pass runs.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{Cluster, Kind, Server, repository};
 use eider_tests::scripts::client::Way;
-use eider_tests::scripts::{Script, parse, run};
-use std::collections::{BTreeMap, BTreeSet};
+use eider_tests::scripts::options::{self, Options, Pass};
+use eider_tests::scripts::{Script, control, parse, run};
+use futures_util::{StreamExt as _, stream};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::Semaphore;
+use std::time::{Duration, Instant};
 
-/// Scripts under way at once.
-const PARALLEL: usize = 8;
-/// Scripts that may fail among the others and are run once more.
-const DOUBTFUL_MAX: usize = 3;
-/// Where the numbers of their accounts begin.
-const AGAIN: usize = 100_000;
-/// Numbers that are tried for accounts at different homes, and how far apart they are.
-const TRIES: usize = 90;
-const STEP: usize = 1_000;
-/// What no script takes.
-const LONGEST: Duration = Duration::from_secs(120);
+/// Scripts that run at once against one server or cluster.
+const SCRIPTS_AT_ONCE: usize = 6;
+/// Single servers that run at once. Most have a single script, and many of those wait for a timer.
+const SERVERS_AT_ONCE: usize = 5;
+/// Clusters that run at once.
+const CLUSTERS_AT_ONCE: usize = 3;
 /// Members of a cluster.
 const MEMBERS: u8 = 3;
+/// How many numbers are tried to find accounts with different homes.
+const CANDIDATES: usize = 90;
+/// The distance between those numbers, which is more than there are scripts.
+const CANDIDATE_STEP: usize = 10_000;
+/// The time limit of one script.
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A script, and the number that keeps its accounts and domains apart from those of other scripts. The number does not
+/// depend on filters, so a script that is run alone uses the same names.
+struct Case {
+    number: usize,
+    script: Script,
+}
+
+/// What a pass starts for each group of scripts.
+#[derive(Clone)]
+enum Target {
+    Server(Kind),
+    Cluster(Arc<Postgres>),
+}
 
 /// What scripts run against.
 enum Service {
-    One(Server),
-    Members(Cluster),
+    Server(Box<Server>),
+    Cluster(Cluster),
 }
 
 impl Service {
-    fn servers(&self) -> Vec<&Server> {
+    async fn start(target: Target, config: String) -> Result<Self> {
+        let start = move || match target {
+            Target::Server(kind) => Ok(Self::Server(Box::new(Server::start(kind, &config)?))),
+            Target::Cluster(database) => {
+                Cluster::start_on(database, MEMBERS, &config).map(Self::Cluster)
+            }
+        };
+        tokio::task::spawn_blocking(start).await?
+    }
+
+    async fn run(&self, case: &Case) -> Result<()> {
         match self {
-            Self::One(server) => vec![server],
-            Self::Members(cluster) => cluster.members.iter().map(|member| &**member).collect(),
+            Self::Server(server) => run::run(&case.script, server, case.number).await,
+            Self::Cluster(cluster) => {
+                let members: Vec<&Server> = cluster.members.iter().map(|one| &**one).collect();
+                let number = with_different_homes(case, members[0]).await?;
+                run::run_at(&case.script, &members, number).await
+            }
         }
     }
 }
 
-/// What alone is run.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Only {
-    Members,
-    Browsers,
+/// A number for the script that gives each of its first accounts a different home.
+async fn with_different_homes(case: &Case, member: &Server) -> Result<usize> {
+    let accounts: Vec<_> = case.script.accounts.iter().take(MEMBERS.into()).collect();
+    if accounts.len() < 2 {
+        return Ok(case.number);
+    }
+    for number in (case.number..).step_by(CANDIDATE_STEP).take(CANDIDATES) {
+        let name = |account| format!("{account}-{number}@{}", member.domain);
+        let homes = control::homes(member, accounts.iter().map(name).collect()).await?;
+        if homes.iter().flatten().collect::<BTreeSet<_>>().len() == accounts.len() {
+            return Ok(number);
+        }
+    }
+    anyhow::bail!("no accounts with different homes were found")
 }
 
-type Services = BTreeMap<String, Arc<Service>>;
-
-fn scripts() -> Result<Vec<Script>> {
+fn load() -> Result<Vec<Script>> {
     let mut paths = Vec::new();
     for entry in std::fs::read_dir(repository().join("tests/scripts"))? {
         let path = entry?.path();
@@ -69,198 +104,180 @@ fn scripts() -> Result<Vec<Script>> {
     Ok(scripts)
 }
 
-/// Whether a script does something to the process or the file of one server, which the other members have no part in.
-fn is_for_one(script: &Script) -> bool {
-    let begins = |words: &[String], with: &str| words.join(" ").starts_with(with);
-    let mut steps = script.steps.iter().map(|step| step.words.as_slice());
-    let own = [
-        "the server restarts",
-        "the server crashes",
-        "the configuration becomes",
-    ];
-    steps.any(|words| own.iter().any(|step| begins(words, step)))
+fn has_step(script: &Script, steps: &[&str]) -> bool {
+    let mut lines = script.steps.iter().map(|step| step.words.join(" "));
+    lines.any(|line| steps.contains(&line.as_str()))
 }
 
-fn servers(kind: Kind, scripts: &[Script]) -> Result<Services> {
-    let mut servers = BTreeMap::new();
-    for script in scripts {
-        if !servers.contains_key(&script.config) {
-            let server = Server::start(kind, &script.config)
-                .with_context(|| format!("for {}: {}", script.name, script.config))?;
-            servers.insert(script.config.clone(), Arc::new(Service::One(server)));
-        }
-    }
-    Ok(servers)
+fn restarts(script: &Script) -> bool {
+    has_step(script, &["the server restarts", "the server crashes"])
 }
 
-/// Whether it is about connections that break off or say nothing, or bind a login: a session of BOSH has none.
-fn breaks_off(script: &Script) -> bool {
-    let words = script.steps.iter().flat_map(|step| &step.words);
-    let mut words = words.map(String::as_str);
-    words.any(|word| ["drops", "resumes", "connected"].contains(&word))
+/// Whether the script would disturb other scripts on the same server.
+fn needs_own_server(script: &Script) -> bool {
+    restarts(script) || has_step(script, &["the configuration becomes"])
+}
+
+/// Whether the script is about connections that break or stay silent, or about channel binding. BOSH has neither.
+fn needs_connection(script: &Script) -> bool {
+    let mut words = script.steps.iter().flat_map(|step| &step.words);
+    words.any(|word| ["drops", "resumes", "connected"].contains(&word.as_str()))
         || script.name.starts_with("bad-input-sasl")
 }
 
-/// What clients see is the same, however they connect.
-async fn run_as_browsers(all: &[Script]) -> Result<usize> {
-    let mut failed = 0;
-    for way in [Way::WebSocket, Way::Bosh] {
-        let fits = |script: &&Script| !script.only_tcp && (way != Way::Bosh || !breaks_off(script));
-        let scripts = all.iter().filter(fits).cloned();
-        let scripts: Vec<Script> = scripts.map(|script| Script { way, ..script }).collect();
-        let (total, servers) = (scripts.len(), servers(Kind::Eider, &scripts)?);
-        let failed_there = run_all(scripts, servers).await?;
-        tell(&format!(", by {way:?}"), total, failed_there);
-        failed += failed_there;
-    }
-    Ok(failed)
-}
-
-/// One cluster after the other: all at once are more processes than a small machine bears.
-async fn run_at_members(scripts: Vec<Script>) -> Result<usize> {
-    let mut groups: BTreeMap<String, Vec<Script>> = BTreeMap::new();
-    for script in scripts {
-        groups
-            .entry(script.config.clone())
-            .or_default()
-            .push(script);
-    }
-    let database = Arc::new(Postgres::start(&["fsync=off", "max_connections=300"])?);
-    let mut failed = 0;
-    for (config, scripts) in groups {
-        let cluster = Cluster::start_on(database.clone(), MEMBERS, &config)
-            .with_context(|| format!("a cluster with {config:?}"))?;
-        let services = BTreeMap::from([(config, Arc::new(Service::Members(cluster)))]);
-        failed += run_all(scripts, services).await?;
-    }
-    Ok(failed)
-}
-
-async fn run_all(scripts: Vec<Script>, servers: Services) -> Result<usize> {
-    let permits = Arc::new(Semaphore::new(PARALLEL));
-    let mut running = Vec::new();
-    for (number, script) in scripts.into_iter().enumerate() {
-        let (permits, server) = (permits.clone(), servers[&script.config].clone());
-        let name = script.name.clone();
-        let task = tokio::spawn(async move {
-            let _permit = permits.acquire_owned().await?;
-            let done = once(&script, &server, number).await;
-            anyhow::Ok((script, server, done))
-        });
-        running.push((name, task));
-    }
-    let mut doubtful = Vec::new();
-    for (name, task) in running {
-        match task.await?? {
-            (_, _, Ok(())) => println!("ok      {name}"),
-            (script, server, Err(why)) => {
-                println!("again   {name}\n    {why:#}");
-                doubtful.push((script, server));
+/// The cases of a pass.
+fn select(pass: Pass, scripts: &[Script], options: &Options) -> Vec<Case> {
+    let mut cases = Vec::new();
+    for (number, script) in scripts.iter().enumerate() {
+        let (way, applies) = match pass {
+            Pass::Tcp => (Way::Starttls, true),
+            Pass::Cluster => (Way::Starttls, !restarts(script)),
+            Pass::WebSocket => (Way::WebSocket, !script.only_tcp),
+            Pass::Bosh => (Way::Bosh, !script.only_tcp && !needs_connection(script)),
+        };
+        let is_short = pass == Pass::Tcp || (script.config.is_empty() && !needs_own_server(script));
+        if applies && (is_short || options.long) && options.selects(&script.name) {
+            let mut script = script.clone();
+            script.way = way;
+            if options.against_prosody {
+                script.config.clear();
             }
+            cases.push(Case { number, script });
         }
     }
-    again(doubtful).await
+    cases
 }
 
-async fn once(script: &Script, service: &Service, number: usize) -> Result<()> {
-    let number = match service {
-        Service::One(_) => number,
-        Service::Members(cluster) => apart(script, cluster, number).await?,
-    };
-    tokio::time::timeout(LONGEST, run::run_at(script, &service.servers(), number))
-        .await
-        .context("takes too long")?
-}
-
-/// A number by which the first accounts of a script have a home each; no other script has it.
-async fn apart(script: &Script, cluster: &Cluster, number: usize) -> Result<usize> {
-    let accounts: Vec<_> = script.accounts.iter().take(MEMBERS.into()).collect();
-    if accounts.len() < 2 {
-        return Ok(number);
-    }
-    let (numbers, host) = (
-        (0..TRIES).map(|try_| number + try_ * STEP),
-        &cluster.members[0].domain,
-    );
-    let names = |number| {
-        accounts
-            .iter()
-            .map(move |one| format!("{one}-{number}@{host}"))
-    };
-    let names: Vec<String> = numbers.clone().flat_map(names).collect();
-    let homes = cluster.homes_of(&names).await?;
-    let are_apart = |homes: &[String]| homes.iter().collect::<BTreeSet<_>>().len() == homes.len();
-    let mut tried = numbers.zip(homes.chunks(accounts.len()));
-    let found = tried.find(|(_, homes)| are_apart(homes));
-    Ok(found.context("all accounts have one home")?.0)
-}
-
-/// Runs once more, alone and with accounts of their own, what failed among all the others: where a script orders what two
-/// clients see, a busy machine may show it otherwise. More than a few are no accident.
-async fn again(doubtful: Vec<(Script, Arc<Service>)>) -> Result<usize> {
-    if doubtful.len() > DOUBTFUL_MAX {
-        return Ok(doubtful.len());
-    }
-    let mut failed = 0;
-    for (number, (script, server)) in doubtful.into_iter().enumerate() {
-        match once(&script, &server, AGAIN + number).await {
-            Ok(()) => println!("ok      {} (again)", script.name),
-            Err(why) => {
-                failed += 1;
-                println!("FAILED  {}\n    {why:#}", script.name);
-            }
+/// Groups the cases that can share a server. The largest groups come first, so that the small ones run beside them.
+fn groups(cases: Vec<Case>) -> Vec<Vec<Case>> {
+    let mut groups: Vec<Vec<Case>> = Vec::new();
+    for case in cases {
+        let can_share = |other: &Script| {
+            other.config == case.script.config
+                && !needs_own_server(other)
+                && !needs_own_server(&case.script)
+        };
+        match groups.iter_mut().find(|group| can_share(&group[0].script)) {
+            Some(group) => group.push(case),
+            None => groups.push(vec![case]),
         }
     }
-    Ok(failed)
+    groups.sort_by_key(|group| Reverse(group.len()));
+    groups
 }
 
-fn tell(what: &str, total: usize, failed: usize) {
+/// Runs a group and returns the names of the scripts that failed. Its server starts only now: a server that connects to
+/// a component does so at once, and gives up if the script does not answer in time.
+async fn run_group(target: Target, group: Vec<Case>) -> Vec<String> {
+    let service = match Service::start(target, group[0].script.config.clone()).await {
+        Ok(service) => Arc::new(service),
+        Err(why) => {
+            println!("FAILED  {}\n    no server: {why:#}", group[0].script.name);
+            return group.into_iter().map(|case| case.script.name).collect();
+        }
+    };
+    let start = |case| tokio::spawn(run_case(service.clone(), case));
+    let running = stream::iter(group).map(start);
+    let ended: Vec<_> = running.buffer_unordered(SCRIPTS_AT_ONCE).collect().await;
+    tokio::task::block_in_place(|| drop(service));
+    let failed = ended.into_iter();
+    failed
+        .filter_map(|end| end.unwrap_or_else(|panic| Some(panic.to_string())))
+        .collect()
+}
+
+/// Runs a script and returns its name if it failed.
+async fn run_case(service: Arc<Service>, case: Case) -> Option<String> {
+    let began = Instant::now();
+    let outcome = tokio::time::timeout(SCRIPT_TIMEOUT, service.run(&case)).await;
+    let (name, seconds) = (case.script.name, began.elapsed().as_secs_f64());
+    match outcome.context("timed out").and_then(|outcome| outcome) {
+        Ok(()) => {
+            println!("ok      {name} ({seconds:.1} s)");
+            None
+        }
+        Err(why) => {
+            println!("FAILED  {name} ({seconds:.1} s)\n    {why:#}");
+            Some(name)
+        }
+    }
+}
+
+/// Runs a pass and returns whether all its scripts passed.
+async fn run_pass(pass: Pass, cases: Vec<Case>, options: &Options) -> Result<bool> {
+    let (began, total) = (Instant::now(), cases.len());
+    let (target, at_once) = match pass {
+        Pass::Cluster => {
+            let database = Postgres::start(&["fsync=off", "max_connections=300"])?;
+            (Target::Cluster(Arc::new(database)), CLUSTERS_AT_ONCE)
+        }
+        _ if options.against_prosody => (Target::Server(Kind::Prosody), 1),
+        _ => (Target::Server(Kind::Eider), SERVERS_AT_ONCE),
+    };
+    let start = |group| tokio::spawn(run_group(target.clone(), group));
+    let mut running = stream::iter(groups(cases))
+        .map(start)
+        .buffer_unordered(at_once);
+    let mut failed = Vec::new();
+    while let Some(names) = running.next().await {
+        failed.extend(names?);
+    }
     println!(
-        "\nprotocol scripts{what}: {} passed, {failed} failed\n",
-        total - failed
+        "\nprotocol scripts, {}: {} passed, {} failed ({} s)",
+        pass.name(),
+        total - failed.len(),
+        failed.len(),
+        began.elapsed().as_secs()
     );
+    failed.iter().for_each(|name| println!("    {name}"));
+    println!();
+    Ok(failed.is_empty())
+}
+
+/// The passes that have scripts to run. A selection that would test nothing is an error.
+fn plan(scripts: &[Script], options: &Options) -> Result<Vec<(Pass, Vec<Case>)>> {
+    let is_filtered = !options.filters.is_empty();
+    let mut passes = Vec::new();
+    for &pass in &options.passes {
+        let cases = select(pass, scripts, options);
+        if cases.is_empty() {
+            ensure!(is_filtered, "the {} pass has no scripts", pass.name());
+        } else {
+            passes.push((pass, cases));
+        }
+    }
+    if is_filtered && options::filter_is_shared() {
+        return Ok(passes);
+    }
+    for filter in &options.filters {
+        let mut names = scripts.iter().map(|script| &script.name);
+        let is_known = names.any(|name| options.matches(filter, name));
+        ensure!(is_known, "no script or pass matches {filter:?}");
+    }
+    ensure!(
+        !passes.is_empty(),
+        "none of the selected scripts runs in the selected passes"
+    );
+    Ok(passes)
 }
 
 #[tokio::main]
 async fn main() -> Result<ExitCode> {
-    let (mut kind, mut only) = (Kind::Eider, None);
-    let mut words = Vec::new();
-    for argument in std::env::args().skip(1) {
-        match argument.as_str() {
-            "--against-prosody" => kind = Kind::Prosody,
-            "--members" => only = Some(Only::Members),
-            "--browsers" => only = Some(Only::Browsers),
-            other if other.starts_with("--") => {}
-            other => words.push(other.to_owned()),
+    let mut options = Options::parse(std::env::args().skip(1))?;
+    options.long |= std::env::var_os("EIDER_TESTS_LONG").is_some_and(|value| value == "1");
+    if options.only_ignored {
+        return Ok(ExitCode::SUCCESS);
+    }
+    let mut all_passed = true;
+    for (pass, cases) in plan(&load()?, &options)? {
+        if options.list {
+            println!("{}: test", pass.name());
+        } else {
+            all_passed &= run_pass(pass, cases, &options).await?;
         }
     }
-    let mut all = scripts()?;
-    if !words.is_empty() {
-        all.retain(|script| words.iter().any(|word| script.name.contains(word)));
-    }
-    if kind == Kind::Prosody {
-        all.iter_mut().for_each(|script| script.config.clear());
-    }
-    let mut failed = 0;
-    if only.is_none() {
-        let servers = servers(kind, &all)?;
-        failed += run_all(all.clone(), servers).await?;
-        tell("", all.len(), failed);
-        all.retain(|script| script.config.is_empty());
-    }
-    if kind == Kind::Eider && only != Some(Only::Members) {
-        failed += run_as_browsers(&all).await?;
-    }
-    all.retain(|script| !is_for_one(script));
-    if kind == Kind::Eider && only != Some(Only::Browsers) && !all.is_empty() {
-        let total = all.len();
-        let failed_there = run_at_members(all).await?;
-        tell(", each account at another home", total, failed_there);
-        failed += failed_there;
-    }
-    Ok(if failed == 0 {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
+    Ok(match all_passed {
+        true => ExitCode::SUCCESS,
+        false => ExitCode::FAILURE,
     })
 }

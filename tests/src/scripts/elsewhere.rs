@@ -32,6 +32,21 @@ pub(super) struct Arrival {
     pub buffer: Vec<u8>,
 }
 
+impl Arrival {
+    /// Whether the server still waits for an answer. It may have timed out or been stopped, and then connects again.
+    fn is_open(&mut self) -> bool {
+        loop {
+            // Not through tokio, which may not have seen yet that the socket is readable.
+            let mut chunk = [0; 1024];
+            match rustix::io::read(&self.tcp, &mut chunk) {
+                Ok(0) => return false,
+                Ok(read) => self.buffer.extend_from_slice(&chunk[..read]),
+                Err(error) => return error == rustix::io::Errno::AGAIN,
+            }
+        }
+    }
+}
+
 /// What all other servers of this program share.
 struct Elsewhere {
     authority: Authority,
@@ -135,6 +150,7 @@ impl Elsewhere {
             more.as_mut().enable();
             {
                 let mut arrivals = self.arrivals.lock().expect("nobody panics with it");
+                arrivals.retain_mut(Arrival::is_open);
                 let is_meant = |one: &Arrival| one.header.attr("to") == Some(domain);
                 if let Some(at) = arrivals.iter().position(is_meant) {
                     return arrivals.remove(at);

@@ -3,7 +3,7 @@
 use super::client::{Client, PATIENCE, Received, SM, Way};
 use super::parse::{Script, Step};
 use super::pattern::{self, Values};
-use super::{steps, xml};
+use super::{control, steps, xml};
 use crate::harness::Server;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use aws_lc_rs::digest::{SHA256, digest};
@@ -72,7 +72,7 @@ pub async fn observe(
         };
         values.insert(name.clone(), domain);
     }
-    server.add_accounts(&names, PASSWORD).await?;
+    control::add_accounts(server, &names, PASSWORD).await?;
     let clients = BTreeMap::new();
     let mut run = Run {
         servers,

@@ -5,7 +5,7 @@ use super::client::{Client, PATIENCE, Received, SASL, SM, Way};
 use super::parse::Step;
 use super::run::{PASSWORD, Run};
 use super::xml;
-use super::{component, elsewhere};
+use super::{component, database, elsewhere};
 use anyhow::{Context, Result, bail, ensure};
 use std::time::Duration;
 
@@ -31,13 +31,10 @@ pub async fn step(run: &mut Run<'_>, step: &Step) -> Result<()> {
             run.server().kill();
             run.server().run()
         }),
-        ["the", "configuration", "becomes"] => {
-            let mut changes = step.body.clone();
-            for (name, value) in &run.values {
-                changes = changes.replace(&format!("{{{name}}}"), value);
-            }
-            run.server().change_config(&changes)?;
-            command(run, &["reload"], "").await
+        ["the", "configuration", "becomes"] => reconfigure(run, step).await,
+        ["the", "server", "has", "stored"] => {
+            let query = String::from_utf8(run.fill(&step.body)?)?;
+            database::wait_for_row(run.servers[0], &query).await
         }
         ["the", "server", "has", "refused", "by", limit] => refused(run, limit).await,
         ["eider", arguments @ ..] => command(run, arguments, &step.body).await,
@@ -46,6 +43,19 @@ pub async fn step(run: &mut Run<'_>, step: &Step) -> Result<()> {
         [who, action @ ..] if who.contains('/') => acts(run, who, action, step).await,
         _ => bail!("no such step"),
     }
+}
+
+/// Lays the block over the configuration of the server, or of each member, and reloads it.
+async fn reconfigure(run: &Run<'_>, step: &Step) -> Result<()> {
+    let mut changes = step.body.clone();
+    for (name, value) in &run.values {
+        changes = changes.replace(&format!("{{{name}}}"), value);
+    }
+    for server in run.servers {
+        server.change_config(&changes)?;
+        server.command(&["reload".to_owned()], "").await?;
+    }
+    Ok(())
 }
 
 async fn acts(run: &mut Run<'_>, who: &str, action: &[&str], step: &Step) -> Result<()> {
