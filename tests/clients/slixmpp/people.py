@@ -132,8 +132,9 @@ async def absence(stays: Client, leaves: Client) -> None:
     await lost
     text = f"while {leaves.boundjid.user} was away"
     message = stays.make_message(leaves.boundjid.bare, text, mtype="chat")
-    returned = asyncio.Event()
-    stays.add_event_handler("message_error", lambda error: error["id"] == message["id"] and returned.set())
+    returned = asyncio.get_running_loop().create_future()
+    stays.add_event_handler(
+        "message_error", lambda error: error["id"] == message["id"] and not returned.done() and returned.set_result(error))
     message.send()
     if not is_eider(stays):
         await waiter(stays, "message_error", lambda error: error["id"] == message["id"])
@@ -142,12 +143,18 @@ async def absence(stays: Client, leaves: Client) -> None:
     await back(leaves)
     if is_eider(stays):
         # A rival that has it before its client is back may refuse it: then its sender has to know.
-        ends = [leaves.body(text, 2 * LONG)] + ([] if is_eider(leaves) else [returned.wait(), looks_again(leaves)])
-        done, rest = await asyncio.wait([asyncio.create_task(end) for end in ends], timeout=LONG,
-                                        return_when=asyncio.FIRST_COMPLETED)
-        for end in rest:
-            end.cancel()
-        check(f"what was sent meanwhile {'is refused there' if returned.is_set() else 'arrives'}", bool(done))
+        arrival = asyncio.create_task(leaves.body(text, 2 * LONG))
+        looking = [] if is_eider(leaves) else [asyncio.create_task(looks_again(leaves))]
+        await asyncio.wait([arrival, returned], timeout=LONG, return_when=asyncio.FIRST_COMPLETED)
+        if returned.done():
+            # Eider's own bounces have other conditions, such as remote-server-timeout.
+            error = returned.result()
+            is_theirs = error["from"].bare == leaves.boundjid.bare and error["error"]["condition"] == "service-unavailable"
+            check("what was sent meanwhile is refused there", is_theirs and not is_eider(leaves), error)
+        else:
+            check("what was sent meanwhile arrives", arrival.done() and arrival.result()["from"] == stays.boundjid)
+        for task in (arrival, *looking):
+            task.cancel()
     state = await knows(stays, room, told)
     check("who was in its room is there or knows better", state in ("told", "inside"), state)
     if state != "inside":
