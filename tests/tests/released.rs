@@ -288,7 +288,7 @@ fn configurations_load() -> Result<()> {
     let elsewhere = temporary_directory()?;
     for folder in releases()? {
         let file = folder.join("all-options.toml");
-        let checked = std::process::Command::new(eider_tests::harness::eider()?)
+        let checked = eider_tests::harness::isolated(eider_tests::harness::eider()?)
             .current_dir(&elsewhere)
             .arg("--config")
             .arg(&file)

@@ -6,7 +6,9 @@ use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Bucket, Cluster, Kind, Server};
 use eider_tests::scripts::client::Client;
 
-use crate::uploads::bench::{Bench, Browser, PATIENCE, Place, Slot, log_in, slot, until_not_served};
+use crate::uploads::bench::{
+    Bench, Browser, PATIENCE, Place, Slot, log_in, slot, until_not_served,
+};
 
 /// Asks for an address until the server gives one, or gives none any more.
 async fn until_taken(client: &mut Client, is_taken: bool) -> Result<Option<Slot>> {
