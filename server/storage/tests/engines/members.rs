@@ -12,7 +12,6 @@ use eider_storage::{
     AccountId, CommitError, Config, Error, Expect, Founded, Members, Position, PostgresConfig,
     RosterItem, Run, Storage,
 };
-use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 
 const fn run(cluster: u8, incarnation: u64) -> Run {
@@ -128,8 +127,8 @@ async fn a_dead_run_writes_nothing() {
     second.close().await;
 }
 
-/// As a process leaves its connection that is stopped between two statements. The runtime has one thread, so that each poll
-/// of the call gets at most one answer further.
+/// A process that is stopped between two statements leaves its transaction open. Here a lock holds the call up, and it is not
+/// polled again after the lock is released.
 #[tokio::test]
 async fn a_frozen_transaction_keeps_nobody_waiting() {
     let server = server();
@@ -139,13 +138,16 @@ async fn a_frozen_transaction_keeps_nobody_waiting() {
         jid: "bob@example.org".into(),
         ..RosterItem::default()
     };
+    let mut other = Other::holding(&server, "eider", "LOCK TABLE roster").await;
     let mut put = first.roster_put(alice, &item, Expect::Any, 9);
-    let frozen = "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction'";
-    while server.sql("eider", frozen).expect("counts") == "0" {
-        let done = (&mut put).now_or_never();
-        assert!(done.is_none(), "it was too quick: {done:?}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
+    tokio::select! {
+        done = &mut put => panic!("it did not wait for the lock: {done:?}"),
+        () = other.blocks(1) => {}
     }
+    other.commit().await;
+    let frozen = "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction'";
+    let is_frozen = async || server.sql("eider", frozen).expect("counts") == "1";
+    until("the transaction is idle", is_frozen).await;
     let killed = finishes("killing a frozen run", members.kill(FIRST)).await;
     killed.expect("dies");
     let put = put.await;
