@@ -4,14 +4,18 @@ use super::xml::{self, Item};
 use anyhow::{Context, Result, ensure};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesOrdered;
+use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
+use std::time::{Duration, Instant};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{BufReader, DuplexStream};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 const NS: &str = "http://jabber.org/protocol/httpbind";
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -21,13 +25,18 @@ const FIRST: u64 = 4_711_000;
 const BODY_BYTES: usize = 16 * 1024;
 /// Under way at once.
 const REQUESTS: usize = 2;
+/// Well below the time after which the server closes an idle connection.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Where requests go, each by a connection of its own.
+type Connection = BufReader<TlsStream<TcpStream>>;
+
+/// Where requests go.
 #[derive(Clone)]
 struct Server {
     tls: TlsConnector,
     address: (Ipv4Addr, u16),
     domain: String,
+    idle: Arc<Mutex<Vec<(Instant, Connection)>>>,
 }
 
 /// A stream that requests carry.
@@ -38,6 +47,7 @@ pub fn connect(tls: ClientConfig, address: (Ipv4Addr, u16), domain: &str) -> Dup
             tls: TlsConnector::from(Arc::new(tls)),
             address,
             domain: domain.to_owned(),
+            idle: Arc::default(),
         },
         name: None,
         next: FIRST,
@@ -182,20 +192,42 @@ impl Session {
     }
 }
 
+impl Server {
+    /// A connection that a recent request has left, or a new one. A TLS handshake for each request would dominate the run.
+    async fn connection(&self) -> Result<Connection> {
+        let idle = self.idle.lock().pop();
+        if let Some((_, connection)) = idle.filter(|(since, _)| since.elapsed() < IDLE_TIMEOUT) {
+            return Ok(connection);
+        }
+        let tcp = TcpStream::connect(self.address).await?;
+        tcp.set_nodelay(true)?;
+        let name = ServerName::try_from(self.domain.clone())?;
+        Ok(BufReader::new(self.tls.connect(name, tcp).await?))
+    }
+}
+
 async fn ask(server: Server, request: String) -> Result<String> {
-    let tcp = TcpStream::connect(server.address).await?;
-    tcp.set_nodelay(true)?;
-    let name = ServerName::try_from(server.domain)?;
-    let mut connection = server.tls.connect(name, tcp).await?;
+    let mut connection = server.connection().await?;
     let head = format!(
-        "POST /bosh HTTP/1.0\r\nContent-Length: {}\r\n\r\n",
+        "POST /bosh HTTP/1.1\r\nHost: {}\r\nContent-Length: {}\r\n\r\n",
+        server.domain,
         request.len()
     );
     connection.write_all((head + &request).as_bytes()).await?;
     connection.flush().await?;
-    let mut answer = String::new();
-    connection.read_to_string(&mut answer).await?;
-    let (head, body) = answer.split_once("\r\n\r\n").context("no answer")?;
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") {
+        ensure!(connection.read_line(&mut head).await? > 0, "no answer");
+    }
     ensure!(head.contains(" 200 "), "{head}");
-    Ok(body.to_owned())
+    let head = head.to_ascii_lowercase();
+    let length = head
+        .lines()
+        .find_map(|line| line.strip_prefix("content-length: "));
+    let mut body = vec![0; length.context("no Content-Length")?.parse()?];
+    connection.read_exact(&mut body).await?;
+    if !head.contains("connection: close") {
+        server.idle.lock().push((Instant::now(), connection));
+    }
+    Ok(String::from_utf8(body)?)
 }
