@@ -17,6 +17,7 @@ rustPlatform.buildRustPackage {
     ];
   };
   cargoLock.lockFile = ../Cargo.lock;
+  buildType = "dist";
   cargoBuildFlags = [ "--package=eider" ];
   # They start databases and clients: `tests/run`.
   doCheck = false;

@@ -27,7 +27,7 @@ pub fn binary(named: Option<PathBuf>) -> Result<PathBuf> {
     let path = named.unwrap_or(beside);
     ensure!(
         path.exists(),
-        "{} is not there: cargo build --release --workspace",
+        "{} is not there: cargo build --profile dist --workspace",
         path.display()
     );
     // Servers are started in their own directories, and the members of a cluster by the harness.
