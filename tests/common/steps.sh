@@ -20,6 +20,8 @@ stop_tree() {
 
 # If set, a step that cannot run fails.
 STRICT=""
+# Becomes 1 when a step has failed.
+STATUS=0
 # The exit code of a step that did not run, and has printed "skipped: WHY".
 SKIPPED=77
 
@@ -55,21 +57,20 @@ step() {
         result=skipped
     fi
     printf '%-12s %-8s %5d s\n' "$name" $result $((SECONDS - began)) | tee -a "$WORK/results" | sed 's/^/==== /'
-    [ $result != FAILED ]
+    [ $result != FAILED ] || { STATUS=1 && return 1; }
 }
 
 # Runs a command beside the others. Its output is held back until finish_background.
 LANES=()
 in_background() {
-    "$@" >"$WORK/lane-${#LANES[@]}" 2>&1 &
+    { "$@"; exit "$STATUS"; } >"$WORK/lane-${#LANES[@]}" 2>&1 &
     LANES+=($!)
 }
 
 finish_background() {
     local lane
     for lane in "${!LANES[@]}"; do
-        # A lane reports failed steps through the results. One that was killed has not run them all.
-        wait "${LANES[$lane]}" || [ $? -lt 128 ] || echo "lane-$lane FAILED (killed)" >>"$WORK/results"
+        wait "${LANES[$lane]}" || STATUS=1
         cat "$WORK/lane-$lane"
     done
     LANES=()
@@ -77,7 +78,7 @@ finish_background() {
 
 # For a background lane only: the priority cannot be raised again.
 at_low_priority() {
-    renice -n 19 -p $BASHPID >/dev/null
+    renice -n 5 -p $BASHPID >/dev/null
     "$@"
 }
 
@@ -98,6 +99,9 @@ summary() {
     cat "$WORK/results"
     grep -ahE '^(skipped|left out): ' "$WORK"/logs/* | sort -u
     cat "$WORK/notes"
-    [ -z "$failed" ] || { printf 'failed after %d s: %s\n' $SECONDS "$failed" && return 1; }
+    if [ "$STATUS" != 0 ]; then
+        printf 'failed after %d s: %s\n' $SECONDS "${failed:-a background lane ended early}"
+        return 1
+    fi
     printf 'no failures, %d s\n' $SECONDS
 }

@@ -177,6 +177,11 @@ impl Host {
 pub async fn run(options: &Options) -> Result<bool> {
     let is_wanted = |pair: &[Place; 2]| options.servers.iter().all(|place| pair.contains(place));
     let pairs: Vec<[Place; 2]> = PAIRS.into_iter().filter(is_wanted).collect();
+    let has_people = pairs.iter().any(|pair| pair[0] == Place::Eider);
+    anyhow::ensure!(
+        has_people || !(options.people || pairs.is_empty()),
+        "no test uses this combination of servers"
+    );
     let places = Place::ALL.into_iter();
     let places: Vec<Place> = places
         .filter(|place| pairs.as_flattened().contains(place))
