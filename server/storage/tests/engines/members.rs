@@ -1,7 +1,6 @@
 //! Several members of a cluster on one PostgreSQL, as a role that may do no more than it has to.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::conformance::{NOW, OWED, account, at, fill, row, single};
 use crate::postgres::VERSION_5;
