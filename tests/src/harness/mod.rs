@@ -56,6 +56,9 @@ pub const PROXY: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 200);
 /// How long a server may take until it accepts connections.
 const START: Duration = Duration::from_secs(60);
 
+/// A field of the line that Eider logs when it has started.
+const READY: &str = "ready_ms";
+
 /// Which server is under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -338,6 +341,21 @@ impl Server {
                 );
                 std::thread::sleep(Duration::from_millis(20));
             }
+        }
+        // Eider binds its ports before it has finished starting. A server that is set to crash meanwhile is left to the test.
+        let is_alive = || {
+            let child = &mut self.process().child;
+            child
+                .as_mut()
+                .is_some_and(|child| matches!(child.try_wait(), Ok(None)))
+        };
+        while self.kind == Kind::Eider && is_alive() && !self.log_of_run().contains(READY) {
+            ensure!(
+                began.elapsed() < START,
+                "the server listens, but is not ready: {}",
+                log_tail(&self.log_file())
+            );
+            std::thread::sleep(Duration::from_millis(5));
         }
         Ok(())
     }
