@@ -123,6 +123,65 @@ async fn told(anna: &mut Client, bert: &mut Client, text: &str) -> Result<String
     Ok(id.to_owned())
 }
 
+/// Replaces the database `eider` with a dump, under the running server.
+fn restore(database: &Postgres, dump: &std::path::Path) -> Result<()> {
+    database.database("earlier")?;
+    database.load("earlier", std::fs::File::open(dump)?)?;
+    database.sql("postgres", "ALTER DATABASE eider ALLOW_CONNECTIONS false")?;
+    let end =
+        "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE datname = 'eider'";
+    database.sql("postgres", end)?;
+    database.sql("postgres", "ALTER DATABASE eider RENAME TO later")?;
+    database.sql("postgres", "ALTER DATABASE earlier RENAME TO eider")?;
+    Ok(())
+}
+
+/// Sets a roster item, repeating it while the server reconnects to its database. Returns the roster's version.
+async fn add_contact(client: &mut Client, contact: &str) -> Result<String> {
+    let item = format!("<query xmlns='jabber:iq:roster'><item jid='{contact}'/></query>");
+    let began = Instant::now();
+    while client.ask("set", "s", &item).await?.attr("type") != Some("result") {
+        ensure!(began.elapsed() < PATIENCE, "{contact} is not stored");
+    }
+    let roster = client
+        .ask("get", "g", "<query xmlns='jabber:iq:roster'/>")
+        .await?;
+    let query = roster.child("query", "jabber:iq:roster");
+    let version = query.and_then(|query| query.attr("ver"));
+    Ok(version.context("no version")?.to_owned())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_gives_no_account_id_or_roster_version_a_second_meaning() -> Result<()> {
+    let database = Postgres::start(&["fsync=off"])?;
+    let url = database.database("eider")?;
+    let storage = format!("[storage]\nengine = 'postgres'\ndsn = '{url}'");
+    let server = Server::start(Kind::Eider, &storage)?;
+    let new_account = async |user: &str| {
+        server.add_accounts(&[user.to_owned()], "pencil").await?;
+        login(&server, user).await
+    };
+    let mut anna = new_account("anna").await?;
+    let dump = server.directory.join("dump");
+    database.dump("eider", &dump)?;
+    let lost_version = add_contact(&mut anna, "lost@example.org").await?;
+    let mut carol = new_account("carol").await?;
+    restore(&database, &dump)?;
+
+    add_contact(&mut anna, "new@example.org").await?;
+    let since = format!("<query xmlns='jabber:iq:roster' ver='{lost_version}'/>");
+    let roster = anna.ask("get", "since", &since).await?.to_string();
+    ensure!(roster.contains("new@example.org"), "not whole: {roster}");
+
+    let mut dave = new_account("dave").await?;
+    add_contact(&mut dave, "secret@example.org").await?;
+    let roster = carol
+        .ask("get", "g", "<query xmlns='jabber:iq:roster'/>")
+        .await?;
+    ensure!(!roster.to_string().contains("secret"), "{roster}");
+    Ok(())
+}
+
 /// Whoever saw what was lost since has ids of it, and asks from there.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_database_that_is_set_back_gives_no_id_again() -> Result<()> {
@@ -142,15 +201,7 @@ async fn a_database_that_is_set_back_gives_no_id_again() -> Result<()> {
         ids.push(told(&mut anna, &mut bert, text).await?);
     }
 
-    database.database("earlier")?;
-    database.load("earlier", std::fs::File::open(&dump)?)?;
-    database.sql("postgres", "ALTER DATABASE eider ALLOW_CONNECTIONS false")?;
-    let end =
-        "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE datname = 'eider'";
-    database.sql("postgres", end)?;
-    database.sql("postgres", "ALTER DATABASE eider RENAME TO later")?;
-    database.sql("postgres", "ALTER DATABASE earlier RENAME TO eider")?;
-
+    restore(&database, &dump)?;
     for text in ["new", "newer"] {
         let id = told(&mut anna, &mut bert, text).await?;
         ensure!(!ids.contains(&id), "{text} has the id of another message");

@@ -89,8 +89,8 @@ pub trait Roster {
     async fn roster_item(&self, account: AccountId, jid: &str)
     -> Result<Option<RosterItem>, Error>;
 
-    /// What changed after `since`, in version order; `None` where that is not known any more (too many removals since) or
-    /// `since` is from the future: send the whole roster then. Each item appears once, in its newest form.
+    /// What changed after `since`, in version order. Each item appears once, in its newest form. `None` if `since` is not on
+    /// record (any more): send the whole roster then.
     async fn roster_changes(
         &self,
         account: AccountId,
@@ -145,11 +145,16 @@ pub(crate) fn check_expectation(expect: Expect, current: Option<&RosterItem>) ->
     }
 }
 
-/// Changes in version order.
-pub(crate) fn order_changes(
+/// The changes after `since` in version order, given the changes from `since` on and the roster's oldest and newest version.
+///
+/// Versions are times, so none is issued twice. But a client can have one from a history that a restore has undone, or from
+/// an earlier account of the same name. Only a version that is still on record shows that the client has all before it.
+pub(crate) fn changes_after(
+    since: i64,
+    bounds: [i64; 2],
     set: Vec<RosterItem>,
     removed: Vec<(String, i64)>,
-) -> Vec<RosterChange> {
+) -> Option<Vec<RosterChange>> {
     let removed = removed
         .into_iter()
         .map(|(jid, version)| RosterChange::Removed { jid, version });
@@ -159,5 +164,10 @@ pub(crate) fn order_changes(
         .chain(removed)
         .collect();
     changes.sort_by_key(RosterChange::version);
-    changes
+    if changes.first().map(RosterChange::version) == Some(since) {
+        changes.remove(0);
+    } else if !bounds.contains(&since) {
+        return None;
+    }
+    Some(changes)
 }

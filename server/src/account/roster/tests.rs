@@ -113,10 +113,11 @@ async fn versions_tell_what_changed() {
         panic!("known")
     };
     assert_eq!(changes.len(), 2, "each item once");
+    world.put("c@x").await.expect("added");
     let between = pushed.attr("ver").expect("a version").to_owned();
     world
         .rosters
-        .remove(world.account, &jid("b@x"))
+        .remove(world.account, &jid("c@x"))
         .await
         .expect("removed");
     let Got::Changes(changes) = world.get(Some(&between)).await else {

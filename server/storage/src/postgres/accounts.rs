@@ -5,7 +5,7 @@ use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
 use super::pool::Lease;
-use super::{Postgres, flag, get, scalar};
+use super::{Postgres, flag, get, ids, scalar};
 use crate::codec::{
     decode_archive_preferences, decode_credentials, decode_strings, decode_watermark,
     encode_credentials, told_by_newest_row,
@@ -91,10 +91,13 @@ impl Accounts for Postgres {
         credentials: &Credentials,
         now: Timestamp,
     ) -> Result<AccountId, Error> {
-        let sql = "WITH a AS (INSERT INTO account (host, localpart, credentials, created_at) VALUES ($1, $2, $3, $4)
-                   ON CONFLICT DO NOTHING RETURNING id)
-                   INSERT INTO archive_owner (owner) SELECT id FROM a RETURNING owner";
-        let statement = sqlx::query(sql)
+        let id = ids::next("account");
+        let sql = format!(
+            "WITH a AS (INSERT INTO account (id, host, localpart, credentials, created_at) VALUES ({id}, $1, $2, $3, $4)
+             ON CONFLICT DO NOTHING RETURNING id)
+             INSERT INTO archive_owner (owner) SELECT id FROM a RETURNING owner"
+        );
+        let statement = sqlx::query(AssertSqlSafe(sql))
             .bind(host)
             .bind(localpart)
             .bind(encode_credentials(credentials))

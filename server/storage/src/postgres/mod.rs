@@ -8,6 +8,7 @@ mod connection;
 mod describe;
 mod fence;
 mod hosts;
+mod ids;
 mod lock;
 mod maintenance;
 pub(crate) mod members;

@@ -1,9 +1,11 @@
 //! Changes of pubsub nodes on PostgreSQL, each in the transaction of its caller.
 
+use sqlx::AssertSqlSafe;
+
 use super::pool::{Lease, Statement};
 use super::pubsub_collections::rearrange;
 use super::pubsub_events::{add_event, tell, tell_if_it_fits};
-use super::{get, scalar};
+use super::{get, ids, scalar};
 use crate::{
     Error, PublishOutcome, PubsubAlong, PubsubItem, PubsubKeep, PubsubNews, PubsubRelation,
     PubsubTerms, Timestamp,
@@ -92,9 +94,12 @@ async fn create(
     config: &[u8],
     now: Timestamp,
 ) -> Result<i64, Error> {
-    let sql = "INSERT INTO pubsub_node (service, node, config, created_at) VALUES ($1, $2, $3, $4)
-               ON CONFLICT DO NOTHING RETURNING id";
-    let statement = sqlx::query(sql)
+    let id = ids::next("pubsub_node");
+    let sql = format!(
+        "INSERT INTO pubsub_node (id, service, node, config, created_at) VALUES ({id}, $1, $2, $3, $4)
+         ON CONFLICT DO NOTHING RETURNING id"
+    );
+    let statement = sqlx::query(AssertSqlSafe(sql))
         .bind(service)
         .bind(node)
         .bind(config)

@@ -1,10 +1,11 @@
 //! Rooms on PostgreSQL.
 
 use async_trait::async_trait;
+use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
 use super::pool::Lease;
-use super::{Postgres, flag, get, scalar};
+use super::{Postgres, flag, get, ids, scalar};
 use crate::rooms::NO_ROOM;
 use crate::tables::check_key;
 use crate::{
@@ -83,9 +84,12 @@ async fn create(
     if scalar::<i64>(owned.await?)?.unwrap_or(0) >= i64::from(rooms_max) {
         return Err(Error::Full("rooms of the account"));
     }
-    let sql = "INSERT INTO room (service, name, config, subject, public, persistent, created_at)
-               VALUES ($1, $2, $3, $4, $5, $6, $7) ON CONFLICT DO NOTHING RETURNING id";
-    let statement = sqlx::query(sql)
+    let id = ids::next("room");
+    let sql = format!(
+        "INSERT INTO room (id, service, name, config, subject, public, persistent, created_at)
+         VALUES ({id}, $1, $2, $3, $4, $5, $6, $7) ON CONFLICT DO NOTHING RETURNING id"
+    );
+    let statement = sqlx::query(AssertSqlSafe(sql))
         .bind(service)
         .bind(name)
         .bind(&settings.config[..])

@@ -1,12 +1,13 @@
 //! RFC 6121 §2 on PostgreSQL.
 
 use async_trait::async_trait;
+use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
 use super::pool::Lease;
-use super::{Postgres, flag, get, scalar};
+use super::{NOW_US, Postgres, flag, get, scalar};
 use crate::codec::{decode_strings, decode_subscription, encode_strings, encode_subscription};
-use crate::roster::{REMOVALS_MAX, check_expectation, order_changes};
+use crate::roster::{REMOVALS_MAX, changes_after, check_expectation};
 use crate::{
     AccountId, Error, Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot,
     Timestamp,
@@ -57,9 +58,11 @@ async fn versions(lease: &mut Lease, account: AccountId) -> Result<(i64, i64), E
 
 /// Takes the next roster version, and with it the lock under which a roster changes.
 async fn next_version(lease: &mut Lease, account: AccountId) -> Result<i64, Error> {
-    let sql = "UPDATE account SET roster_version = roster_version + 1 WHERE id = $1 RETURNING roster_version";
-    scalar(lease.optional(sqlx::query(sql).bind(account.0)).await?)?
-        .ok_or(Error::Conflict("the account is gone"))
+    let sql = format!(
+        "UPDATE account SET roster_version = greatest(roster_version + 1, {NOW_US}) WHERE id = $1 RETURNING roster_version"
+    );
+    let statement = sqlx::query(AssertSqlSafe(sql)).bind(account.0);
+    scalar(lease.optional(statement).await?)?.ok_or(Error::Conflict("the account is gone"))
 }
 
 #[async_trait]
@@ -167,12 +170,12 @@ async fn changes(
     if since < floor || since > version {
         return Ok(None);
     }
-    let sql = items!("account = $1 AND version > $2");
+    let sql = items!("account = $1 AND version >= $2");
     let rows = lease
         .all(sqlx::query(sql).bind(account.0).bind(since))
         .await?;
     let set = rows.iter().map(item).collect::<Result<_, _>>()?;
-    let sql = "SELECT jid, version FROM roster_removed WHERE account = $1 AND version > $2";
+    let sql = "SELECT jid, version FROM roster_removed WHERE account = $1 AND version >= $2";
     let rows = lease
         .all(sqlx::query(sql).bind(account.0).bind(since))
         .await?;
@@ -180,7 +183,7 @@ async fn changes(
         .iter()
         .map(|row| Ok((get(row, 0)?, get(row, 1)?)))
         .collect::<Result<_, Error>>()?;
-    Ok(Some(order_changes(set, removed)))
+    Ok(changes_after(since, [floor, version], set, removed))
 }
 
 async fn put(

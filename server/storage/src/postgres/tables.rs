@@ -4,7 +4,7 @@ use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe};
 
 use super::pool::Lease;
-use super::{get, scalar};
+use super::{get, ids, scalar};
 use crate::tables::{
     BATCH_BYTES, BATCH_ROWS, Cell, ColumnType, SEQUENCES, TABLES, Table, key_names, names,
     names_among, row_digest,
@@ -211,7 +211,7 @@ pub(crate) async fn write(
         .map(drop)
 }
 
-/// The greatest id ever given in each table whose ids are never given again.
+/// An upper bound of the ids ever given in each table whose ids are never given again.
 pub(crate) async fn sequences(lease: &mut Lease) -> Result<Vec<i64>, Error> {
     let mut greatest = Vec::new();
     for table in SEQUENCES {
@@ -221,8 +221,11 @@ pub(crate) async fn sequences(lease: &mut Lease) -> Result<Vec<i64>, Error> {
             greatest.push(0);
             continue;
         }
-        let sql =
-            format!("SELECT CASE WHEN is_called THEN last_value ELSE 0 END FROM {table}_id_seq");
+        let newest = ids::newest(table);
+        let sql = format!(
+            "SELECT CASE WHEN is_called THEN greatest(last_value, {newest}, (SELECT max(id) FROM {table})) ELSE 0 END
+             FROM {table}_id_seq"
+        );
         greatest.push(scalar(lease.optional(sqlx::query(AssertSqlSafe(sql))).await?)?.unwrap_or(0));
     }
     Ok(greatest)

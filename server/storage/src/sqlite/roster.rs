@@ -5,7 +5,7 @@ use rusqlite::{Connection, Row, params};
 
 use super::{Sqlite, all, blob, execute, optional};
 use crate::codec::{decode_strings, decode_subscription, encode_strings, encode_subscription};
-use crate::roster::{REMOVALS_MAX, check_expectation, order_changes};
+use crate::roster::{REMOVALS_MAX, changes_after, check_expectation};
 use crate::{
     AccountId, Error, Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot,
     Timestamp,
@@ -53,7 +53,8 @@ fn versions(connection: &Connection, account: AccountId) -> Result<(i64, i64), E
 
 /// Takes the next roster version.
 fn next_version(connection: &Connection, account: AccountId) -> Result<i64, Error> {
-    let sql = "UPDATE account SET roster_version = roster_version + 1 WHERE id = ?1 RETURNING roster_version";
+    let sql = "UPDATE account SET roster_version = max(roster_version + 1, CAST(unixepoch('subsec') * 1000000 AS INTEGER))
+               WHERE id = ?1 RETURNING roster_version";
     optional(connection, sql, [account.0], |row| row.get(0))?
         .ok_or(Error::Conflict("the account is gone"))
 }
@@ -94,15 +95,16 @@ impl Roster for Sqlite {
             if since < floor || since > version {
                 return Ok(None);
             }
-            let sql = format!("SELECT {COLUMNS} FROM roster WHERE account = ?1 AND version > ?2");
+            let sql = format!("SELECT {COLUMNS} FROM roster WHERE account = ?1 AND version >= ?2");
             let set = all(connection, &sql, [account.0, since], item)?
                 .into_iter()
                 .collect::<Result<Vec<_>, Error>>()?;
-            let sql = "SELECT jid, version FROM roster_removed WHERE account = ?1 AND version > ?2";
+            let sql =
+                "SELECT jid, version FROM roster_removed WHERE account = ?1 AND version >= ?2";
             let removed = all(connection, sql, [account.0, since], |row| {
                 Ok((row.get(0)?, row.get(1)?))
             })?;
-            Ok(Some(order_changes(set, removed)))
+            Ok(changes_after(since, [floor, version], set, removed))
         })
         .await
     }

@@ -39,40 +39,39 @@ pub async fn roster_life(bench: &mut Bench) {
     bob.subscription = Subscription::From;
     bob.version = s.roster_put(alice, &bob, Expect::Any, 2).await.unwrap();
     let snapshot = s.roster_items(alice).await.unwrap();
-    assert_eq!((snapshot.version, snapshot.items), (3, vec![bob, carol]));
+    assert_eq!(snapshot.version, bob.version);
+    assert_eq!(snapshot.items, [bob, carol]);
     assert_eq!(
         s.roster_remove(alice, "nobody@example.org").await.unwrap(),
         None
     );
-    assert_eq!(
-        s.roster_remove(alice, "bob@example.org").await.unwrap(),
-        Some(4)
-    );
+    let removed = s.roster_remove(alice, "bob@example.org").await.unwrap();
+    assert!(removed > Some(snapshot.version));
     assert_eq!(s.roster_item(alice, "bob@example.org").await.unwrap(), None);
     bench.reopen().await;
-    assert_eq!(bench.storage.roster_items(alice).await.unwrap().version, 4);
+    let reopened = bench.storage.roster_items(alice).await.unwrap();
+    assert_eq!(Some(reopened.version), removed);
 }
 
 pub async fn roster_versions(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;
+    let put = async |name: &str| {
+        let item = item(&format!("{name}@example.org"));
+        s.roster_put(alice, &item, Expect::Any, 1000).await.unwrap()
+    };
+    let since = async |version| s.roster_changes(alice, version).await.unwrap();
+    let mut added = Vec::new();
     for n in 0..5 {
-        s.roster_put(
-            alice,
-            &item(&format!("c{n}@example.org")),
-            Expect::Any,
-            1000,
-        )
-        .await
-        .unwrap();
+        added.push(put(&format!("c{n}")).await);
     }
     s.roster_remove(alice, "c1@example.org").await.unwrap();
-    s.roster_put(alice, &item("c0@example.org"), Expect::Any, 1000)
-        .await
-        .unwrap();
-    assert_eq!(s.roster_changes(alice, 7).await.unwrap(), Some(vec![]));
-    assert_eq!(s.roster_changes(alice, 8).await.unwrap(), None);
-    let changes = s.roster_changes(alice, 4).await.unwrap().unwrap();
+    let newest = put("c0").await;
+    assert_eq!(since(newest).await, Some(vec![]));
+    assert_eq!(since(newest + 1).await, None);
+    assert_eq!(since(added[0] - 1).await, None, "was never issued");
+    assert_eq!(since(0).await.unwrap().len(), 5);
+    let changes = since(added[3]).await.unwrap();
     let seen: Vec<_> = changes
         .iter()
         .map(|change| match change {
@@ -84,34 +83,17 @@ pub async fn roster_versions(bench: &mut Bench) {
         seen,
         ["+c4@example.org", "-c1@example.org", "+c0@example.org"]
     );
-    s.roster_put(alice, &item("c1@example.org"), Expect::Any, 1000)
-        .await
-        .unwrap();
-    assert_eq!(s.roster_changes(alice, 7).await.unwrap().unwrap().len(), 1);
+    let again = put("c1").await;
+    assert_eq!(since(newest).await.unwrap().len(), 1);
     // Removals are remembered within bounds only.
+    let mut removals = Vec::new();
     for n in 0..300 {
-        s.roster_put(
-            alice,
-            &item(&format!("t{n}@example.org")),
-            Expect::Any,
-            1000,
-        )
-        .await
-        .unwrap();
-        s.roster_remove(alice, &format!("t{n}@example.org"))
-            .await
-            .unwrap();
+        put(&format!("t{n}")).await;
+        let removed = s.roster_remove(alice, &format!("t{n}@example.org")).await;
+        removals.push(removed.unwrap().unwrap());
     }
-    assert_eq!(s.roster_changes(alice, 8).await.unwrap(), None);
-    let newest = s.roster_items(alice).await.unwrap().version;
-    assert_eq!(
-        s.roster_changes(alice, newest - 100)
-            .await
-            .unwrap()
-            .unwrap()
-            .len(),
-        50
-    );
+    assert_eq!(since(again).await, None);
+    assert_eq!(since(removals[249]).await.unwrap().len(), 50);
 }
 
 pub async fn roster_expectations(bench: &mut Bench) {
