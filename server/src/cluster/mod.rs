@@ -4,6 +4,7 @@
 //! TLS and logins and passes the rest on by wires. One member is the keeper: it has what the service has once, and the slots that
 //! are not spread.
 
+mod copies;
 mod end;
 mod frame;
 mod homes;

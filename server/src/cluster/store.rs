@@ -22,6 +22,7 @@ use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::{Instant, timeout};
 
+use super::copies;
 use crate::config::{Cluster, Config};
 
 /// Below the data directory.
@@ -66,6 +67,18 @@ pub enum Error {
         "the database belongs to another cluster, {0}, than this member: to join that, put {1} aside and start again"
     )]
     Left(ClusterId, String),
+    /// The running members, at these addresses, are not connected to this member's database.
+    #[error(
+        "the running members ({0}) do not use this member's database. If storage.dsn names a copy, give the copy another \
+         cluster.join_secret. To move the cluster to this database, stop all members first"
+    )]
+    OtherDatabase(String),
+    /// A member with this member's identity runs at this address.
+    #[error(
+        "the data directory is a copy of that of the member running at {0}: remove the directory `cluster` from the copy, \
+         and it joins as a new member"
+    )]
+    CopiedDirectory(String),
     /// The others have taken this member out for ever.
     #[error(
         "it was removed from the cluster: what it kept of that is in {0} now, and it joins as a new member when it starts again"
@@ -147,12 +160,18 @@ impl Opened {
     /// # Errors
     /// What waiting does not mend.
     pub async fn join(self, config: &Config, waits: impl Fn(String)) -> Result<Joined, Error> {
-        let incarnation = self.registered(config, waits).await?;
+        let incarnation = self.registered(config, &waits).await?;
         let belonging = self.store.belonging();
         let run = Run {
             cluster: belonging.cluster.map_or([0; 16], |cluster| cluster.0),
             incarnation: incarnation.0,
         };
+        waits("checks that the other members use the same database".to_owned());
+        if let Err(error) = copies::check_database(&self.store, &self.members, run).await {
+            // If it has become the leader, the others need not wait for an election.
+            let _ = self.store.drain(Instant::now() + ANSWER).await;
+            return Err(error);
+        }
         self.members.register(run).await?;
         // Behind that: whoever puts another cluster into the row declares dead afterwards what has registered. The store
         // itself looks too, and not before each start.
@@ -258,6 +277,7 @@ async fn open_store(
     let port = TcpTransport::bind(tcp, parts).await?;
     let member = port.member();
     let reachable = SocketAddr::new(address, port.local_address().port()).to_string();
+    copies::check_directory(&port, &members, &reachable).await?;
     let mut settings = Settings::new(dir);
     settings.segment_bytes = SEGMENT_BYTES;
     // At least a second: a learner that is still catching up counts as steady for zero seconds.

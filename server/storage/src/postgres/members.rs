@@ -199,6 +199,14 @@ impl Members {
         self.rows(Repeat::Always, insert).await.map(drop)
     }
 
+    /// The address that a member announced last, however long ago.
+    pub async fn address_of(&self, member: u64) -> Result<Option<String>, Error> {
+        let sql = "SELECT address FROM member_address WHERE member = $1";
+        let select = || sqlx::query(sql).bind(member.cast_signed());
+        let rows = self.rows(Repeat::Always, select).await?;
+        rows.first().map(|row| get(row, 0)).transpose()
+    }
+
     /// Addresses that were announced lately, the newest first.
     pub async fn addresses(&self) -> Result<Vec<String>, Error> {
         let sql = format!(
