@@ -1,19 +1,14 @@
 //! A message whose two ends have different homes makes two commits: the recipient's home is asked first, and then the sender's
 //! account keeps its own. It is handled after both.
 
-use std::time::Duration;
-
 use eider_storage::AccountId;
 use eider_xmpp::payload::carbons::Copies;
 use eider_xmpp::stanza::Stanza;
 use tokio::sync::oneshot;
 
 use super::message::{Message, Row};
-use super::writer::{NotStored, Stored, Writer};
+use super::writer::{Stored, Writer};
 use crate::peers::parcel::Kept;
-
-/// Between two tries to store the sender's side.
-const RETRY: Duration = Duration::from_millis(250);
 
 /// Stores what a sender's account keeps of a message that its recipient has, and copies it to the sender's other clients. It is
 /// never refused: its sender would send it again.
@@ -22,32 +17,7 @@ pub fn keep_own(writer: &Writer, own: Message, weight: u32, done: oneshot::Sende
         let _ = done.send(Ok(0));
         return;
     }
-    let again = move || Message {
-        rows: own.rows.clone(),
-        carbons: own.carbons,
-        text: own.text.clone(),
-        resend_key: own.resend_key.clone(),
-        ..Message::new(own.stanza.clone(), own.from.clone(), own.to.clone())
-    };
-    // At once: a reply may be the next thing that comes.
-    let mut stored = writer.submit(again(), weight);
-    let writer = writer.weak();
-    tokio::spawn(async move {
-        let mut outcome = (&mut stored).await;
-        while outcome == Ok(Err(NotStored::Unavailable)) && !done.is_closed() {
-            tokio::time::sleep(RETRY).await;
-            let Some(next) = writer
-                .upgrade()
-                .map(|writer| writer.submit(again(), weight))
-            else {
-                return;
-            };
-            outcome = next.await;
-        }
-        if let Ok(outcome) = outcome {
-            let _ = done.send(outcome);
-        }
-    });
+    writer.submit_until_stored(own, weight, done);
 }
 
 /// What the sender's side of a message to a room comes to.

@@ -60,6 +60,10 @@ pub struct Submission {
     pub since: Instant,
     /// Told once the message is stored and delivered, or surely not stored.
     pub done: oneshot::Sender<Stored>,
+    /// The weight of its sender's traffic class.
+    weight: u32,
+    /// See [`Writer::submit_until_stored`].
+    is_retried: bool,
 }
 
 /// Delivers what is committed; implemented by the router.
@@ -77,6 +81,11 @@ pub trait Deliver: Send + Sync {
 }
 
 impl Submission {
+    /// Whether it keeps its place in the queue instead of being refused.
+    fn stays(&self) -> bool {
+        self.is_retried && !self.done.is_closed()
+    }
+
     /// Surely not stored: the sender may try again.
     fn refuse(self) {
         let _ = self.done.send(Err(NotStored::Unavailable));
@@ -183,16 +192,28 @@ impl Writer {
     /// delivery; an error where the queue has no room for it, or lately needs it for heavier ones.
     pub fn submit(&self, message: Message, weight: u32) -> oneshot::Receiver<Stored> {
         let (done, answer) = oneshot::channel();
+        self.push(message, weight, done, false);
+        answer
+    }
+
+    /// Submits the sender's side of a message that its recipient already has. While somebody waits for `done`, it is not
+    /// refused but retried, and nothing of its weight overtakes it. The senders' inboxes limit the number of these.
+    pub fn submit_until_stored(&self, own: Message, weight: u32, done: oneshot::Sender<Stored>) {
+        self.push(own, weight, done, true);
+    }
+
+    fn push(&self, message: Message, weight: u32, done: oneshot::Sender<Stored>, is_retried: bool) {
         fault::reached(Point::Queued);
         let submission = Submission {
             message,
             since: Instant::now(),
             done,
+            weight,
+            is_retried,
         };
-        if let Some(limit) = self.door.0.push(weight, submission) {
+        if let Some(limit) = self.door.0.push(submission) {
             self.metrics.refused(limit);
         }
-        answer
     }
 
     /// Waits until all that was submitted before is stored and delivered, or surely not stored. False where
@@ -241,7 +262,11 @@ impl WriterTask {
                 continue;
             }
             let looks = std::mem::take(&mut batch.looks);
-            self.write(batch).await;
+            if !self.write(batch).await {
+                // Those who wait in `settled` are told that it is not.
+                tokio::time::sleep(RETRY_PAUSE).await;
+                continue;
+            }
             for settled in looks {
                 let _ = settled.send(());
             }
@@ -255,12 +280,13 @@ impl WriterTask {
         .await;
     }
 
-    async fn write(&mut self, mut batch: Batch) {
+    /// False if the commit failed and some of its messages are in the queue again.
+    async fn write(&mut self, mut batch: Batch) -> bool {
         self.number(&mut batch.messages);
         let commit = self.commit_of(&batch);
         if commit.is_empty() {
             self.deliver_batch(batch.messages, &[]);
-            return;
+            return true;
         }
         let started = Instant::now();
         let outcome = match self.storage.archive_commit(commit).await {
@@ -285,14 +311,22 @@ impl WriterTask {
                 fault::reached(Point::Committed);
                 self.metrics.debts_made.inc_by(debts(&batch));
                 self.deliver_batch(batch.messages, &positions);
+                true
             }
             Err(error) => {
                 warn!(%error, messages = batch.messages.len(), "messages not stored");
                 self.metrics.commit_failures.inc();
-                refuse(batch.messages, &error);
+                let may_retry = error != eider_storage::Error::Fenced && !self.queue.is_closed();
+                let messages = batch.messages.into_iter();
+                let (retried, refused): (Vec<_>, _) =
+                    messages.partition(|one| may_retry && one.stays());
+                let is_settled = retried.is_empty();
+                refuse(refused, &error);
+                self.queue.put_back(retried);
                 self.paid.extend(batch.paid);
                 // What gathered behind a commit that took its whole deadline has waited as long.
                 self.queue.refuse_older(Duration::ZERO);
+                is_settled
             }
         }
     }

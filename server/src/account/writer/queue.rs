@@ -58,10 +58,20 @@ impl State {
         Some(first)
     }
 
-    /// The lightest that came last.
+    /// Puts messages before all others of their weight, in this order.
+    fn put_back(&mut self, submissions: Vec<Submission>) {
+        for submission in submissions.into_iter().rev() {
+            self.stanzas += 1;
+            self.bytes += bytes(&submission);
+            let waiting = self.by_weight.entry(Reverse(submission.weight));
+            waiting.or_default().push_front(submission);
+        }
+    }
+
+    /// The lightest that came last and may be refused.
     fn pop_lightest(&mut self) -> Option<Submission> {
-        let lightest = self.by_weight.values_mut().rev();
-        let last = lightest.filter_map(VecDeque::pop_back).next()?;
+        let mut lightest = self.by_weight.values_mut().rev();
+        let last = lightest.find_map(|waiting| waiting.pop_back_if(|last| !last.stays()))?;
         self.stanzas -= 1;
         self.bytes -= bytes(&last);
         Some(last)
@@ -83,7 +93,7 @@ impl State {
         settled
     }
 
-    /// What has waited for at least `age`.
+    /// What has waited for at least `age` and may be refused.
     fn take_older(&mut self, age: Duration) -> Vec<Submission> {
         let mut late = Vec::new();
         for weight in self.weights() {
@@ -95,6 +105,8 @@ impl State {
                 late.extend(self.pop_front(weight));
             }
         }
+        let (staying, late) = late.into_iter().partition(Submission::stays);
+        self.put_back(staying);
         late
     }
 }
@@ -111,25 +123,39 @@ impl Queue {
     }
 
     /// Adds a message; where the queue is full, the lightest that came last are refused. Answers by which limit.
-    pub fn push(&self, weight: u32, submission: Submission) -> Option<&'static str> {
+    pub fn push(&self, submission: Submission) -> Option<&'static str> {
         let mut shed = Vec::new();
         let mut over = None;
         let mut state = self.state.lock();
         state.stanzas += 1;
         state.bytes += bytes(&submission);
-        let waiting = state.by_weight.entry(Reverse(weight)).or_default();
-        waiting.push_back(submission);
+        let waiting = state.by_weight.entry(Reverse(submission.weight));
+        waiting.or_default().push_back(submission);
         while state.stanzas > self.stanzas_max || state.bytes > self.bytes_max {
-            over = Some(match state.stanzas > self.stanzas_max {
+            let limit = match state.stanzas > self.stanzas_max {
                 true => "archive_queue_stanzas",
                 false => "archive_queue_bytes",
-            });
-            shed.extend(state.pop_lightest());
+            };
+            let Some(lightest) = state.pop_lightest() else {
+                break;
+            };
+            shed.push(lightest);
+            over = Some(limit);
         }
         drop(state);
         shed.into_iter().for_each(Submission::refuse);
         self.news.notify_one();
         over
+    }
+
+    /// Has the messages of a failed commit written first.
+    pub fn put_back(&self, submissions: Vec<Submission>) {
+        self.state.lock().put_back(submissions);
+    }
+
+    /// Whether nothing more will come.
+    pub fn is_closed(&self) -> bool {
+        self.state.lock().closed
     }
 
     /// Adds what an account has acknowledged.
@@ -225,8 +251,42 @@ mod tests {
             message,
             since,
             done,
+            weight: 10,
+            is_retried: false,
         };
         (submission, told)
+    }
+
+    fn push(queue: &Queue, weight: u32, submission: Submission) -> Option<&'static str> {
+        queue.push(Submission {
+            weight,
+            ..submission
+        })
+    }
+
+    #[test]
+    fn retried_messages_keep_their_order_through_an_outage() {
+        let queue = Queue::new(2, 1024 * 1024);
+        let mut told = Vec::new();
+        let mut submit = |id, is_retried| {
+            let (submission, answer) = submission(id, Duration::ZERO);
+            told.push(answer);
+            queue.push(Submission {
+                is_retried,
+                ..submission
+            });
+        };
+        submit("first", true);
+        submit("second", true);
+        let failed = queue.take().unwrap();
+        submit("late", false);
+        submit("third", true);
+        queue.put_back(failed.messages);
+        queue.refuse_older(Duration::ZERO);
+        submit("fourth", true);
+        submit("shed", false);
+        let written = ids(&queue.take().unwrap());
+        assert_eq!(written, ["first", "second", "third", "fourth"]);
     }
 
     fn ids(batch: &Batch) -> Vec<String> {
@@ -240,7 +300,7 @@ mod tests {
         let mut told = Vec::new();
         for (weight, id) in [(10, "n1"), (10, "n2"), (50, "v1"), (50, "v2"), (10, "n3")] {
             let (submission, answer) = submission(id, Duration::ZERO);
-            queue.push(weight, submission);
+            push(&queue, weight, submission);
             told.push((id, answer));
         }
         for (id, answer) in &mut told {
@@ -258,11 +318,11 @@ mod tests {
         let queue = Queue::new(4 * BATCH_MESSAGES, 1024 * 1024 * 1024);
         let (late, mut late_told) = submission("late", WAIT_MAX);
         let (light, mut light_told) = submission("light", Duration::ZERO);
-        queue.push(1, late);
-        queue.push(1, light);
+        push(&queue, 1, late);
+        push(&queue, 1, light);
         for number in 0..BATCH_MESSAGES {
             let (heavy, _) = submission(&number.to_string(), Duration::ZERO);
-            queue.push(10, heavy);
+            push(&queue, 10, heavy);
         }
         let full = ids(&queue.take().unwrap());
         assert_eq!(full.len(), BATCH_MESSAGES);
@@ -280,19 +340,19 @@ mod tests {
     fn who_looks_waits_for_what_came_before_and_for_nothing_later() {
         let queue = Queue::new(4 * BATCH_MESSAGES, 1024 * 1024 * 1024);
         let (light, _light) = submission("light", Duration::from_millis(1));
-        queue.push(1, light);
+        push(&queue, 1, light);
         let (look, mut looks) = oneshot::channel();
         queue.push_look(look);
         for number in 0..BATCH_MESSAGES {
             let (heavy, _) = submission(&number.to_string(), Duration::ZERO);
-            queue.push(10, heavy);
+            push(&queue, 10, heavy);
         }
         assert!(
             queue.take().unwrap().looks.is_empty(),
             "the light one waits"
         );
         let (later, _later) = submission("later", Duration::ZERO);
-        queue.push(10, later);
+        push(&queue, 10, later);
         let batch = queue.take().unwrap();
         assert_eq!(ids(&batch), ["later", "light"]);
         assert!(looks.try_recv().is_err(), "not written yet");
