@@ -8,6 +8,7 @@ mod delegated;
 mod iq;
 mod privileged;
 mod sent_again;
+mod write_order;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -117,6 +118,7 @@ pub struct Router {
     policy: Arc<Policy>,
     outside: Arc<Outside>,
     asks: Asks,
+    write_order: Arc<write_order::WriteOrder>,
 }
 
 /// The parts a router sends to.
@@ -172,6 +174,7 @@ impl Router {
             peers: parts.sessions.peers.clone(),
         };
         Router {
+            write_order: Arc::default(),
             config: parts.config,
             facts: parts.facts,
             sessions: parts.sessions,

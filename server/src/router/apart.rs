@@ -223,7 +223,8 @@ impl Router {
         }))
     }
 
-    /// Answers it there, beside whatever else its sender has sent: its session waits for it.
+    /// Handles a request from a session on another member. It runs concurrently, because the session sends no other request
+    /// until this one is answered.
     pub fn answer_guest(
         self: &Arc<Self>,
         from: Arc<SessionHandle>,
@@ -233,9 +234,15 @@ impl Router {
         let (this, is_read) = (self.clone(), stanza.type_attr().as_deref() == Some("get"));
         // What only reads may go on after its slot has gone, for as long as its client takes.
         let stay = Some(receipt.begun()).filter(|_| !is_read);
+        let to = stanza.to().cloned().unwrap_or_else(|| from.bare.to_jid());
+        // A request to a full JID is only passed on.
+        let is_change = !is_read && to.resource().is_none();
+        let ticket = is_change.then(|| self.write_order.ticket(from.bare.as_str(), to.as_str()));
         tokio::spawn(async move {
+            if let Some(ticket) = &ticket {
+                ticket.wait().await;
+            }
             let config = this.config.borrow().clone();
-            let to = stanza.to().cloned().unwrap_or_else(|| from.bare.to_jid());
             let destination = Destination::of(&config, &to);
             let route = || match stanza.kind() {
                 Kind::Iq => this.iq(&config, &from, &to, destination, &stanza),
