@@ -23,8 +23,25 @@ impl StreamManagement {
     pub fn resume(&self, wished_seconds: Option<u32>) -> Duration {
         let seconds = match wished_seconds {
             None | Some(0) => self.resume_seconds,
-            Some(wished) => wished.clamp(60, self.resume_max_seconds.max(60)),
+            Some(wished) => wished.max(60),
         };
-        Duration::from_secs(seconds.into())
+        Duration::from_secs(seconds.min(self.resume_max_seconds.max(60)).into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_maximum_limits_both_the_default_and_the_clients_wish() {
+        let config = StreamManagement {
+            resume_seconds: 600,
+            resume_max_seconds: 120,
+            ..StreamManagement::default()
+        };
+        let seconds =
+            [None, Some(900), Some(90), Some(5)].map(|wish| config.resume(wish).as_secs());
+        assert_eq!(seconds, [120, 120, 90, 60]);
     }
 }
