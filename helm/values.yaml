@@ -1,4 +1,4 @@
-# What `helm install --values` and `--set` may change. README.md shows it in use.
+# What `helm install --values` and `--set` may change. docs/kubernetes.md has examples.
 
 # The image of the server, as registry.example.org/eider:0.1.0. Always needed.
 image: ""

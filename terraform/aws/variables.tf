@@ -83,7 +83,7 @@ variable "database_type" {
 }
 
 variable "reader" {
-  description = "Whether a third database machine answers queries of archives. Decide at the beginning, see the README."
+  description = "Whether a third database machine answers queries of archives. Decide at the beginning, see docs/aws.md."
   type        = bool
   default     = false
 }

@@ -193,7 +193,7 @@ async fn a_session_counts_where_its_client_comes_in() -> Result<()> {
 }
 
 #[tokio::test]
-async fn nginx_in_front_as_the_readme_has_it() -> Result<()> {
+async fn nginx_in_front_as_the_manual_has_it() -> Result<()> {
     let (port, own) = (free_port()?, free_port()?);
     let mut server = Server::start(
         Kind::Eider,

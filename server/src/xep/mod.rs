@@ -1,7 +1,7 @@
 //! Extensions: the one list of what is supported, and the routes of iq requests.
 //!
 //! An extension is one file here. It says in `SPEC` what it supports; service discovery,
-//! the README's table and the DOAP file are made from these.
+//! the table in `docs/specifications.md` and the DOAP file are made from these.
 
 pub mod archive;
 pub mod avatar;

@@ -1,4 +1,4 @@
-//! The supported specifications as others read them: the README's table and the DOAP file (XEP-0453), made
+//! The supported specifications as others read them: the manual's table and the DOAP file (XEP-0453), made
 //! from every `SPEC`.
 
 use std::fmt::Write;
@@ -71,7 +71,7 @@ fn specs() -> Vec<&'static Spec> {
     specs
 }
 
-/// The table of the README (Markdown).
+/// The table in `docs/specifications.md` (Markdown).
 pub fn table() -> String {
     let mut text = String::from("| | | version | |\n|---|---|---|---|\n");
     for (number, name) in RFCS {
@@ -139,12 +139,12 @@ mod tests {
     const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
     #[test]
-    fn readme_is_not_stale() {
-        let readme = std::fs::read_to_string(format!("{ROOT}/README.md")).unwrap();
-        let (_, rest) = readme.split_once("<!-- specs:begin -->\n").unwrap();
+    fn table_is_not_stale() {
+        let page = std::fs::read_to_string(format!("{ROOT}/docs/specifications.md")).unwrap();
+        let (_, rest) = page.split_once("<!-- specs:begin -->\n").unwrap();
         let (written, _) = rest.split_once("<!-- specs:end -->").unwrap();
         let hint = "is stale; put between its marks what this prints: eider config specs";
-        assert!(written == table(), "README.md {hint}");
+        assert!(written == table(), "docs/specifications.md {hint}");
     }
 
     #[test]

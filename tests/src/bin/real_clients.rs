@@ -1,7 +1,7 @@
 //! Runs the real clients of `tests/clients/` against a server: `real_clients [--against-prosody | WAY] [NAME…]`.
 //!
 //! Each comes by all ways that are listed for it, or by the one that is named: `--directly`, `--nginx`, where that stands in
-//! front as the README says, or `--members`, three of a cluster behind a haproxy that gives each connection to the next one.
+//! front as the manual says, or `--members`, three of a cluster behind a haproxy that gives each connection to the next one.
 //!
 //! Each `tests/clients/NAME/run` gets the server's address, its authority and two accounts in the environment, and ends
 //! with a line `N passed, N failed`.

@@ -95,9 +95,9 @@ impl Front {
         Self::run(command, directory, &[port])
     }
 
-    /// What the README tells users to write into that block, for a server whose port for browsers is there.
+    /// What the manual tells users to write into that block, for a server whose port for browsers is there.
     pub fn documented((address, port): (Ipv4Addr, u16)) -> Result<String> {
-        let text = std::fs::read_to_string(repository().join("README.md"))?;
+        let text = std::fs::read_to_string(repository().join("docs/reverse-proxies.md"))?;
         let (_, block) = text.split_once("```nginx\n").context("no nginx there")?;
         let (block, _) = block.split_once("```").context("no end")?;
         Ok(block.replace("127.0.0.1:5443", &format!("{address}:{port}")))
