@@ -8,6 +8,7 @@ mod cloud;
 mod cluster;
 mod cost;
 mod database_away;
+mod docs;
 mod fuzz;
 mod hostile;
 mod loss;
