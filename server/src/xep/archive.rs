@@ -82,8 +82,19 @@ pub struct Asked<'a> {
     pub archive: &'a BareJid,
     /// Who asks, and gets the results.
     pub by: &'a SessionHandle,
-    /// Of a room: whether the asker is shown who speaks by which nick. `None`: an account's.
-    pub shows_senders: Option<bool>,
+    /// Set for the archive of a room, `None` for that of an account.
+    pub senders: Option<Senders>,
+}
+
+/// The messages in a room's archive whose real sender a requester may see.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Senders {
+    /// No message.
+    Hidden,
+    /// Those after this position.
+    After(Position),
+    /// Every message.
+    All,
 }
 
 /// Queries, preferences and metadata of archives.
@@ -157,7 +168,7 @@ impl Archives {
             owner: account,
             archive: &session.bare,
             by: &session,
-            shows_senders: None,
+            senders: None,
         };
         self.answer(&asked, &request.payload, request.set).await
     }
@@ -192,7 +203,7 @@ impl Archives {
 
     async fn query(&self, by: &Asked<'_>, payload: &Element) -> Answer {
         let mut query = Query::parse(payload).map_err(|error| query_error(&error))?;
-        if by.shows_senders == Some(false) && query.with.is_some() {
+        if by.senders == Some(Senders::Hidden) && query.with.is_some() {
             // Else one could try who hides behind which nick.
             let is_all = query
                 .with
@@ -213,7 +224,11 @@ impl Archives {
         let asked = asked
             .map_err(|_| refuse(StanzaCondition::BadRequest))?
             .unwrap_or_default();
-        let (filter, page) = self.plan(by, &query, &asked).await?;
+        let (mut filter, page) = self.plan(by, &query, &asked).await?;
+        if let (Some(Senders::After(boundary)), Some(_)) = (by.senders, &filter.with) {
+            // A search by sender would identify anonymous messages as well.
+            filter.after = filter.after.max(Some(boundary));
+        }
         let asker = by.by.account.unwrap_or(by.owner);
         let gate = self.gate(asker, by.config.archive.queries_per_account);
         let _turn = gate.acquire().await;
@@ -338,7 +353,12 @@ impl Archives {
             tracing::error!(%account, position = row.pos.0, "an archived message cannot be read");
             return None;
         };
-        if by.shows_senders == Some(true) {
+        let shows_sender = match by.senders {
+            None | Some(Senders::Hidden) => false,
+            Some(Senders::After(boundary)) => row.pos > boundary,
+            Some(Senders::All) => true,
+        };
+        if shows_sender {
             stored = stored.rewrite().append(&sender(row)).build();
         }
         let result = Element::new("result", ns::MAM)

@@ -13,6 +13,7 @@ use super::nick;
 use super::refuse;
 use super::role::{self, Rank};
 use super::room::{Ask, Effect, Effects, Room};
+use crate::xep::archive::Senders;
 
 fn malformed(error: admin::Error) -> StanzaError {
     let condition = match error {
@@ -60,12 +61,14 @@ impl Room {
                 if !self.may_see(asker, affiliation) {
                     return Err(refuse(StanzaCondition::Forbidden));
                 }
+                // A reserved nick would tie a real JID to messages that were sent anonymously.
+                let shows_nicks = self.visible_senders(ask) == Senders::All;
                 let shown = self.affiliations.list(affiliation);
                 let answer = admin::answer(shown.map(|(jid, entry)| Shown {
                     jid: Some(jid),
                     affiliation,
                     role: None,
-                    nick: entry.nick.as_deref(),
+                    nick: entry.nick.as_deref().filter(|_| shows_nicks),
                     reason: entry.reason.as_deref(),
                 }));
                 out.result(ask, Some(answer));

@@ -54,6 +54,8 @@ pub enum Lasting {
     Ranks(Ranks),
     /// A configuration, with the affiliations that its form names.
     Config(Box<RoomConfig>, Ranks),
+    /// The archive position up to which senders stay anonymous.
+    AnonymousUpTo(i64),
     /// Other hats.
     Hats(Box<Fitting>),
     /// A subject: as it is reflected, and with its delay.
@@ -72,6 +74,7 @@ impl Lasting {
     pub fn by(&self) -> Option<&Ask> {
         match self {
             Lasting::Ranks(ranks) | Lasting::Config(_, ranks) => ranks.by.as_ref(),
+            Lasting::AnonymousUpTo(_) => None,
             Lasting::Hats(fitting) => Some(&fitting.by),
             Lasting::Subject(.., by) => Some(by),
             Lasting::End { by, .. } => by.as_ref(),
@@ -95,6 +98,7 @@ impl Room {
                 self.rank(ranks, 322, out);
                 self.tell_config(&before, out);
             }
+            Lasting::AnonymousUpTo(position) => self.config.anonymous_up_to = position,
             Lasting::Hats(fitting) => {
                 let before = self.fit(*fitting, out);
                 self.tell_config(&before, out);
@@ -288,6 +292,7 @@ impl Room {
         let same = RoomConfig {
             archived: now.archived,
             shows_jids: now.shows_jids,
+            anonymous_up_to: now.anonymous_up_to,
             ..before.clone()
         };
         if same != *now {

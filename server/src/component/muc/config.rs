@@ -16,6 +16,8 @@ use super::slow_mode;
 const TEXT_BYTES_MAX: usize = 4096;
 /// The most owners or admins of one form.
 const JIDS_MAX: usize = 1024;
+/// See [`RoomConfig::anonymous_up_to`]. A form cannot name the position: it is also applied while the server is stopped.
+pub const UNTIL_NEXT_MESSAGE: i64 = i64::MAX;
 
 /// Some of the roles that occupants have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -122,6 +124,9 @@ pub struct RoomConfig {
     pub password: Option<String>,
     /// Whether everybody sees real JIDs, or moderators alone.
     pub shows_jids: bool,
+    /// Messages up to this archive position may have been sent while real JIDs were hidden. [`UNTIL_NEXT_MESSAGE`] until the
+    /// first message after the room became non-anonymous.
+    pub anonymous_up_to: i64,
     /// Whether participants may change the subject.
     pub open_subject: bool,
     /// Whether members may invite into a members-only room.
@@ -166,6 +171,7 @@ impl Default for RoomConfig {
             moderated: false,
             password: None,
             shows_jids: false,
+            anonymous_up_to: 0,
             open_subject: false,
             open_invitations: false,
             private_messages: Speakers::Anyone,
@@ -406,6 +412,9 @@ impl RoomConfig {
             if !self.take(var, field, &mut new)? {
                 return Err(refuse(format!("{var} cannot have this value")));
             }
+        }
+        if new.config.shows_jids && !self.shows_jids {
+            new.config.anonymous_up_to = UNTIL_NEXT_MESSAGE;
         }
         let protects = form.boolean(PASSWORD_PROTECTED);
         if let Some(secret) = form.value(SECRET) {

@@ -110,11 +110,8 @@ impl Room {
         }
         let admitted = self.admits(ask, None);
         let affiliation = admitted.map_err(|_| refuse(StanzaCondition::Forbidden))?;
-        let sees_jids = match self.occupants.of(ask.from.key) {
-            Some(occupant) => self.sees_jids(occupant.role),
-            None => self.config.shows_jids || affiliation >= Affiliation::Admin,
-        };
-        out.0.push(Effect::Archive(ask.clone(), sees_jids));
+        out.0
+            .push(Effect::Archive(ask.clone(), self.visible_senders(ask)));
         Ok(())
     }
 

@@ -120,6 +120,9 @@ impl Room {
         }
         self.check_pace(ask, now)?;
         let is_kept = self.may_keep() && hints::is_kept(&said);
+        if is_kept {
+            self.end_anonymous_period(out);
+        }
         let real = ask.from.full.clone();
         out.0.push(Effect::Commit(said, real, is_kept));
         Ok(())

@@ -4,6 +4,7 @@
 mod admin;
 mod affiliation;
 mod again;
+mod anonymity;
 mod avatar;
 mod away;
 mod ban_lists;

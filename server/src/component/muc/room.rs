@@ -35,6 +35,7 @@ use crate::account::presence::RoomOrder;
 use crate::account::stanza_ids::StanzaIds;
 use crate::ban_lists::Hashes;
 use crate::sessions::SessionHandle;
+use crate::xep::archive::Senders;
 
 /// A stanza of a client for the room or one of its occupants, both addresses in it.
 #[derive(Clone)]
@@ -113,8 +114,8 @@ pub enum Effect {
     Post(Box<Letter>),
     /// An occupant's account answers the request instead of its client.
     Account(Ask, BareJid, Jid),
-    /// The archive answers; with real JIDs or without.
-    Archive(Ask, bool),
+    /// Answers from the archive, with the real JIDs that the requester may see.
+    Archive(Ask, Senders),
     /// Answers with the room's card.
     Card(Ask),
     /// Takes a message back.

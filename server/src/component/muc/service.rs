@@ -41,7 +41,7 @@ use crate::pipeline::Pipeline;
 use crate::sessions::resumable::Lineage;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::{Component, Target};
-use crate::xep::archive::{Archives, Asked};
+use crate::xep::archive::{Archives, Asked, Senders};
 use crate::xep::{self, Access, Afterwards, Answer, Request, Route, Routes, handler, request_kind};
 
 /// What waits for one room; further senders wait.
@@ -420,7 +420,7 @@ impl Shared {
     }
 
     /// XEP-0313: a page of a room's archive.
-    pub(super) async fn read_archive(&self, ask: &Ask, room: AccountId, sees_jids: bool) {
+    pub(super) async fn read_archive(&self, ask: &Ask, room: AccountId, senders: Senders) {
         let payload = ask.stanza.children().next().map(|child| child.element());
         let (Some(payload), Some(jid)) = (payload, ask.stanza.to().map(Jid::bare)) else {
             return;
@@ -435,7 +435,7 @@ impl Shared {
             owner: room,
             archive: &jid,
             by: &ask.from,
-            shows_senders: Some(sees_jids),
+            senders: Some(senders),
         };
         let set = request_kind(&ask.stanza).unwrap_or_default();
         let answer = self.archives.answer(&asked, &payload, set).await;

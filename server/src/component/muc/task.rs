@@ -462,10 +462,10 @@ impl Task {
                 let work = async move { shared.ask_account(&ask, account, from).await };
                 aside(work, done.take());
             }
-            Effect::Archive(ask, sees_jids) => {
+            Effect::Archive(ask, senders) => {
                 if let Known::Room(room) = &self.known {
                     let (shared, id) = (self.shared.clone(), room.id());
-                    let work = async move { shared.read_archive(&ask, id, sees_jids).await };
+                    let work = async move { shared.read_archive(&ask, id, senders).await };
                     aside(work, done.take());
                 }
             }
