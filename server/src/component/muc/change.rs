@@ -283,8 +283,8 @@ impl Room {
             return;
         }
         let mut codes: Vec<u16> = Vec::new();
-        if before.archived != now.archived && self.bounds.archives {
-            codes.push(if now.archived { 170 } else { 171 });
+        if before.is_publicly_logged() != now.is_publicly_logged() && self.bounds.archives {
+            codes.push(if now.is_publicly_logged() { 170 } else { 171 });
         }
         if before.shows_jids != now.shows_jids {
             codes.push(if now.shows_jids { 172 } else { 173 });

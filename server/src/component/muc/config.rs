@@ -142,6 +142,9 @@ pub struct RoomConfig {
     pub member_list: Roles,
     /// Whether who may enter can read everything that was said.
     pub archived: bool,
+    /// Whether strangers may read the archive without joining. Only an open room has a public log: see
+    /// [`RoomConfig::is_publicly_logged`].
+    pub public_log: bool,
     /// Whether who has reserved a nick is known by that alone.
     pub reserved_nicks: bool,
     pub nick_changes: bool,
@@ -180,6 +183,7 @@ impl Default for RoomConfig {
             broadcast: Roles::default(),
             member_list: Roles::default(),
             archived: true,
+            public_log: true,
             reserved_nicks: false,
             nick_changes: true,
             registration: true,
@@ -212,9 +216,8 @@ const OWNERS: &str = "muc#roomconfig_roomowners";
 const PRIVATE: &str = "muc#roomconfig_allowpm";
 const BROADCAST: &str = "muc#roomconfig_presencebroadcast";
 const MEMBER_LIST: &str = "muc#roomconfig_getmemberlist";
-/// Names of the archive's one switch: the first two are shown, all are taken, and the one that differs from what is so counts.
-const ARCHIVE: [&str; 4] = [
-    "muc#roomconfig_enablelogging",
+/// Names of the archive's switch. The form shows the first; all are accepted, and one that differs from the current value wins.
+const ARCHIVE: [&str; 3] = [
     "muc#roomconfig_enablearchiving",
     "muc#roomconfig_mam",
     "mam",
@@ -242,7 +245,12 @@ const TEXTS: [Text; 4] = [
     ),
 ];
 
-const SWITCHES: [Switch; 10] = [
+const SWITCHES: [Switch; 11] = [
+    (
+        "muc#roomconfig_enablelogging",
+        "Public log: if the room is open, anyone may read its archive without joining",
+        |c| &mut c.public_log,
+    ),
     ("muc#roomconfig_publicroom", "Listed for everyone", |c| {
         &mut c.public
     }),
@@ -316,6 +324,11 @@ impl RoomConfig {
         }
     }
 
+    /// §7.2.12: whether anyone at all can read the archive, provided that the host allows archives.
+    pub fn is_publicly_logged(&self) -> bool {
+        self.archived && self.public_log && !self.members_only && self.password.is_none()
+    }
+
     /// The form, filled in.
     pub fn form(&self, room: &str, admins: &[&str], owners: &[&str]) -> Form {
         let mut this = self.clone();
@@ -333,12 +346,7 @@ impl RoomConfig {
         for (var, label, get) in SWITCHES {
             form = form.with(switch(var, label, *get(&mut this)));
         }
-        for (var, label) in ARCHIVE.into_iter().zip([
-            "What is said can be read later by who may enter",
-            "The same by its other name",
-        ]) {
-            form = form.with(switch(var, label, self.archived));
-        }
+        form = form.with(switch(ARCHIVE[0], "Archive messages", self.archived));
         let is_protected = self.password.is_some();
         form.with(switch(PASSWORD_PROTECTED, "Needs a password", is_protected))
             .with(

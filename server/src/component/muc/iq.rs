@@ -103,13 +103,18 @@ impl Room {
         })
     }
 
-    /// Who may enter may read, also before; nobody else.
+    /// Anyone who may join may read the archive. Without a public log, a stranger has to join first.
     fn read(&self, ask: &Ask, out: &mut Effects) -> Result<(), StanzaError> {
         if !self.is_archived() {
             return Err(refuse(StanzaCondition::ServiceUnavailable));
         }
         let admitted = self.admits(ask, None);
         let affiliation = admitted.map_err(|_| refuse(StanzaCondition::Forbidden))?;
+        let is_inside = self.occupants.key_of(ask.from.key).is_some();
+        if !self.config.public_log && !is_inside && affiliation == Affiliation::None {
+            let text = "this room has no public log; join it to read its archive";
+            return Err(refuse(StanzaCondition::Forbidden).text(text));
+        }
         out.0
             .push(Effect::Archive(ask.clone(), self.visible_senders(ask)));
         Ok(())

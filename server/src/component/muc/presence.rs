@@ -185,7 +185,10 @@ impl Room {
         let mut codes: SmallVec<[u16; 4]> = SmallVec::new();
         for (holds, code) in [
             (self.config.shows_jids, 100),
-            (self.is_archived(), 170),
+            (
+                self.bounds.archives && self.config.is_publicly_logged(),
+                170,
+            ),
             (self.is_new, 201),
             (is_renamed, 210),
         ] {
