@@ -109,12 +109,18 @@ impl Affiliations {
         self.by_jid.get(jid)
     }
 
+    /// The affiliation of exactly this JID, whatever its domain has. A pending registration is none.
+    pub fn own(&self, jid: &str) -> Affiliation {
+        let entry = self.get(jid).filter(|entry| !entry.pending);
+        entry.map_or(Affiliation::None, |entry| entry.affiliation)
+    }
+
     /// §9.2: an account's own affiliation, else that of its domain.
     pub fn of(&self, account: &BareJid) -> Affiliation {
-        let own = self.get(account.as_str());
-        let own = own.filter(|entry| !entry.pending && entry.affiliation != Affiliation::None);
-        own.or_else(|| self.get(account.domain()))
-            .map_or(Affiliation::None, |entry| entry.affiliation)
+        match self.own(account.as_str()) {
+            Affiliation::None => self.own(account.domain()),
+            own => own,
+        }
     }
 
     /// Who has reserved a nick of this key.

@@ -1,10 +1,12 @@
 //! Lasting changes of a room: how they are stored, and what they bring once they are.
 
+use std::collections::HashSet;
+
 use eider_storage::{RoomAffiliation, RoomGone, RoomSettings};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::muc::user::{self, Destroy};
+use eider_xmpp::payload::muc::user::{self, Destroy, Item};
 use eider_xmpp::payload::muc::{Affiliation, Role};
 use eider_xmpp::stanza::{Kind, Stanza};
 
@@ -12,6 +14,7 @@ use super::affiliation::Entry;
 use super::config::RoomConfig;
 use super::hats::Fitting;
 use super::occupant::{Forms, Occupant, Remark};
+use super::presence::OUTSIDE;
 use super::role;
 use super::room::{Ask, Effect, Effects, Room};
 
@@ -116,9 +119,7 @@ impl Room {
         let by = ranks.by.as_ref();
         let actor = by.and_then(|ask| self.occupants.of(ask.from.key));
         let actor = actor.map(|occupant| occupant.nick().to_owned());
-        for new in &ranks.affiliations {
-            self.affiliations.set(new);
-        }
+        let unseen = self.set_affiliations(&ranks.affiliations);
         let mut removed = Vec::new();
         let mut shown: Vec<(String, Role, Option<String>)> = Vec::new();
         self.follow_affiliations(&ranks.affiliations, non_members, &mut removed, &mut shown);
@@ -162,8 +163,54 @@ impl Room {
         for (key, was, reason) in shown {
             self.tell_changed(&key, was, reason.as_deref(), out);
         }
+        for (jid, affiliation) in unseen {
+            self.announce_affiliation(jid, affiliation, out);
+        }
         out.0.extend(ranks.then);
         self.end_if_deserted(out);
+    }
+
+    /// Applies stored affiliations. Returns the changes that no occupant's presence will show.
+    fn set_affiliations<'a>(
+        &mut self,
+        changes: &'a [RoomAffiliation],
+    ) -> Vec<(&'a str, Affiliation)> {
+        if changes.is_empty() {
+            return Vec::new();
+        }
+        let occupants = self.occupants.iter().map(|(_, occupant)| occupant);
+        let visible = occupants.filter(|occupant| self.config.broadcast.has(occupant.role));
+        let visible: HashSet<&str> = visible.map(|occupant| occupant.account.as_str()).collect();
+        let mut unseen = Vec::new();
+        for new in changes {
+            let before = self.affiliations.own(&new.jid);
+            self.affiliations.set(new);
+            let after = self.affiliations.own(&new.jid);
+            if before != after && !visible.contains(new.jid.as_str()) {
+                unseen.push((new.jid.as_str(), after));
+            }
+        }
+        unseen
+    }
+
+    /// §10.3: announces the affiliation of an absent user to the occupants who see real JIDs. Their clients decide from it
+    /// whom to encrypt for.
+    fn announce_affiliation(&self, jid: &str, affiliation: Affiliation, out: &mut Effects) {
+        let item = Item {
+            affiliation,
+            jid: Some(jid),
+            ..OUTSIDE
+        };
+        let x = user::x(Some(&item), &[], None);
+        let message = Stanza::empty(Kind::Message);
+        let message = message.rewrite().from(self.jid.clone()).append(&x).build();
+        if self.config.shows_jids {
+            return out.tell_all(message);
+        }
+        let clients = self.occupants.clients();
+        for (_, client) in clients.filter(|(occupant, _)| self.sees_jids(occupant.role)) {
+            out.send(&client.handle, message.clone());
+        }
     }
 
     /// What affiliations mean for who is inside.

@@ -4,7 +4,7 @@ use eider_storage::Timestamp;
 use eider_xmpp::error::{ErrorType, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::stanza::{Kind, MessageType, PresenceType};
+use eider_xmpp::stanza::{IqType, Kind, MessageType, PresenceType};
 
 use super::message::is_subject;
 use super::nick;
@@ -58,7 +58,11 @@ impl Room {
                 });
                 u32::try_from(invitations).unwrap_or(u32::MAX)
             }
-            Kind::Iq => u32::from(stanza.has("moderate", ns::MODERATION)),
+            Kind::Iq => {
+                let registers =
+                    stanza.has("query", ns::REGISTER) && stanza.iq_type() == Ok(IqType::Set);
+                u32::from(registers || stanza.has("moderate", ns::MODERATION))
+            }
             Kind::Presence => 0,
         }
     }

@@ -424,7 +424,7 @@ fn nick_is_fixed() -> StanzaError {
 }
 
 /// Somebody who is not inside.
-const OUTSIDE: Item<'static> = Item {
+pub(super) const OUTSIDE: Item<'static> = Item {
     affiliation: Affiliation::None,
     role: Role::None,
     jid: None,
