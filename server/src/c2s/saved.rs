@@ -36,6 +36,9 @@ pub struct Saved {
     interested: bool,
     blocking_interest: bool,
     directed: Vec<String>,
+    /// See [`SessionHandle::bookmarks_seen`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    bookmarks_seen: Vec<(u64, u64)>,
     /// Bytes and stanzas its client has sent.
     #[serde(default)]
     sent: (u64, u64),
@@ -138,6 +141,7 @@ impl Saved {
             interested: handle.interested(),
             blocking_interest: handle.blocking_interest(),
             directed: handle.directed().iter().map(ToString::to_string).collect(),
+            bookmarks_seen: handle.bookmarks_seen(),
             sent: (0, 0),
             left: Vec::new(),
             queue: Vec::new(),
@@ -210,6 +214,7 @@ fn handle(
     if state.blocking_interest {
         handle.set_blocking_interest();
     }
+    handle.set_bookmarks_seen(state.bookmarks_seen.clone());
     for jid in &state.directed {
         handle.add_directed(jid.parse().ok()?, usize::MAX);
     }

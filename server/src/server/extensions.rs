@@ -19,6 +19,7 @@ use crate::pubsub::Engine;
 use crate::sessions::Sessions;
 use crate::xep::archive::Archives;
 use crate::xep::avatar::{AvatarParts, Avatars};
+use crate::xep::bookmarks::Bookmarks;
 use crate::xep::capabilities::Capabilities;
 use crate::xep::commands::{Administration, Commands};
 use crate::xep::disco::Disco;
@@ -105,8 +106,10 @@ impl Extensions {
             policy: parts.policy.clone(),
             metrics: parts.metrics.clone(),
         }));
+        let bookmarks = Arc::new(Bookmarks::new(storage.clone(), pep.clone()));
         let mut routes = plain_routes(parts);
-        routes.extend(pep.routes(&avatars));
+        routes.extend(Pep::routes(&bookmarks, &avatars));
+        routes.extend(xep::private::routes(&storage, &bookmarks));
         routes.extend(registration.routes());
         routes.extend(account_routes(parts, &accounts, &avatars));
         routes.extend(discovery_routes(parts, &accounts, &pep));
@@ -129,7 +132,6 @@ fn plain_routes(parts: &ExtensionParts) -> Vec<Route> {
     routes.extend(xep::session::routes());
     routes.extend(xep::version::routes());
     routes.extend(xep::time::routes());
-    routes.extend(xep::private::routes(&parts.storage));
     routes.extend(xep::upload::routes(&parts.storage, parts.files.as_ref()));
     routes
 }

@@ -78,6 +78,7 @@ pub struct SessionHandle {
     /// In order, each once. Most have none or a few.
     directed: Mutex<Vec<Jid>>,
     seats: Mutex<Seats>,
+    bookmarks_seen: Mutex<Box<[(u64, u64)]>>,
     /// Counts changes of what is saved with it.
     version: AtomicU32,
     /// What its messages are compared with, because its client may send some again.
@@ -134,6 +135,7 @@ impl SessionHandle {
             presence: Mutex::new(None),
             directed: Mutex::default(),
             seats: Mutex::default(),
+            bookmarks_seen: Mutex::default(),
             version: AtomicU32::new(0),
             interests: Mutex::new(None),
             resends: Mutex::default(),
@@ -290,6 +292,17 @@ impl SessionHandle {
     /// See [`SessionHandle::blocking_interest`].
     pub fn set_blocking_interest(&self) {
         self.blocking_interest.store(true, Ordering::Release);
+        self.changed();
+    }
+
+    /// Fingerprints of the legacy bookmarks that the client last read or wrote (`xep/bookmarks.rs`).
+    pub fn bookmarks_seen(&self) -> Vec<(u64, u64)> {
+        self.bookmarks_seen.lock().to_vec()
+    }
+
+    /// See [`SessionHandle::bookmarks_seen`].
+    pub fn set_bookmarks_seen(&self, fingerprints: Vec<(u64, u64)>) {
+        *self.bookmarks_seen.lock() = fingerprints.into();
         self.changed();
     }
 

@@ -6,6 +6,7 @@
 pub mod archive;
 pub mod avatar;
 pub mod blocking;
+pub mod bookmarks;
 pub mod capabilities;
 pub mod carbons;
 pub mod channel_search;
@@ -97,7 +98,8 @@ pub const SPECS: &[&Spec] = &[
     &blocking::REPORTS_SPEC,
     &pep::OMEMO_SPEC,
     &avatar::SPEC,
-    &pep::BOOKMARKS_SPEC,
+    &bookmarks::SPEC,
+    &bookmarks::PRIVATE_SPEC,
     &rooms::SELF_PING_SPEC,
     &rooms::OCCUPANT_ID_SPEC,
     &retraction::SPEC,
@@ -117,7 +119,7 @@ fn is_served(spec: &Spec, config: &Config, host: &Host) -> bool {
         && match spec.number {
             160 => host.offline_messages,
             355 => components::is_delegating(config, host),
-            398 => host.has(Feature::Pep),
+            398 | 402 => host.has(Feature::Pep),
             431 => archive::has_fulltext(config, host),
             _ => true,
         }

@@ -30,6 +30,7 @@ use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::Component;
 use crate::xep::avatar::Avatars;
+use crate::xep::bookmarks::Bookmarks;
 use crate::xep::capabilities::{Capabilities, Learned};
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler};
 
@@ -61,8 +62,6 @@ const fn published(number: u16, name: &'static str, version: &'static str) -> Sp
 pub const NICK_SPEC: Spec = published(172, "User Nickname", "1.1");
 /// XEP-0384.
 pub const OMEMO_SPEC: Spec = published(384, "OMEMO Encryption", "0.9.1");
-/// XEP-0402.
-pub const BOOKMARKS_SPEC: Spec = published(402, "PEP Native Bookmarks", "1.2.0");
 /// XEP-0490.
 pub const DISPLAYED_SPEC: Spec = published(490, "Message Displayed Synchronization", "1.0.1");
 
@@ -191,17 +190,17 @@ impl Pep {
         }
     }
 
-    /// Routes of both namespaces. What is published to the avatar's node, `avatars` look at.
-    pub fn routes(self: &Arc<Self>, avatars: &Arc<Avatars>) -> Vec<Route> {
-        let parts = (self.clone(), avatars.clone());
+    /// Routes of both namespaces. Requests pass through `bookmarks` and then `avatars`, which keep other stores in step.
+    pub fn routes(bookmarks: &Arc<Bookmarks>, avatars: &Arc<Avatars>) -> Vec<Route> {
+        let parts = (bookmarks.clone(), avatars.clone());
         let route = |ns: &'static str| Route {
             target: Target::Account,
             ns,
             name: "pubsub",
             access: Access::Anyone,
             switch: Some(Feature::Pep),
-            handler: handler(&parts, |(pep, avatars), request| async move {
-                let answer = pep.request(&request).await?;
+            handler: handler(&parts, |(bookmarks, avatars), request| async move {
+                let answer = bookmarks.pubsub(&request).await?;
                 avatars.after(&request).await;
                 Ok(answer)
             }),
@@ -209,7 +208,8 @@ impl Pep {
         vec![route(ns::PUBSUB), route(ns::PUBSUB_OWNER)]
     }
 
-    async fn request(&self, request: &Request) -> Answer {
+    /// Answers a pubsub request to an account, and sends the notifications that it causes.
+    pub(super) async fn request(&self, request: &Request) -> Answer {
         self.may_know(request).await?;
         let answer = self
             .parts

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use eider_storage::Storage;
+use eider_storage::{AccountId, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::ns;
 use eider_xmpp::payload::private::{self, Error};
 
 use crate::config::Feature;
+use crate::xep::bookmarks::{Bookmarks, is_legacy};
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
 /// See [`Spec`].
@@ -26,15 +27,16 @@ pub const SPEC: Spec = Spec {
 };
 
 /// Storage of an account's own XML.
-pub fn routes(storage: &Arc<dyn Storage>) -> Vec<Route> {
+pub fn routes(storage: &Arc<dyn Storage>, bookmarks: &Arc<Bookmarks>) -> Vec<Route> {
+    let parts = (storage.clone(), bookmarks.clone());
     vec![Route {
         target: Target::Account,
         ns: ns::PRIVATE,
         name: "query",
         access: Access::Own,
         switch: Some(Feature::Private),
-        handler: handler(storage, move |storage, request| async move {
-            answer(storage.as_ref(), &request).await
+        handler: handler(&parts, |(storage, bookmarks), request| async move {
+            answer(storage.as_ref(), &bookmarks, &request).await
         }),
     }]
 }
@@ -47,28 +49,55 @@ fn refusal(error: Error) -> StanzaError {
     StanzaError::new(condition).text(error.to_string())
 }
 
-async fn answer(storage: &dyn Storage, request: &Request) -> Answer {
+async fn answer(storage: &dyn Storage, bookmarks: &Bookmarks, request: &Request) -> Answer {
     let account = request.own_session()?.account;
     let account = account.ok_or_else(|| StanzaError::new(StanzaCondition::ServiceUnavailable))?;
     let elements = private::parse(&request.payload, request.set).map_err(refusal)?;
     if request.set {
-        let bytes_max = request.config.limits.private_bytes.into();
         for element in elements {
-            let (namespace, name, xml) = (element.ns(), element.name(), element.to_xml());
-            let set = storage
-                .private_set(account, namespace, name, &xml, bytes_max)
-                .await;
-            set.map_err(|error| match error {
-                eider_storage::Error::Full(_) => StanzaError::over("private_bytes"),
-                other => storage_error(&other),
-            })?;
+            if !(is_legacy(element) && bookmarks.write_private(request, element).await?) {
+                set(storage, request, account, element).await?;
+            }
         }
         return Ok(None);
     }
     let asked = elements[0];
-    let stored = storage.private_get(account, asked.ns(), asked.name()).await;
-    let stored = stored.map_err(|error| storage_error(&error))?;
-    let element = stored.and_then(|xml| Element::parse_stored(xml).ok());
+    if is_legacy(asked)
+        && let Some(list) = bookmarks.read_private(request).await?
+    {
+        return Ok(Some(private::result(list)));
+    }
+    let element = get(storage, account, asked.ns(), asked.name()).await?;
     let empty = || Element::new(asked.name().to_owned(), asked.ns().to_owned());
     Ok(Some(private::result(element.unwrap_or_else(empty))))
+}
+
+/// Reads one element of an account's private XML.
+pub(super) async fn get(
+    storage: &dyn Storage,
+    account: AccountId,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<Element>, StanzaError> {
+    let stored = storage.private_get(account, namespace, name).await;
+    let stored = stored.map_err(|error| storage_error(&error))?;
+    Ok(stored.and_then(|xml| Element::parse_stored(xml).ok()))
+}
+
+/// Replaces one element of an account's private XML, within `limits.private_bytes`.
+pub(super) async fn set(
+    storage: &dyn Storage,
+    request: &Request,
+    account: AccountId,
+    element: &Element,
+) -> Result<(), StanzaError> {
+    let bytes_max = request.config.limits.private_bytes.into();
+    let (namespace, name, xml) = (element.ns(), element.name(), element.to_xml());
+    let set = storage
+        .private_set(account, namespace, name, &xml, bytes_max)
+        .await;
+    set.map_err(|error| match error {
+        eider_storage::Error::Full(_) => StanzaError::over("private_bytes"),
+        other => storage_error(&other),
+    })
 }

@@ -248,6 +248,8 @@ namespaces! {
     BOOKMARKS = "urn:xmpp:bookmarks:1";
     /// XEP-0402 §4.3
     BOOKMARKS_COMPAT = "urn:xmpp:bookmarks:1#compat";
+    /// XEP-0402
+    BOOKMARKS_COMPAT_PEP = "urn:xmpp:bookmarks:1#compat-pep";
     /// XEP-0421
     OCCUPANT_ID = "urn:xmpp:occupant-id:0";
     /// XEP-0410 §3.3

@@ -1,6 +1,7 @@
 //! Payloads: one file per specification
 
 pub mod blocking;
+pub mod bookmarks;
 pub mod bosh;
 pub mod caps;
 pub mod carbons;
