@@ -49,10 +49,12 @@ converse.initialize({
     assets_path: new URL('converse', location.href).href,
     authentication: 'login',
     auto_reconnect: true,
-    // Those for encryption would need files under another licence, those for rooms a server that has them.
-    blacklisted_plugins: ['converse-omemo', 'converse-omemo-views', 'converse-roomslist'],
+    // Encryption would need files under another licence.
+    blacklisted_plugins: ['converse-omemo', 'converse-omemo-views'],
     default_domain: server.domain,
     discover_connection_methods: false,
+    // By default, every room name that a user types is sent to search.jabber.network. An empty value would hide the input field.
+    muc_search_service: server.domain,
     play_sounds: false,
     registration_domain: server.domain,
     show_background: false,

@@ -1,4 +1,4 @@
-// Converse.js in two windows: login, chat, a picture, files that would steal, a page that is loaded again.
+// Converse.js in two windows: login, chat, a picture, files that would steal, a page that is loaded again, a room.
 import { writeFileSync } from "node:fs";
 import puppeteer from "puppeteer-core";
 
@@ -180,6 +180,22 @@ await step("nothing is asked of another site", async () => {
 });
 await step("the browser complains of nothing", async () => {
   if (complaints.size) throw new Error([...complaints].join("; "));
+});
+// After the check for complaints: the client logs the error answers to its search for room names.
+await step("a room is created, listed and joined", async () => {
+  const name = `cave${Date.now()}`;
+  await romeo.waitForSelector("#chatrooms", { visible: true });
+  await click(romeo, ".show-add-muc-modal");
+  await (await romeo.waitForSelector(".modal.show input[name=chatroom]", { visible: true })).type(name);
+  await romeo.type(".modal.show input[name=nickname]", "romeo");
+  await romeo.keyboard.press("Enter");
+  await (await romeo.waitForSelector("converse-muc .chat-textarea", { visible: true })).type("four\n");
+  await shows(romeo, "converse-muc .chat-msg__text", "four");
+  await click(juliet, ".show-list-muc-modal");
+  await click(juliet, ".modal.show input[name=list]");
+  await click(juliet, `.available-room[data-room-jid^="${name}@"]`);
+  await (await juliet.waitForSelector("converse-muc input[name=nick]", { visible: true })).type("juliet\n");
+  await shows(juliet, "converse-muc .chat-msg__text", "four");
 });
 if (env.EIDER_PICTURES) {
   await romeo?.screenshot({ path: `${env.EIDER_PICTURES}/romeo.png` });
