@@ -33,6 +33,7 @@ mod pace;
 mod presence;
 mod reach;
 mod requests;
+mod reservation;
 mod returning;
 mod role;
 mod room;

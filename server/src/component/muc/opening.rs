@@ -17,6 +17,7 @@ use super::hearing::{Heard, Hearing};
 use super::here;
 use super::nick;
 use super::presence::not_inside;
+use super::reservation;
 use super::room::{Ask, Effect, Effects, Event, Room};
 use super::task::{Known, Task};
 use crate::clock;
@@ -230,7 +231,8 @@ impl Task {
             return out;
         };
         if ask.stanza.kind() != Kind::Presence {
-            out.refuse(&ask, &self.missing());
+            let missing = || StanzaError::new(StanzaCondition::ItemNotFound);
+            out.refuse(&ask, &self.reserved(&ask).unwrap_or_else(missing));
             return out;
         }
         if ask.stanza.presence_type() != Ok(PresenceType::Available) {
@@ -249,21 +251,24 @@ impl Task {
         }
     }
 
-    /// No room, or one that was destroyed: with where people go instead.
-    fn missing(&self) -> StanzaError {
+    /// The error for a requester who may not use the name of a destroyed room, with the room that replaces it.
+    fn reserved(&self, ask: &Ask) -> Option<StanzaError> {
         let Known::Nothing(Some(gone)) = &self.known else {
-            return StanzaError::new(StanzaCondition::ItemNotFound);
+            return None;
         };
+        if reservation::is_held_for(&self.shared.ids, &self.jid, &ask.from.bare, gone) {
+            return None;
+        }
         let mut error = StanzaError::new(StanzaCondition::Gone);
         error.address = gone.address.as_ref().map(|jid| format!("xmpp:{jid}?join"));
         error.text = gone.reason.clone();
-        error.by(self.jid.to_jid())
+        Some(error.by(self.jid.to_jid()))
     }
 
     /// §10.1: makes the room, which is locked until its owner has configured it.
     async fn create(&mut self, ask: &Ask) -> Result<(), StanzaError> {
-        if let Known::Nothing(Some(_)) = &self.known {
-            return Err(self.missing());
+        if let Some(error) = self.reserved(ask) {
+            return Err(error);
         }
         let nick = ask.stanza.to().and_then(Jid::resource);
         let text = match (self.jid.localpart(), nick.and_then(nick::key)) {

@@ -12,8 +12,7 @@ use eider_xmpp::payload::muc::user::Destroy;
 use super::change::{Change, Lasting, Ranks};
 use super::refuse;
 use super::room::{Ask, Effect, Effects, Room};
-use super::slow_mode;
-use crate::account::changes::ROOM_HELD_MICROS;
+use super::{reservation, slow_mode};
 
 impl Room {
     /// `muc#owner` of either type.
@@ -39,16 +38,16 @@ impl Room {
             Request::Submit(form) => self.configure(ask, &form, out),
             Request::Destroy(destroy) => {
                 let gone = RoomGone {
-                    until: Timestamp(now.0.saturating_add(ROOM_HELD_MICROS)),
+                    until: reservation::expiry(&self.ids, &self.jid, &ask.from.bare, now),
                     address: destroy.jid.clone(),
                     reason: destroy.reason.clone(),
                 };
-                self.destroy(ask, Some(gone), destroy, out);
+                self.destroy(Some(ask), Some(gone), destroy, out);
                 Ok(())
             }
             // §10.1.3: there is no room yet.
             Request::Cancel if !self.config.is_open => {
-                self.destroy(ask, None, Destroy::default(), out);
+                self.destroy(Some(ask), None, Destroy::default(), out);
                 Ok(())
             }
             Request::Cancel => {
@@ -58,10 +57,18 @@ impl Room {
         }
     }
 
-    fn destroy(&self, ask: &Ask, gone: Option<RoomGone>, destroy: Destroy, out: &mut Effects) {
+    /// §10.9. The name of a temporary room is not reserved: it would be free after the last occupant anyway.
+    pub(super) fn destroy(
+        &self,
+        by: Option<&Ask>,
+        gone: Option<RoomGone>,
+        destroy: Destroy,
+        out: &mut Effects,
+    ) {
+        let gone = gone.filter(|_| self.config.persistent);
         let end = Lasting::End {
             destroy: Some(destroy),
-            by: Some(ask.clone()),
+            by: by.cloned(),
         };
         out.0
             .push(Effect::Store(Change::Destroy(gone), Box::new(end)));

@@ -310,12 +310,7 @@ impl Room {
                     password: None,
                     reason: gone.reason.clone(),
                 };
-                let end = Lasting::End {
-                    destroy: Some(destroy),
-                    by: None,
-                };
-                let change = Change::Destroy(Some(gone));
-                out.0.push(Effect::Store(change, Box::new(end)));
+                self.destroy(None, Some(gone), destroy, &mut out);
             }
             Event::SwitchedOff => self.switched_off(&mut out),
             Event::Tick => self.tick(now, &mut out),
