@@ -97,7 +97,8 @@ impl Speakers {
         }
     }
 
-    fn as_str(self) -> &'static str {
+    /// The value of the form field.
+    pub fn as_str(self) -> &'static str {
         let mut all = Speakers::ALL.into_iter();
         all.find(|(_, one)| *one == self)
             .map_or("", |(name, _)| name)

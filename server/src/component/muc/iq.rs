@@ -314,8 +314,20 @@ impl Room {
                 form = form.with(field(var, value.clone()));
             }
         }
-        let open = if config.open_subject { "1" } else { "0" };
-        let subject = Field::new("muc#roominfo_subjectmod", FieldKind::Boolean);
-        form.with(subject.value(open))
+        // Clients read these settings here, because only owners get the configuration form.
+        for (var, is_on) in [
+            ("muc#roominfo_subjectmod", config.open_subject),
+            ("muc#roomconfig_changesubject", config.open_subject),
+            (
+                "muc#roomconfig_allowinvites",
+                config.open_invitations || !config.members_only,
+            ),
+        ] {
+            let value = if is_on { "1" } else { "0" };
+            form = form.with(Field::new(var, FieldKind::Boolean).value(value));
+        }
+        let private = Field::new("muc#roomconfig_allowpm", FieldKind::ListSingle);
+        form.with(private.value(config.private_messages.as_str()))
+            .with(field("muc#roomconfig_roomname", config.name.clone()))
     }
 }
