@@ -425,18 +425,34 @@ impl RoomConfig {
         if new.config.shows_jids && !self.shows_jids {
             new.config.anonymous_up_to = UNTIL_NEXT_MESSAGE;
         }
-        let protects = form.boolean(PASSWORD_PROTECTED);
-        if let Some(secret) = form.value(SECRET) {
-            new.config.password = Some(secret.to_owned()).filter(|secret| !secret.is_empty());
-        }
-        match protects {
-            Some(true) if new.config.password.is_none() => Err(refuse("the password is missing")),
-            Some(false) => {
-                new.config.password = None;
-                Ok(new)
+        new.config.password = self.submitted_password(form)?;
+        Ok(new)
+    }
+
+    /// The password after a form. Clients send back the whole form, so of the switch and the text, the one that changed wins.
+    fn submitted_password(&self, form: &Form) -> Result<Option<String>, StanzaError> {
+        let current = self.password.as_deref();
+        let secret = form
+            .value(SECRET)
+            .or(current)
+            .filter(|secret| !secret.is_empty());
+        let password = match form.boolean(PASSWORD_PROTECTED) {
+            Some(true) if secret.is_none() => return Err(refuse("the password is missing")),
+            Some(false) if secret.is_none() || secret == current => None,
+            Some(false) if current.is_some() => {
+                return Err(refuse(
+                    "the form sets a new password and also switches the password off",
+                ));
             }
-            _ => Ok(new),
-        }
+            None if form
+                .field(SECRET)
+                .is_some_and(|field| field.values.is_empty()) =>
+            {
+                None
+            }
+            _ => secret,
+        };
+        Ok(password.map(str::to_owned))
     }
 
     /// Takes one field; false where its value is none that it can have.
@@ -464,7 +480,12 @@ impl RoomConfig {
             return Ok(on.is_some());
         }
         match var {
-            WHOIS => config.shows_jids = value == Some("anyone"),
+            PASSWORD_PROTECTED => return Ok(value.is_none() || boolean(field).is_some()),
+            WHOIS => match value {
+                Some("anyone") => config.shows_jids = true,
+                Some("moderators") => config.shows_jids = false,
+                _ => return Ok(false),
+            },
             PRIVATE => {
                 let mut all = Speakers::ALL.into_iter();
                 let Some((_, found)) = all.find(|(name, _)| Some(*name) == value) else {

@@ -55,6 +55,8 @@ fn broken_values_are_refused() {
         ("muc#roomconfig_membersonly", "perhaps"),
         (ADMINS, "a@@b"),
         (PASSWORD_PROTECTED, "1"),
+        (PASSWORD_PROTECTED, "yes"),
+        (WHOIS, "everyone"),
     ] {
         let refused = submitted(&config, &[(var, &[value])]);
         let condition = refused.map_err(|error| error.condition);
