@@ -97,7 +97,7 @@ fn of_messaging(stanza: &Stanza) -> bool {
         })
 }
 
-fn is_mediated_invitation(stanza: &Stanza) -> bool {
+pub(super) fn is_mediated_invitation(stanza: &Stanza) -> bool {
     let user = stanza.child("x", ns::MUC_USER);
     user.is_some_and(|user| user.child("invite", ns::MUC_USER).is_some())
 }

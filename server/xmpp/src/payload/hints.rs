@@ -1,6 +1,7 @@
 //! XEP-0334: Message Processing Hints
 
 use crate::ns;
+use crate::payload::carbons;
 use crate::stanza::{MessageType, Stanza};
 
 /// Whether the sender asks that it be kept nowhere (XEP-0334 §4.2).
@@ -9,7 +10,8 @@ pub fn no_store(stanza: &Stanza) -> bool {
 }
 
 /// Whether a message belongs into an archive (XEP-0313 §5.1.1): chat and normal ones with a
-/// body, or asked to be stored, or of the payloads that conversations consist of.
+/// body, or asked to be stored, or of the payloads that conversations consist of. Invitations to rooms are archived so that
+/// other devices find them.
 pub fn archivable(stanza: &Stanza) -> bool {
     if !matches!(
         stanza.message_type(),
@@ -17,12 +19,20 @@ pub fn archivable(stanza: &Stanza) -> bool {
     ) {
         return false;
     }
-    is_kept(stanza)
+    is_kept(stanza) || (is_invitation(stanza) && !forbids_archiving(stanza))
+}
+
+fn forbids_archiving(stanza: &Stanza) -> bool {
+    no_store(stanza) || stanza.has("no-permanent-store", ns::HINTS)
+}
+
+fn is_invitation(stanza: &Stanza) -> bool {
+    stanza.has("x", ns::CONFERENCE) || carbons::is_mediated_invitation(stanza)
 }
 
 /// The same whatever the type: rooms archive what they reflect (XEP-0313 §5.1.2).
 pub fn is_kept(stanza: &Stanza) -> bool {
-    if no_store(stanza) || stanza.has("no-permanent-store", ns::HINTS) {
+    if forbids_archiving(stanza) {
         return false;
     }
     stanza.has("store", ns::HINTS)
