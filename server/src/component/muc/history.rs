@@ -19,6 +19,8 @@ struct Said {
     at: Timestamp,
     /// With its delay.
     stanza: Stanza,
+    /// Archive rows from this message up to the next one of the history.
+    rows: u64,
 }
 
 /// The latest messages of a room.
@@ -39,13 +41,36 @@ pub fn delayed(stanza: &Stanza, room: &BareJid, at: Timestamp) -> Stanza {
     stanza.rewrite().append(&delay).build()
 }
 
+/// Whether an archived message belongs in the history. Read markers, receipts and reactions would crowd out the conversation.
+pub fn belongs(stanza: &Stanza) -> bool {
+    stanza.children().any(|child| {
+        matches!(
+            (child.ns.as_ref(), child.name),
+            (ns::CLIENT, "body") | (ns::EME, "encryption") | (ns::RETRACTION, _)
+        )
+    })
+}
+
 impl History {
-    /// Adds a message, and forgets the oldest beyond `max`.
+    /// The number of newest archive rows from which the history can be rebuilt.
+    pub fn rows(&self) -> u64 {
+        self.said.iter().map(|said| said.rows).sum()
+    }
+
+    /// Adds an archived message, and forgets the oldest beyond `max`.
     pub fn push(&mut self, stanza: &Stanza, room: &BareJid, at: Timestamp, max: usize) {
-        if max > 0 {
+        if !belongs(stanza) {
+            if let Some(newest) = self.said.back_mut() {
+                newest.rows += 1;
+            }
+        } else if max > 0 {
             let stanza = delayed(stanza, room, at);
             self.bytes += stanza.as_bytes().len();
-            self.said.push_back(Said { at, stanza });
+            self.said.push_back(Said {
+                at,
+                stanza,
+                rows: 1,
+            });
         }
         while self.said.len() > max || self.bytes > BYTES_MAX {
             let Some(oldest) = self.said.pop_front() else {

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use eider_storage::{ArchiveFilter, Direction, PageRequest, RoomFound, RoomGone, RoomOccupant};
+use eider_storage::{
+    ArchiveFilter, Direction, PageRequest, RoomFound, RoomGone, RoomOccupant, Storage,
+};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{FullJid, Jid};
 use eider_xmpp::ns;
@@ -15,6 +17,7 @@ use super::closing::Inside;
 use super::config::RoomConfig;
 use super::hearing::{Heard, Hearing};
 use super::here;
+use super::history;
 use super::nick;
 use super::presence::not_inside;
 use super::reservation;
@@ -30,6 +33,41 @@ use crate::sessions::guests::absent;
 const READ_AT_ONCE: usize = 16;
 /// Bytes of old messages read for who enters.
 const HISTORY_BYTES: u64 = 1 << 20;
+/// Further rows read at once if the newest do not fill the history.
+const HISTORY_PAGE_ROWS: u32 = 200;
+
+/// Fills a room's history from the end of its archive.
+async fn read_history(storage: &dyn Storage, room: &mut Room) -> Result<(), eider_storage::Error> {
+    let mut missing = room.history_max();
+    let mut page = PageRequest {
+        direction: Direction::Backward,
+        anchor: None,
+        limit: u32::try_from(missing).unwrap_or(u32::MAX),
+        bytes_max: HISTORY_BYTES,
+        count_max: 0,
+    };
+    let (all, mut pages) = (ArchiveFilter::default(), Vec::new());
+    while missing > 0 && page.bytes_max > 0 {
+        let found = storage.archive_query(room.id(), &all, &page).await?;
+        for row in &found.rows {
+            let stanza = Stanza::parse_stored(row.bytes.clone());
+            let belongs = stanza.is_ok_and(|stanza| history::belongs(&stanza));
+            missing = missing.saturating_sub(usize::from(belongs));
+            page.bytes_max = page.bytes_max.saturating_sub(row.bytes.len() as u64);
+        }
+        (page.anchor, page.limit) = (found.rows.first().map(|row| row.pos), HISTORY_PAGE_ROWS);
+        pages.push(found.rows);
+        if found.complete || page.anchor.is_none() {
+            break;
+        }
+    }
+    pages
+        .iter()
+        .rev()
+        .flatten()
+        .for_each(|row| room.remember(row));
+    Ok(())
+}
 
 impl Task {
     /// Loads the room with who was inside; what people have to know then. `leaver`: a session whose end the room is about to
@@ -54,18 +92,7 @@ impl Task {
         let bounds = self.shared.bounds(service);
         let (jid, ids) = (self.jid.clone(), self.shared.ids.clone());
         let mut room = Room::new(jid, &record, &affiliations, last, bounds, ids);
-        let page = PageRequest {
-            direction: Direction::Backward,
-            anchor: None,
-            limit: u32::try_from(room.history_max()).unwrap_or(u32::MAX),
-            bytes_max: HISTORY_BYTES,
-            count_max: 0,
-        };
-        if page.limit > 0 {
-            let all = ArchiveFilter::default();
-            let said = storage.archive_query(record.id, &all, &page).await?;
-            said.rows.iter().for_each(|row| room.remember(row));
-        }
+        read_history(&*storage, &mut room).await?;
         if !occupants.is_empty() {
             occupants.append(&mut self.survivors());
             // Whatever becomes of this write, they are not forgotten.

@@ -93,7 +93,7 @@ impl Task {
         }
         let keep = Keep {
             not_before: None,
-            rows_max: Some(room.history_max() as u64),
+            rows_max: Some(room.history.rows().max(room.history_max() as u64)),
         };
         let storage = &self.shared.storage;
         let mut more = true;
