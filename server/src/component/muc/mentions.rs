@@ -65,21 +65,20 @@ impl Room {
     /// Adds whose reserved nick stands in a text, alone or in several words.
     fn named<'a>(&'a self, text: &str, found: &mut BTreeSet<&'a str>) {
         let keys = parts(text).take(PARTS_MAX);
-        let keys: Vec<String> = keys
-            .map(|part| nick::key(part).unwrap_or_default())
-            .collect();
+        let keys: Vec<String> = keys.map(nick::fold).collect();
         for (at, first) in keys.iter().enumerate() {
-            if first.is_empty() {
+            if first.trim().is_empty() {
                 continue;
             }
-            let mut key = String::new();
+            let mut words = String::new();
             for part in keys[at..].iter().take(NICK_PARTS_MAX) {
-                key.push_str(part);
-                match self.affiliations.nicks_from(&key).next() {
+                words.push_str(part);
+                let key = words.trim();
+                match self.affiliations.nicks_from(key).next() {
                     Some((nick, account)) if nick == key => {
                         found.extend(self.affiliations.member(account));
                     }
-                    Some((nick, _)) if nick.starts_with(&key) => {}
+                    Some((nick, _)) if nick.starts_with(key) => {}
                     _ => break,
                 }
                 if found.len() >= MENTIONED_MAX {

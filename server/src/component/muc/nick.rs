@@ -6,13 +6,31 @@ use unicode_security::confusable_detection::skeleton;
 /// Looks like a space and is none for Unicode.
 const BLANK: char = '\u{2800}';
 
-/// What two nicks have in common that people cannot tell apart; `None` for a nick that nobody sees.
+/// Maps look-alike texts to the same text. ASCII stands for itself: Unicode's table would equate "Arnie" and "Amie".
+pub fn fold(text: &str) -> String {
+    let mut folded = String::with_capacity(text.len());
+    for c in text.nfkc().flat_map(char::to_lowercase) {
+        match c {
+            _ if c.is_whitespace() || c == BLANK => {
+                if !folded.ends_with(' ') {
+                    folded.push(' ');
+                }
+            }
+            // Zero-width characters and variation selectors, which emoji sequences contain.
+            '\u{200B}'..='\u{200F}' | '\u{2060}' | '\u{FE00}'..='\u{FE0F}' => {}
+            _ if c.is_control() => {}
+            _ if c.is_ascii() => folded.push(c),
+            _ => folded.extend(skeleton(c.encode_utf8(&mut [0; 4])).flat_map(char::to_lowercase)),
+        }
+    }
+    folded
+}
+
+/// The key by which nicks are compared, or `None` for an invisible nick.
 pub fn key(nick: &str) -> Option<String> {
-    let folded: String = nick.nfkc().flat_map(char::to_lowercase).collect();
-    let key: String = skeleton(&folded)
-        .filter(|c| !c.is_whitespace() && !c.is_control() && *c != BLANK)
-        .collect();
-    (!key.is_empty()).then_some(key)
+    let folded = fold(nick);
+    let key = folded.trim();
+    (!key.is_empty()).then(|| key.to_owned())
 }
 
 #[cfg(test)]
@@ -25,11 +43,25 @@ mod tests {
             ("thirdwitch", "ThirdWitch"),
             ("thirdwitch", "thirdwitch "),
             ("paypal", "p\u{430}ypal"),
-            ("third witch", "thirdwitch"),
+            ("third witch", "third \u{2003}witch"),
+            ("admin", "\u{430}dmin"),
+            ("\u{2764}", "\u{2764}\u{FE0F}"),
         ] {
             assert_eq!(key(one), key(other), "{one} {other}");
         }
-        assert_ne!(key("anna"), key("hanna"));
+    }
+
+    #[test]
+    fn ordinary_different_names_stay_different() {
+        for (one, other) in [
+            ("anna", "hanna"),
+            ("Arnie", "Amie"),
+            ("Ann A", "Anna"),
+            ("Pau1", "Paul"),
+            ("Ann 🦊", "Ann 🐺"),
+        ] {
+            assert_ne!(key(one), key(other), "{one} {other}");
+        }
     }
 
     #[test]
