@@ -326,27 +326,20 @@ impl Room {
     /// §10.2.1: what occupants have to know of a new configuration.
     fn tell_config(&self, before: &RoomConfig, out: &mut Effects) {
         let now = &self.config;
-        if !before.is_open || before == now {
+        let unlocked = RoomConfig {
+            is_open: now.is_open,
+            ..before.clone()
+        };
+        if unlocked == *now {
             return;
         }
-        let mut codes: Vec<u16> = Vec::new();
+        // Also beside the specific codes: many clients reload the room's features only on 104.
+        let mut codes: Vec<u16> = vec![104];
         if before.is_publicly_logged() != now.is_publicly_logged() && self.bounds.archives {
             codes.push(if now.is_publicly_logged() { 170 } else { 171 });
         }
         if before.shows_jids != now.shows_jids {
             codes.push(if now.shows_jids { 172 } else { 173 });
-        }
-        let same = RoomConfig {
-            archived: now.archived,
-            shows_jids: now.shows_jids,
-            anonymous_up_to: now.anonymous_up_to,
-            ..before.clone()
-        };
-        if same != *now {
-            codes.push(104);
-        }
-        if codes.is_empty() {
-            return;
         }
         let message = Element::new("message", ns::CLIENT)
             .with_attr("from", self.jid.as_str())

@@ -109,7 +109,7 @@ impl Room {
         let code = if self.config.shows_jids { 172 } else { 173 };
         let message = Stanza::empty(Kind::Message);
         let message = message.rewrite().type_attr("groupchat");
-        let x = user::x(None, &[code], None);
+        let x = user::x(None, &[104, code], None);
         let said = message.from(self.jid.clone()).append(&x).build();
         for stanza in self.subject.clone().into_iter().chain([said]) {
             self.notes.now.step += 1;
