@@ -61,9 +61,10 @@ impl Shared {
     pub(super) async fn show_card(&self, ask: &Ask, room: AccountId) {
         let found = self.storage.room_vcard(room).await;
         let found = found.map_err(|error| storage_error(&error));
-        let card = found.and_then(|card| {
+        // Clients keep their cached avatar after an error, and drop it for an empty card.
+        let card = found.map(|card| {
             let card = card.and_then(|xml| Element::parse_stored(xml).ok());
-            card.ok_or_else(|| StanzaError::new(StanzaCondition::ItemNotFound))
+            card.unwrap_or_else(vcard::empty)
         });
         let answer = match card {
             Ok(card) => Some(iq_result(&ask.stanza, Some(card))),
