@@ -4,8 +4,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use eider_storage::{ArchiveFilter, Direction, PageRequest};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
-use eider_xmpp::stanza::error_reply;
+use eider_xmpp::payload::{hints, stanza_id};
+use eider_xmpp::stanza::{Child, Stanza, error_reply};
 use futures_util::future::join_all;
 use tokio::sync::{mpsc, oneshot};
 
@@ -14,6 +16,16 @@ use super::room::{Effect, Letter};
 use super::service::Shared;
 use super::task::{COMMITTING_MAX, Task};
 use crate::account::writer::Stored;
+use crate::sessions::SessionHandle;
+
+/// The part of a conversation in which a message that was just stored is looked for.
+const NEWEST: PageRequest = PageRequest {
+    direction: Direction::Backward,
+    anchor: None,
+    limit: 4,
+    bytes_max: 1 << 20,
+    count_max: 0,
+};
 
 /// Letters that share a commit, and who waits for them.
 pub struct Post {
@@ -61,8 +73,11 @@ async fn carry(shared: Arc<Shared>, mut posts: mpsc::UnboundedReceiver<Post>) {
 async fn post(shared: &Shared, letter: Letter) {
     let posted = shared.post.send(&letter.stanza, &letter.to).await;
     let Err(error) = posted else {
-        for copy in &letter.copies {
-            let _ = here::send(copy, letter.stanza.clone());
+        if let Some(first) = letter.copies.first() {
+            let copy = copy_for(shared, first, &letter.stanza).await;
+            for client in &letter.copies {
+                let _ = here::send(client, copy.clone());
+            }
         }
         let kept = letter
             .own
@@ -86,4 +101,39 @@ async fn post(shared: &Shared, letter: Letter) {
     if let Some(reply) = error_reply(&by.stanza, &error) {
         here::answer(&by.from, reply);
     }
+}
+
+/// A private message as the recipient's further clients get it: with the stanza-id from the account's archive, by which they
+/// recognise it there. The id is looked up because another member may have stored the message.
+async fn copy_for(shared: &Shared, client: &SessionHandle, message: &Stanza) -> Stanza {
+    let by = client.bare.as_str();
+    let is_forged = |child: &Child<'_>| stanza_id::is_by(child, by);
+    let copy = message.rewrite().strip(&is_forged).build();
+    let account = client.account.filter(|_| hints::archivable(&copy));
+    let Some((account, from)) = account.zip(copy.from()) else {
+        return copy;
+    };
+    let filter = ArchiveFilter {
+        with: Some((
+            from.bare_str().to_owned(),
+            from.resource().map(str::to_owned),
+        )),
+        ..ArchiveFilter::default()
+    };
+    let found = shared
+        .storage
+        .archive_query(account, &filter, &NEWEST)
+        .await;
+    let rows = found.map(|page| page.rows).unwrap_or_default();
+    let is_same = |stored: Stanza| {
+        let theirs = stored.children().map(|child| child.bytes);
+        stored.id() == copy.id() && theirs.eq(copy.children().map(|child| child.bytes))
+    };
+    let row = rows.iter().rfind(|row| !row.flags.outgoing);
+    let Some(row) = row.filter(|row| Stanza::parse_stored(row.bytes.clone()).is_ok_and(is_same))
+    else {
+        return copy;
+    };
+    let id = shared.ids.messages.encode(account, row.pos.0);
+    copy.rewrite().append(&stanza_id::fragment(by, &id)).build()
 }
