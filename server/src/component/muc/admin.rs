@@ -170,7 +170,7 @@ impl Room {
         Ok(NewRole { key, role, reason })
     }
 
-    /// The entry that a JID gets: an account's bare JID, or a domain, which can only be banned.
+    /// The entry that a JID gets: an account's bare JID, or a domain.
     fn new_entry(
         &self,
         jid: &Jid,
@@ -179,10 +179,7 @@ impl Room {
         reason: Option<String>,
     ) -> Result<(RoomAffiliation, BareJid), StanzaError> {
         let account = jid.bare();
-        if account.localpart().is_none() && affiliation > Affiliation::None {
-            let text = "a domain can be banned, and nothing else";
-            return Err(refuse(StanzaCondition::NotAcceptable).text(text));
-        }
+        affiliation::check_holder(&account, affiliation)?;
         let old = self.affiliations.get(account.as_str());
         let kept = old.and_then(|entry| entry.nick.clone());
         let nick = match nick {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use eider_storage::RoomAffiliation;
-use eider_xmpp::error::StanzaCondition;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::muc::Affiliation;
 
@@ -203,4 +203,16 @@ pub fn may_change(
     } else {
         Err(StanzaCondition::NotAllowed)
     }
+}
+
+/// Checks that a JID can have an affiliation. That of a domain applies to all its users.
+///
+/// # Errors
+/// `not-acceptable` for a domain as admin or owner.
+pub fn check_holder(jid: &BareJid, affiliation: Affiliation) -> Result<(), StanzaError> {
+    if jid.localpart().is_some() || affiliation <= Affiliation::Member {
+        return Ok(());
+    }
+    let text = "a domain can be a member or be banned, but cannot be an admin or owner";
+    Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text))
 }

@@ -82,7 +82,9 @@ impl Room {
                     refuse(StanzaCondition::NotAllowed).text("who is banned cannot be invited")
                 );
             }
-            if self.config.members_only && affiliation == Affiliation::None {
+            // Only an admin's explicit request admits a whole domain.
+            let is_account = account.localpart().is_some();
+            if self.config.members_only && affiliation == Affiliation::None && is_account {
                 let member = Entry {
                     affiliation: Affiliation::Member,
                     ..Entry::none_of(self.affiliations.get(account.as_str()))

@@ -7,7 +7,7 @@ use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
 use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::stanza::Stanza;
 
-use super::affiliation::{Affiliations, Entry};
+use super::affiliation::{Affiliations, Entry, check_holder};
 use super::change::{Change, Lasting, Ranks};
 use super::config::RoomConfig;
 use super::room::{Effect, Effects, Room};
@@ -59,9 +59,7 @@ fn result(
     for (jid, affiliation) in &change.affiliations {
         let affiliation = Affiliation::from_name(affiliation).unwrap_or_default();
         let jid = BareJid::parse(jid).map_err(|_| refuse(format!("{jid} is no account")))?;
-        if jid.localpart().is_none() && affiliation > Affiliation::None {
-            return Err(refuse("a domain can be banned, and nothing else"));
-        }
+        check_holder(&jid, affiliation)?;
         let old = known.get(jid.as_str());
         let nick = old.and_then(|entry| entry.nick.clone());
         let entry = Entry {

@@ -40,7 +40,8 @@ impl Room {
     ) -> Result<(), StanzaError> {
         let account = &ask.from.bare;
         let affiliation = self.affiliations.of(account);
-        if affiliation == Affiliation::Outcast {
+        // A server or gateway that registered itself would make members of all its users.
+        if affiliation == Affiliation::Outcast || account.localpart().is_none() {
             return Err(refuse(StanzaCondition::Forbidden));
         }
         let entry = self.affiliations.get(account.as_str());
