@@ -119,8 +119,8 @@ section! {
         pub label: String = "pubsub".to_owned(),
         /// Who may make nodes; administrators of the host always may.
         pub makers: NodeMakers = NodeMakers::Accounts,
-        /// Nodes that one account has made: who has made so many makes no further one.
-        pub per_account: u32 = 100,
+        /// Nodes that one account may create. Blogging clients create one for the comments on each post.
+        pub per_account: u32 = 10_000,
         /// Items of one node.
         pub items: u32 = 10_000,
         /// Bytes of all items; what comes then is refused with `resource-constraint`.

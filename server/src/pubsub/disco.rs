@@ -60,7 +60,7 @@ pub const ACCOUNT_FEATURES: [&str; 44] = [
 ];
 
 /// The same of a service of its own.
-pub const SERVICE_FEATURES: [&str; 44] = [
+pub const SERVICE_FEATURES: [&str; 45] = [
     ns::COMMANDS,
     "http://jabber.org/protocol/disco#info",
     "http://jabber.org/protocol/disco#items",
@@ -70,6 +70,7 @@ pub const SERVICE_FEATURES: [&str; 44] = [
     "http://jabber.org/protocol/pubsub#access-presence",
     "http://jabber.org/protocol/pubsub#access-roster",
     "http://jabber.org/protocol/pubsub#access-whitelist",
+    "http://jabber.org/protocol/pubsub#auto-create",
     "http://jabber.org/protocol/pubsub#config-node",
     "http://jabber.org/protocol/pubsub#config-node-max",
     "http://jabber.org/protocol/pubsub#create-and-configure",
@@ -144,7 +145,7 @@ impl Engine {
             .with_attr_opt("name", title);
         let feature = Element::new("feature", ns::DISCO_INFO).with_attr("var", ns::PUBSUB);
         let owners = self.owners(call, name).await?;
-        let metadata = form::metadata(&node.config, &owners, node.created_at);
+        let metadata = form::metadata(&node, &owners);
         Ok(Element::new("query", ns::DISCO_INFO)
             .with_attr("node", name)
             .with_child(identity)

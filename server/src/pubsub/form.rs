@@ -1,6 +1,6 @@
 //! XEP-0004 in XEP-0060: configuration, options and approval as forms.
 
-use eider_storage::{PubsubRelation, Timestamp};
+use eider_storage::PubsubRelation;
 use eider_xmpp::datetime;
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -10,6 +10,7 @@ use eider_xmpp::payload::data_forms::{Field as FormField, FieldKind, Form, FormK
 use super::Problem;
 use super::collections::{CHILDREN, COLLECTION, Place};
 use super::config::{Field, Kind, METADATA, NODE_TYPE, NodeConfig, Submitted};
+use super::service::Node;
 use super::subscriptions::{Options, Told};
 
 const ALLOW: &str = "pubsub#allow";
@@ -125,7 +126,8 @@ fn reported(field: &Field, config: &NodeConfig) -> FormField {
 }
 
 /// XEP-0060 §5.4: a node's metadata.
-pub(super) fn metadata(config: &NodeConfig, owners: &[BareJid], created_at: Timestamp) -> Element {
+pub(super) fn metadata(node: &Node, owners: &[BareJid]) -> Element {
+    let (config, created_at) = (&node.config, node.created_at);
     let owners = owners.iter().map(|owner| owner.as_str().to_owned());
     let creator = owners.clone().take(1);
     let mut form = Form::typed(FormKind::Result, ns::PUBSUB_META_DATA)
@@ -134,6 +136,10 @@ pub(super) fn metadata(config: &NodeConfig, owners: &[BareJid], created_at: Time
         .with(
             FormField::new("pubsub#creation_date", FieldKind::TextSingle)
                 .value(datetime::format_millis(created_at.0)),
+        )
+        .with(
+            FormField::new("pubsub#num_subscribers", FieldKind::TextSingle)
+                .value(node.subscriptions.to_string()),
         );
     for field in config
         .fields()

@@ -225,7 +225,7 @@ impl Engine {
 }
 
 /// The configuration with the roster of who says who gets in, where nodes have several owners.
-fn answered_for(call: &Call<'_>, config: NodeConfig) -> NodeConfig {
+pub(super) fn answered_for(call: &Call<'_>, config: NodeConfig) -> NodeConfig {
     let asker = || call.from.bare_str().to_owned();
     NodeConfig {
         roster_of: call.authority.is_public().then(asker),

@@ -12,6 +12,7 @@ use eider_xmpp::payload::pubsub::NewItem;
 use super::access::Standing;
 use super::config::{Amount, NodeConfig, NodeFull};
 use super::form;
+use super::nodes::answered_for;
 use super::notify::{
     event_message, item_element, items_event, message, push, push_published, queued,
 };
@@ -100,13 +101,12 @@ impl Engine {
                 node.config.check(&fields).map_err(precondition)?;
                 return Ok((node, standing));
             }
-            // Elsewhere a node that its owner has deleted would be there again with the next publication.
-            if call.authority.sole_owner != Some(call.from.bare()) {
+            if !call.authority.may_create {
                 return Err(Problem::NotFound);
             }
             let defaults = &call.authority.defaults;
             let config = defaults.created_with(&fields).map_err(precondition)?;
-            match self.make(call, name, &config).await {
+            match self.make(call, name, &answered_for(call, config)).await {
                 Ok(()) | Err(Problem::Exists) => {}
                 Err(other) => return Err(other),
             }
