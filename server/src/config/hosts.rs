@@ -98,8 +98,8 @@ section! {
         pub ban_lists: Vec<String> = Vec::new(),
         /// Entries of one such list; those beyond are left out.
         pub ban_list_entries: u32 = 100_000,
-        /// How often an account may enter one room, take another nick, set the subject or invite somebody there within a
-        /// minute, and how many rooms it may make.
+        /// How often per minute an account may join one room, register, change its nick or the subject, or invite someone,
+        /// and how many rooms it may create. A join does not count if the account sent a message during its previous visit.
         pub changes_per_minute: u32 = 60,
     }
 }

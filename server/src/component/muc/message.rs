@@ -119,6 +119,9 @@ impl Room {
             return Ok(());
         }
         self.check_pace(ask, now)?;
+        if said.has("body", ns::CLIENT) {
+            self.pace.note_message(&ask.from.bare);
+        }
         let is_kept = self.may_keep() && hints::is_kept(&said);
         if is_kept {
             self.end_anonymous_period(out);

@@ -1,5 +1,7 @@
 //! How often one account may have others hear something but messages: entering, another nick, a subject, invitations, retractions.
 
+use std::collections::HashSet;
+
 use eider_storage::Timestamp;
 use eider_xmpp::error::{ErrorType, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -13,9 +15,26 @@ use crate::account::strangers::PerMinute;
 
 /// What each account has done within this minute.
 #[derive(Debug, Default)]
-pub struct Pace(PerMinute<BareJid>);
+pub struct Pace {
+    changes: PerMinute<BareJid>,
+    /// Accounts that have sent a message since they last joined. Their next join is free, so that a bot which joins for each
+    /// message can send as many as one that stays.
+    spoke: HashSet<BareJid>,
+}
 
 impl Pace {
+    /// Notes that the room has accepted a message from this account.
+    pub fn note_message(&mut self, account: &BareJid) {
+        if !self.spoke.contains(account) {
+            self.spoke.insert(account.clone());
+        }
+    }
+
+    /// Forgets who has sent messages, which keeps that set small.
+    pub fn forget_messages(&mut self) {
+        self.spoke = HashSet::new();
+    }
+
     /// Counts so many changes.
     ///
     /// # Errors
@@ -27,7 +46,7 @@ impl Pace {
         max: u32,
         now: Timestamp,
     ) -> Result<(), StanzaError> {
-        if self.0.count(account.clone(), changes, max, now) {
+        if self.changes.count(account.clone(), changes, max, now) {
             return Ok(());
         }
         Err(StanzaError::over("rooms.changes_per_minute")
@@ -40,13 +59,16 @@ impl Pace {
 
 impl Room {
     /// Changes that a stanza asks for, as far as their number is bounded.
-    pub(super) fn changes(&self, ask: &Ask) -> u32 {
+    pub(super) fn changes(&mut self, ask: &Ask) -> u32 {
         let stanza = &ask.stanza;
         match stanza.kind() {
             Kind::Presence if stanza.presence_type() == Ok(PresenceType::Available) => {
                 let nick = stanza.to().and_then(Jid::resource).and_then(nick::key);
-                let is_another = self.occupants.key_of(ask.from.key) != nick.as_ref();
-                u32::from(is_another || stanza.has("x", ns::MUC))
+                let current = self.occupants.key_of(ask.from.key);
+                if current.is_none() && self.pace.spoke.remove(&ask.from.bare) {
+                    return 0;
+                }
+                u32::from(current != nick.as_ref() || stanza.has("x", ns::MUC))
             }
             Kind::Message if stanza.message_type() == MessageType::Groupchat => {
                 u32::from(is_subject(stanza) || stanza.has("retract", ns::RETRACTION))

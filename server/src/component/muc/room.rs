@@ -231,7 +231,7 @@ pub struct Room {
     pub(super) whispered: Whispered,
     /// When the forms of presences were forgotten.
     rested_at: Timestamp,
-    pace: Pace,
+    pub(super) pace: Pace,
     pub(super) bounds: Bounds,
     pub(super) ids: Arc<Ids>,
 }
@@ -322,6 +322,7 @@ impl Room {
             self.rested_at = now;
             self.granted.forget_if_over(now);
             self.occupants.rest();
+            self.pace.forget_messages();
             self.notes.mark();
         }
         out
