@@ -279,15 +279,32 @@ impl Follower {
         }
     }
 
+    /// Ends our subscriptions. Each read of the list has added one if its service has `multi-subscribe`.
+    async fn unsubscribe(&self, list: &Source) -> Result<(), StanzaError> {
+        let about = |name: &'static str| {
+            Element::new(name, ns::PUBSUB).with_attr("node", list.node.as_str())
+        };
+        let unsubscribe = about("unsubscribe").with_attr("jid", list.reader.as_str());
+        match self.ask(list, true, [unsubscribe.clone()]).await {
+            Err(error) if error.condition == StanzaCondition::BadRequest => {}
+            other => return other.map(drop),
+        }
+        let answer = self.ask(list, false, [about("subscriptions")]).await?;
+        let all = answer.children().flat_map(Element::children);
+        let subids: Vec<&str> = all.filter_map(|one| one.attr("subid")).collect();
+        for subid in subids {
+            self.ask(list, true, [unsubscribe.clone().with_attr("subid", subid)])
+                .await?;
+        }
+        Ok(())
+    }
+
     /// Nobody goes by the list any more.
     async fn leave(&self, list: &Source) {
         if let Err(error) = self.storage.meta_set(&key(list), &[]).await {
             tracing::warn!(%error, list = list.name(), "a ban list is still stored");
         }
-        let unsubscribe = Element::new("unsubscribe", ns::PUBSUB)
-            .with_attr("node", list.node.as_str())
-            .with_attr("jid", list.reader.as_str());
-        let left = self.ask(list, true, [unsubscribe]);
+        let left = self.unsubscribe(list);
         if let Some(Err(error)) = self.closing.run_until_cancelled(left).await {
             let (list, condition) = (list.name(), error.condition.as_str());
             tracing::info!(list, condition, "a ban list is still subscribed to");

@@ -24,7 +24,11 @@ impl Engine {
     pub(super) async fn items(&self, call: &Call<'_>, request: &Items) -> Result<Answer, Problem> {
         let (node, standing) = self.node(call, &request.node).await?;
         standing.may_retrieve(&node.config)?;
-        standing.identifies(request.subid.as_deref())?;
+        match standing.identifies(request.subid.as_deref()) {
+            // A client that has merely repeated its request does not know that it has several.
+            Err(Problem::SubidRequired) if self.subscribed_alike(call, &node.name).await? => {}
+            other => other?,
+        }
         if !node.config.persist_items {
             return Err(Problem::Unsupported("persistent-items"));
         }

@@ -222,6 +222,20 @@ impl Engine {
         Ok(found)
     }
 
+    /// Whether the requester's subscriptions to a node all have the same options, so that it does not matter which is meant.
+    pub(super) async fn subscribed_alike(
+        &self,
+        call: &Call<'_>,
+        node: &str,
+    ) -> Result<bool, Problem> {
+        let service = call.service.as_str();
+        let own = self
+            .storage
+            .pubsub_subscriptions_of(service, Some(node), call.from.bare_str());
+        let options: Vec<Options> = own.await?.iter().map(Options::of).collect();
+        Ok(options.iter().all(|one| *one == options[0]))
+    }
+
     /// Adds a subscription where its account may have one more; those of it whose time is over make room.
     async fn add_subscription(
         &self,
@@ -259,7 +273,8 @@ impl Engine {
         })
     }
 
-    /// §6.1. Where subscriptions have ids, who asks with other options gets a further one (§6.1.6).
+    /// §6.1. If subscriptions have ids, each request adds one (§6.1.6). At the limit, a client that subscribes at every login
+    /// gets one of its identical subscriptions back instead of an error.
     pub(super) async fn subscribe(
         &self,
         call: &Call<'_>,
@@ -280,9 +295,10 @@ impl Engine {
         if has_ids && found.iter().any(|one| Options::of(one).overlaps(&options)) {
             return Err(Problem::SubscribedAlready);
         }
+        let is_full = found.len() >= call.authority.limits.max_per_account as usize;
         let before = found
             .into_iter()
-            .find(|one| !has_ids || Options::of(one) == options);
+            .find(|one| !has_ids || (is_full && Options::of(one) == options));
         let subscription = options.put_on(PubsubRelation {
             subid: match &before {
                 Some(before) => before.subid.clone(),
