@@ -10,7 +10,7 @@ use crate::account::changes::AccountChanges;
 use crate::account::presence::RoomChange;
 use crate::clock;
 use crate::component::muc;
-use crate::config::Config;
+use crate::config::{Config, Host};
 
 /// What administrators want of group chats.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -107,11 +107,11 @@ pub fn named(text: &str, config: &Config) -> Result<BareJid, Failure> {
     Err(Failure::new(FailureKind::NotFound, what).hint(hint))
 }
 
-/// Whether anything may be archived at a room's host.
-fn archives(config: &Config, room: &BareJid) -> bool {
+/// The settings of a room's host, which [`named`] has found.
+fn host_of(config: &Config, room: &BareJid) -> Host {
     let mut hosts = config.hosts.iter();
     let host = hosts.find(|host| host.rooms_domain() == room.domain());
-    host.is_some_and(|host| host.archives())
+    host.cloned().unwrap_or_default()
 }
 
 fn info(room: &RoomRecord, service: &str, affiliations: &[RoomAffiliation]) -> RoomInfo {
@@ -170,7 +170,7 @@ pub async fn set(
     if let Some(RoomFound::Room(found, known, _)) =
         storage.room_find(room.domain(), name, now).await?
     {
-        let archives = archives(config, room);
+        let archives = host_of(config, room).archives();
         let stored = muc::change_stored(&found.settings, &known, &change, archives);
         let stored = stored.map_err(|what| Failure::new(FailureKind::Usage, what))?;
         accounts.change_room(room, found.id, change, stored).await?;
@@ -214,8 +214,8 @@ pub async fn create(
     owner: &str,
 ) -> Result<RoomInfo, Failure> {
     let name = room.localpart().unwrap_or_default();
-    let archives = archives(config, room);
-    let (settings, now) = (muc::settings_of_command(archives), clock::timestamp());
+    let settings = muc::settings_of_command(&host_of(config, room));
+    let now = clock::timestamp();
     let made = storage.room_create(room.domain(), name, &settings, owner, u32::MAX, now);
     made.await?;
     show(storage, room).await

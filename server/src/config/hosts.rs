@@ -86,6 +86,10 @@ section! {
         /// What stands before the host's name in the addresses of its rooms. Rooms belong to their address: with another
         /// label there are others.
         pub label: String = "conference".to_owned(),
+        /// Who may create rooms. Administrators of the host always may.
+        pub creators: RoomCreators = RoomCreators::Local,
+        /// The settings with which a new room starts.
+        pub defaults: RoomDefaults = RoomDefaults::default(),
         /// Occupants of one room; 50 admins and owners get in beyond it.
         pub occupants: u32 = 5_000,
         /// Old messages shown to who enters a room, at most.
@@ -101,6 +105,44 @@ section! {
         /// How often per minute an account may join one room, register, change its nick or the subject, or invite someone,
         /// and how many rooms it may create. A join does not count if the account sent a message during its previous visit.
         pub changes_per_minute: u32 = 60,
+    }
+}
+
+section! {
+    /// The settings with which a new room starts. Its owner can change them, and existing rooms are not affected.
+    pub struct RoomDefaults {
+        /// Whether the room is listed in service discovery and search.
+        pub public: bool = true,
+        /// Whether the room remains after its last occupant leaves.
+        pub persistent: bool = false,
+        /// Whether only members may join.
+        pub members_only: bool = false,
+        /// Whether non-members need a moderator's permission to send messages.
+        pub moderated: bool = false,
+        /// Whether every occupant sees real JIDs, instead of only moderators. End-to-end encryption needs this.
+        pub non_anonymous: bool = false,
+        /// Whether participants may change the subject.
+        pub change_subject: bool = false,
+        /// Whether members may invite others to a members-only room.
+        pub allow_invites: bool = false,
+        /// Whether messages are archived, if the host allows archives.
+        pub archive: bool = true,
+        /// Whether anyone may read the archive of an open room without joining it.
+        pub public_log: bool = true,
+    }
+}
+
+choice! {
+    /// Who may create rooms.
+    pub enum RoomCreators {
+        /// Only administrators of the host.
+        Admins = "admins",
+        /// Accounts of this host.
+        Accounts = "accounts",
+        /// Accounts of any host of this server.
+        Local = "local",
+        /// Anyone who can reach the service, including users of other servers.
+        Anyone = "anyone",
     }
 }
 

@@ -55,8 +55,8 @@ pub use federation::{
 };
 pub use first_account::FirstAccount;
 pub use hosts::{
-    ArchiveDefault, ArchiveForce, Contact, Feature, Host, NodeMakers, PubsubService, RoomService,
-    ban_list,
+    ArchiveDefault, ArchiveForce, Contact, Feature, Host, NodeMakers, PubsubService, RoomCreators,
+    RoomDefaults, RoomService, ban_list,
 };
 pub use keepalive::{Keepalive, ProbeKind};
 pub use layers::secret_keys;

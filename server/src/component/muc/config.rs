@@ -321,8 +321,13 @@ impl RoomConfig {
             config: config.into(),
             subject: subject.unwrap_or_default(),
             public: self.public && self.is_open,
-            persistent: self.persistent,
+            persistent: self.lasts(),
         }
+    }
+
+    /// Whether the room remains without occupants. A locked room never does, whatever the host's defaults are.
+    pub fn lasts(&self) -> bool {
+        self.persistent && self.is_open
     }
 
     /// §7.2.12: whether anyone at all can read the archive, provided that the host allows archives.

@@ -12,6 +12,7 @@ mod catching_up;
 mod change;
 mod closing;
 mod config;
+mod creating;
 mod deserted;
 mod granted;
 mod hats;
@@ -48,9 +49,10 @@ mod visitors;
 
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 
+pub use creating::settings_of_command;
 pub use here::is_farewell;
 pub use orders::change_stored;
-pub use service::{Rooms, RoomsParts, name_of, settings_of_command};
+pub use service::{Rooms, RoomsParts, name_of};
 
 fn refuse(condition: StanzaCondition) -> StanzaError {
     StanzaError::new(condition)

@@ -14,7 +14,7 @@ use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 use futures_util::stream::{self, StreamExt};
 
 use super::closing::Inside;
-use super::config::RoomConfig;
+use super::creating::{initial_config, may_create};
 use super::hearing::{Heard, Hearing};
 use super::here;
 use super::history;
@@ -306,22 +306,21 @@ impl Task {
         if !text.is_empty() {
             return Err(StanzaError::new(StanzaCondition::JidMalformed).text(text));
         }
-        if ask.from.account.is_none() {
-            let text = "only accounts make rooms";
+        let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
+        if !self
+            .shared
+            .with_host(service, |host| may_create(host, &ask.from))
+        {
+            let text = "this room does not exist, and you may not create rooms here (option rooms.creators)";
             return Err(StanzaError::new(StanzaCondition::NotAllowed).text(text));
         }
-        let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
         let bounds = self.shared.bounds(service);
         let now = clock::timestamp();
         let pace = &self.shared.pace;
         pace.lock().count(&ask.from.bare, 1, bounds.changes, now)?;
-        let (rooms_max, archived) = self
-            .shared
-            .with_host(service, |host| (host.rooms.per_account, host.archives()));
-        let config = RoomConfig {
-            archived,
-            ..RoomConfig::default()
-        };
+        let (rooms_max, config) = self.shared.with_host(service, |host| {
+            (host.rooms.per_account, initial_config(host))
+        });
         let (owner, settings) = (ask.from.bare.as_str(), config.stored(None));
         let storage = self.shared.storage.clone();
         let made = storage.room_create(service, name, &settings, owner, rooms_max, now);

@@ -65,7 +65,7 @@ impl Room {
         destroy: Destroy,
         out: &mut Effects,
     ) {
-        let gone = gone.filter(|_| self.config.persistent);
+        let gone = gone.filter(|_| self.config.lasts());
         let end = Lasting::End {
             destroy: Some(destroy),
             by: by.cloned(),

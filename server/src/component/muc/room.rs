@@ -447,7 +447,7 @@ impl Room {
     /// §10.1.3, §7.14: who has made a room and gone without configuring it has made none, and a temporary one goes with its
     /// last occupant.
     pub(super) fn end_if_deserted(&mut self, out: &mut Effects) {
-        if self.occupants.is_empty() && !self.config.persistent && !self.is_over {
+        if self.occupants.is_empty() && !self.config.lasts() && !self.is_over {
             let end = Box::new(Lasting::End {
                 destroy: None,
                 by: None,

@@ -297,17 +297,6 @@ pub fn name_of(settings: &RoomSettings) -> String {
     config.map(|config| config.name).unwrap_or_default()
 }
 
-/// Of a room that an administrator makes: open, and there to stay.
-pub fn settings_of_command(archived: bool) -> RoomSettings {
-    let config = RoomConfig {
-        archived,
-        is_open: true,
-        persistent: true,
-        ..RoomConfig::default()
-    };
-    config.stored(None)
-}
-
 impl Shared {
     fn is_served(&self, room: &BareJid) -> bool {
         let peers = &self.sessions.peers;

@@ -1,0 +1,48 @@
+//! XEP-0045 §10.1: who may create a room, and the settings with which it starts.
+
+use eider_storage::RoomSettings;
+use eider_xmpp::jid::BareJid;
+
+use super::config::RoomConfig;
+use crate::config::{Host, RoomCreators};
+use crate::sessions::SessionHandle;
+
+/// Whether `rooms.creators` of the host lets this client create rooms.
+pub fn may_create(host: &Host, client: &SessionHandle) -> bool {
+    let is_account = client.account.is_some();
+    let is_allowed = match host.rooms.creators {
+        RoomCreators::Admins => false,
+        RoomCreators::Accounts => is_account && client.bare.domain() == host.name,
+        RoomCreators::Local => is_account,
+        RoomCreators::Anyone => true,
+    };
+    let mut admins = host.admins.iter();
+    is_allowed || admins.any(|admin| BareJid::parse(admin).is_ok_and(|admin| admin == client.bare))
+}
+
+/// The configuration of a new, still locked room of this host.
+pub fn initial_config(host: &Host) -> RoomConfig {
+    let defaults = &host.rooms.defaults;
+    RoomConfig {
+        public: defaults.public,
+        persistent: defaults.persistent,
+        members_only: defaults.members_only,
+        moderated: defaults.moderated,
+        shows_jids: defaults.non_anonymous,
+        open_subject: defaults.change_subject,
+        open_invitations: defaults.allow_invites,
+        archived: defaults.archive && host.archives(),
+        public_log: defaults.public_log,
+        ..RoomConfig::default()
+    }
+}
+
+/// The settings of a room that an operator creates: the host's defaults, but unlocked and persistent.
+pub fn settings_of_command(host: &Host) -> RoomSettings {
+    let config = RoomConfig {
+        is_open: true,
+        persistent: true,
+        ..initial_config(host)
+    };
+    config.stored(None)
+}
