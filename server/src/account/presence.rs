@@ -254,6 +254,8 @@ impl Presence {
         let priority = priority(stanza)?;
         // Read before anything is said, so that a failure leaves nothing half done.
         self.own(&from.bare).await.map_err(|e| storage_error(&e))?;
+        let update = stanza.child("x", ns::VCARD_UPDATE);
+        from.set_hides_avatar(vcard::parse_update(update.as_ref()) == vcard::Update::NoPhoto);
         let stamped = self.stamped(config, from, stanza).await;
         let stamped = stamped.rewrite().no_to().build();
         let initial = self.sessions.with(from.bare.as_str(), |_| {
@@ -301,8 +303,7 @@ impl Presence {
             let Some((said, priority)) = session.presence().zip(session.priority()) else {
                 continue;
             };
-            let update = said.child("x", ns::VCARD_UPDATE);
-            if vcard::parse_update(update.as_ref()) == vcard::Update::NoPhoto {
+            if session.hides_avatar() {
                 continue;
             }
             let bare = said

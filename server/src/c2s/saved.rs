@@ -36,6 +36,8 @@ pub struct Saved {
     interested: bool,
     blocking_interest: bool,
     directed: Vec<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    hides_avatar: bool,
     /// See [`SessionHandle::bookmarks_seen`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     bookmarks_seen: Vec<(u64, u64)>,
@@ -141,6 +143,7 @@ impl Saved {
             interested: handle.interested(),
             blocking_interest: handle.blocking_interest(),
             directed: handle.directed().iter().map(ToString::to_string).collect(),
+            hides_avatar: handle.hides_avatar(),
             bookmarks_seen: handle.bookmarks_seen(),
             sent: (0, 0),
             left: Vec::new(),
@@ -214,6 +217,7 @@ fn handle(
     if state.blocking_interest {
         handle.set_blocking_interest();
     }
+    handle.set_hides_avatar(state.hides_avatar);
     handle.set_bookmarks_seen(state.bookmarks_seen.clone());
     for jid in &state.directed {
         handle.add_directed(jid.parse().ok()?, usize::MAX);

@@ -74,6 +74,7 @@ pub struct SessionHandle {
     blocking_interest: AtomicBool,
     may_block: AtomicBool,
     is_recorded: AtomicBool,
+    hides_avatar: AtomicBool,
     presence: Mutex<Option<Stanza>>,
     /// In order, each once. Most have none or a few.
     directed: Mutex<Vec<Jid>>,
@@ -132,6 +133,7 @@ impl SessionHandle {
             blocking_interest: AtomicBool::new(false),
             may_block: AtomicBool::new(true),
             is_recorded: AtomicBool::new(false),
+            hides_avatar: AtomicBool::new(false),
             presence: Mutex::new(None),
             directed: Mutex::default(),
             seats: Mutex::default(),
@@ -293,6 +295,16 @@ impl SessionHandle {
     pub fn set_blocking_interest(&self) {
         self.blocking_interest.store(true, Ordering::Release);
         self.changed();
+    }
+
+    /// Whether the client itself put an empty `<photo/>` into its presence, which the server must not replace (XEP-0398 §4).
+    pub fn hides_avatar(&self) -> bool {
+        self.hides_avatar.load(Ordering::Acquire)
+    }
+
+    /// See [`SessionHandle::hides_avatar`].
+    pub fn set_hides_avatar(&self, hides: bool) {
+        self.hides_avatar.store(hides, Ordering::Release);
     }
 
     /// Fingerprints of the legacy bookmarks that the client last read or wrote (`xep/bookmarks.rs`).

@@ -56,7 +56,8 @@ pub struct Avatars {
     storage: Arc<dyn Storage>,
     pep: Arc<Pep>,
     presence: Weak<Presence>,
-    hashes: Cache<AccountId, Arc<str>>,
+    /// See [`Avatars::current`].
+    hashes: Cache<AccountId, Option<Arc<str>>>,
 }
 
 /// What avatars are made of.
@@ -111,10 +112,10 @@ impl Avatars {
         photo: Option<&Photo>,
         (before, hash): (&str, &str),
     ) {
+        self.hashes.insert(id, Some(hash.into()));
         if before == hash {
             return;
         }
-        self.hashes.insert(id, hash.into());
         self.announce(request);
         let account = &request.to;
         let changes = match photo {
@@ -148,7 +149,7 @@ impl Avatars {
             return;
         };
         let hash = photo.as_ref().map(Self::hash).unwrap_or_default();
-        if *self.current(id).await == *hash {
+        if *self.current(id).await.unwrap_or_default() == *hash {
             return;
         }
         let stored = match self.storage.vcard_get(id).await {
@@ -163,7 +164,7 @@ impl Avatars {
         };
         match self.storage.vcard_set(id, Some(&written)).await {
             Ok(()) => {
-                self.hashes.insert(id, hash.into());
+                self.hashes.insert(id, Some(hash.into()));
                 self.announce(request);
             }
             Err(error) => tracing::warn!(%account, %error, "avatar not kept in the vCard"),
@@ -211,28 +212,28 @@ impl Avatars {
         Some(item.and_then(Element::first_child).cloned())
     }
 
-    /// The hash of the account's photo; empty for none.
-    pub async fn current(&self, id: AccountId) -> Arc<str> {
+    /// The hash of the account's photo, empty if its vCard has none. `None` if there is no vCard or it cannot be read.
+    pub async fn current(&self, id: AccountId) -> Option<Arc<str>> {
         if let Some(hash) = self.hashes.get(&id) {
             return hash;
         }
-        let hash: Arc<str> = match self.storage.vcard_get(id).await {
-            Ok(card) => card.map(|card| card.photo_hash).unwrap_or_default().into(),
-            Err(_) => return "".into(),
-        };
+        let card = self.storage.vcard_get(id).await.ok()?;
+        let hash = card.map(|card| Arc::<str>::from(card.photo_hash));
         self.hashes.insert(id, hash.clone());
         hash
     }
 
     /// Available presence of an account with the hash of its photo, unless the client
-    /// says that it has none to show.
+    /// says that it has none to show. Without a photo it gets an empty `<photo/>` (XEP-0153 §4.1), or contacts keep the old one.
     async fn stamped(&self, id: AccountId, presence: &Stanza) -> Stanza {
         let said = presence.child("x", ns::VCARD_UPDATE);
         if vcard::parse_update(said.as_ref()) == Update::NoPhoto {
             return presence.clone();
         }
-        let hash = self.current(id).await;
-        if hash.is_empty() || vcard::parse_update(said.as_ref()) == Update::Hash(hash.to_string()) {
+        let Some(hash) = self.current(id).await else {
+            return presence.clone();
+        };
+        if vcard::parse_update(said.as_ref()) == Update::Hash(hash.to_string()) {
             return presence.clone();
         }
         let update = vcard::update(&hash).into();
