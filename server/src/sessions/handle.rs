@@ -74,10 +74,12 @@ pub struct SessionHandle {
     blocking_interest: AtomicBool,
     may_block: AtomicBool,
     is_recorded: AtomicBool,
+    hides_avatar: AtomicBool,
     presence: Mutex<Option<Stanza>>,
     /// In order, each once. Most have none or a few.
     directed: Mutex<Vec<Jid>>,
     seats: Mutex<Seats>,
+    bookmarks_seen: Mutex<Box<[(u64, u64)]>>,
     /// Counts changes of what is saved with it.
     version: AtomicU32,
     /// What its messages are compared with, because its client may send some again.
@@ -131,9 +133,11 @@ impl SessionHandle {
             blocking_interest: AtomicBool::new(false),
             may_block: AtomicBool::new(true),
             is_recorded: AtomicBool::new(false),
+            hides_avatar: AtomicBool::new(false),
             presence: Mutex::new(None),
             directed: Mutex::default(),
             seats: Mutex::default(),
+            bookmarks_seen: Mutex::default(),
             version: AtomicU32::new(0),
             interests: Mutex::new(None),
             resends: Mutex::default(),
@@ -290,6 +294,27 @@ impl SessionHandle {
     /// See [`SessionHandle::blocking_interest`].
     pub fn set_blocking_interest(&self) {
         self.blocking_interest.store(true, Ordering::Release);
+        self.changed();
+    }
+
+    /// Whether the client itself put an empty `<photo/>` into its presence, which the server must not replace (XEP-0398 §4).
+    pub fn hides_avatar(&self) -> bool {
+        self.hides_avatar.load(Ordering::Acquire)
+    }
+
+    /// See [`SessionHandle::hides_avatar`].
+    pub fn set_hides_avatar(&self, hides: bool) {
+        self.hides_avatar.store(hides, Ordering::Release);
+    }
+
+    /// Fingerprints of the legacy bookmarks that the client last read or wrote (`xep/bookmarks.rs`).
+    pub fn bookmarks_seen(&self) -> Vec<(u64, u64)> {
+        self.bookmarks_seen.lock().to_vec()
+    }
+
+    /// See [`SessionHandle::bookmarks_seen`].
+    pub fn set_bookmarks_seen(&self, fingerprints: Vec<(u64, u64)>) {
+        *self.bookmarks_seen.lock() = fingerprints.into();
         self.changed();
     }
 

@@ -13,6 +13,7 @@ use super::nick;
 use super::refuse;
 use super::role::{self, Rank};
 use super::room::{Ask, Effect, Effects, Room};
+use crate::xep::archive::Senders;
 
 fn malformed(error: admin::Error) -> StanzaError {
     let condition = match error {
@@ -60,12 +61,14 @@ impl Room {
                 if !self.may_see(asker, affiliation) {
                     return Err(refuse(StanzaCondition::Forbidden));
                 }
+                // A reserved nick would tie a real JID to messages that were sent anonymously.
+                let shows_nicks = self.visible_senders(ask) == Senders::All;
                 let shown = self.affiliations.list(affiliation);
                 let answer = admin::answer(shown.map(|(jid, entry)| Shown {
                     jid: Some(jid),
                     affiliation,
                     role: None,
-                    nick: entry.nick.as_deref(),
+                    nick: entry.nick.as_deref().filter(|_| shows_nicks),
                     reason: entry.reason.as_deref(),
                 }));
                 out.result(ask, Some(answer));
@@ -167,7 +170,7 @@ impl Room {
         Ok(NewRole { key, role, reason })
     }
 
-    /// The entry that a JID gets: an account's bare JID, or a domain, which can only be banned.
+    /// The entry that a JID gets: an account's bare JID, or a domain.
     fn new_entry(
         &self,
         jid: &Jid,
@@ -176,10 +179,7 @@ impl Room {
         reason: Option<String>,
     ) -> Result<(RoomAffiliation, BareJid), StanzaError> {
         let account = jid.bare();
-        if account.localpart().is_none() && affiliation > Affiliation::None {
-            let text = "a domain can be banned, and nothing else";
-            return Err(refuse(StanzaCondition::NotAcceptable).text(text));
-        }
+        affiliation::check_holder(&account, affiliation)?;
         let old = self.affiliations.get(account.as_str());
         let kept = old.and_then(|entry| entry.nick.clone());
         let nick = match nick {

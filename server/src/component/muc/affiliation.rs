@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use eider_storage::RoomAffiliation;
-use eider_xmpp::error::StanzaCondition;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::muc::Affiliation;
 
@@ -109,12 +109,18 @@ impl Affiliations {
         self.by_jid.get(jid)
     }
 
+    /// The affiliation of exactly this JID, whatever its domain has. A pending registration is none.
+    pub fn own(&self, jid: &str) -> Affiliation {
+        let entry = self.get(jid).filter(|entry| !entry.pending);
+        entry.map_or(Affiliation::None, |entry| entry.affiliation)
+    }
+
     /// §9.2: an account's own affiliation, else that of its domain.
     pub fn of(&self, account: &BareJid) -> Affiliation {
-        let own = self.get(account.as_str());
-        let own = own.filter(|entry| !entry.pending && entry.affiliation != Affiliation::None);
-        own.or_else(|| self.get(account.domain()))
-            .map_or(Affiliation::None, |entry| entry.affiliation)
+        match self.own(account.as_str()) {
+            Affiliation::None => self.own(account.domain()),
+            own => own,
+        }
     }
 
     /// Who has reserved a nick of this key.
@@ -197,4 +203,16 @@ pub fn may_change(
     } else {
         Err(StanzaCondition::NotAllowed)
     }
+}
+
+/// Checks that a JID can have an affiliation. That of a domain applies to all its users.
+///
+/// # Errors
+/// `not-acceptable` for a domain as admin or owner.
+pub fn check_holder(jid: &BareJid, affiliation: Affiliation) -> Result<(), StanzaError> {
+    if jid.localpart().is_some() || affiliation <= Affiliation::Member {
+        return Ok(());
+    }
+    let text = "a domain can be a member or be banned, but cannot be an admin or owner";
+    Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text))
 }

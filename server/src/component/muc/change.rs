@@ -1,10 +1,12 @@
 //! Lasting changes of a room: how they are stored, and what they bring once they are.
 
+use std::collections::HashSet;
+
 use eider_storage::{RoomAffiliation, RoomGone, RoomSettings};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::muc::user::{self, Destroy};
+use eider_xmpp::payload::muc::user::{self, Destroy, Item};
 use eider_xmpp::payload::muc::{Affiliation, Role};
 use eider_xmpp::stanza::{Kind, Stanza};
 
@@ -12,6 +14,7 @@ use super::affiliation::Entry;
 use super::config::RoomConfig;
 use super::hats::Fitting;
 use super::occupant::{Forms, Occupant, Remark};
+use super::presence::OUTSIDE;
 use super::role;
 use super::room::{Ask, Effect, Effects, Room};
 
@@ -54,6 +57,8 @@ pub enum Lasting {
     Ranks(Ranks),
     /// A configuration, with the affiliations that its form names.
     Config(Box<RoomConfig>, Ranks),
+    /// The archive position up to which senders stay anonymous.
+    AnonymousUpTo(i64),
     /// Other hats.
     Hats(Box<Fitting>),
     /// A subject: as it is reflected, and with its delay.
@@ -72,6 +77,7 @@ impl Lasting {
     pub fn by(&self) -> Option<&Ask> {
         match self {
             Lasting::Ranks(ranks) | Lasting::Config(_, ranks) => ranks.by.as_ref(),
+            Lasting::AnonymousUpTo(_) => None,
             Lasting::Hats(fitting) => Some(&fitting.by),
             Lasting::Subject(.., by) => Some(by),
             Lasting::End { by, .. } => by.as_ref(),
@@ -95,6 +101,7 @@ impl Room {
                 self.rank(ranks, 322, out);
                 self.tell_config(&before, out);
             }
+            Lasting::AnonymousUpTo(position) => self.config.anonymous_up_to = position,
             Lasting::Hats(fitting) => {
                 let before = self.fit(*fitting, out);
                 self.tell_config(&before, out);
@@ -112,9 +119,7 @@ impl Room {
         let by = ranks.by.as_ref();
         let actor = by.and_then(|ask| self.occupants.of(ask.from.key));
         let actor = actor.map(|occupant| occupant.nick().to_owned());
-        for new in &ranks.affiliations {
-            self.affiliations.set(new);
-        }
+        let unseen = self.set_affiliations(&ranks.affiliations);
         let mut removed = Vec::new();
         let mut shown: Vec<(String, Role, Option<String>)> = Vec::new();
         self.follow_affiliations(&ranks.affiliations, non_members, &mut removed, &mut shown);
@@ -158,8 +163,54 @@ impl Room {
         for (key, was, reason) in shown {
             self.tell_changed(&key, was, reason.as_deref(), out);
         }
+        for (jid, affiliation) in unseen {
+            self.announce_affiliation(jid, affiliation, out);
+        }
         out.0.extend(ranks.then);
         self.end_if_deserted(out);
+    }
+
+    /// Applies stored affiliations. Returns the changes that no occupant's presence will show.
+    fn set_affiliations<'a>(
+        &mut self,
+        changes: &'a [RoomAffiliation],
+    ) -> Vec<(&'a str, Affiliation)> {
+        if changes.is_empty() {
+            return Vec::new();
+        }
+        let occupants = self.occupants.iter().map(|(_, occupant)| occupant);
+        let visible = occupants.filter(|occupant| self.config.broadcast.has(occupant.role));
+        let visible: HashSet<&str> = visible.map(|occupant| occupant.account.as_str()).collect();
+        let mut unseen = Vec::new();
+        for new in changes {
+            let before = self.affiliations.own(&new.jid);
+            self.affiliations.set(new);
+            let after = self.affiliations.own(&new.jid);
+            if before != after && !visible.contains(new.jid.as_str()) {
+                unseen.push((new.jid.as_str(), after));
+            }
+        }
+        unseen
+    }
+
+    /// §10.3: announces the affiliation of an absent user to the occupants who see real JIDs. Their clients decide from it
+    /// whom to encrypt for.
+    fn announce_affiliation(&self, jid: &str, affiliation: Affiliation, out: &mut Effects) {
+        let item = Item {
+            affiliation,
+            jid: Some(jid),
+            ..OUTSIDE
+        };
+        let x = user::x(Some(&item), &[], None);
+        let message = Stanza::empty(Kind::Message);
+        let message = message.rewrite().from(self.jid.clone()).append(&x).build();
+        if self.config.shows_jids {
+            return out.tell_all(message);
+        }
+        let clients = self.occupants.clients();
+        for (_, client) in clients.filter(|(occupant, _)| self.sees_jids(occupant.role)) {
+            out.send(&client.handle, message.clone());
+        }
     }
 
     /// What affiliations mean for who is inside.
@@ -275,26 +326,20 @@ impl Room {
     /// §10.2.1: what occupants have to know of a new configuration.
     fn tell_config(&self, before: &RoomConfig, out: &mut Effects) {
         let now = &self.config;
-        if !before.is_open || before == now {
+        let unlocked = RoomConfig {
+            is_open: now.is_open,
+            ..before.clone()
+        };
+        if unlocked == *now {
             return;
         }
-        let mut codes: Vec<u16> = Vec::new();
-        if before.archived != now.archived && self.bounds.archives {
-            codes.push(if now.archived { 170 } else { 171 });
+        // Also beside the specific codes: many clients reload the room's features only on 104.
+        let mut codes: Vec<u16> = vec![104];
+        if before.is_publicly_logged() != now.is_publicly_logged() && self.bounds.archives {
+            codes.push(if now.is_publicly_logged() { 170 } else { 171 });
         }
         if before.shows_jids != now.shows_jids {
             codes.push(if now.shows_jids { 172 } else { 173 });
-        }
-        let same = RoomConfig {
-            archived: now.archived,
-            shows_jids: now.shows_jids,
-            ..before.clone()
-        };
-        if same != *now {
-            codes.push(104);
-        }
-        if codes.is_empty() {
-            return;
         }
         let message = Element::new("message", ns::CLIENT)
             .with_attr("from", self.jid.as_str())

@@ -16,6 +16,8 @@ use super::slow_mode;
 const TEXT_BYTES_MAX: usize = 4096;
 /// The most owners or admins of one form.
 const JIDS_MAX: usize = 1024;
+/// See [`RoomConfig::anonymous_up_to`]. A form cannot name the position: it is also applied while the server is stopped.
+pub const UNTIL_NEXT_MESSAGE: i64 = i64::MAX;
 
 /// Some of the roles that occupants have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,7 +97,8 @@ impl Speakers {
         }
     }
 
-    fn as_str(self) -> &'static str {
+    /// The value of the form field.
+    pub fn as_str(self) -> &'static str {
         let mut all = Speakers::ALL.into_iter();
         all.find(|(_, one)| *one == self)
             .map_or("", |(name, _)| name)
@@ -122,6 +125,9 @@ pub struct RoomConfig {
     pub password: Option<String>,
     /// Whether everybody sees real JIDs, or moderators alone.
     pub shows_jids: bool,
+    /// Messages up to this archive position may have been sent while real JIDs were hidden. [`UNTIL_NEXT_MESSAGE`] until the
+    /// first message after the room became non-anonymous.
+    pub anonymous_up_to: i64,
     /// Whether participants may change the subject.
     pub open_subject: bool,
     /// Whether members may invite into a members-only room.
@@ -137,6 +143,9 @@ pub struct RoomConfig {
     pub member_list: Roles,
     /// Whether who may enter can read everything that was said.
     pub archived: bool,
+    /// Whether strangers may read the archive without joining. Only an open room has a public log: see
+    /// [`RoomConfig::is_publicly_logged`].
+    pub public_log: bool,
     /// Whether who has reserved a nick is known by that alone.
     pub reserved_nicks: bool,
     pub nick_changes: bool,
@@ -166,6 +175,7 @@ impl Default for RoomConfig {
             moderated: false,
             password: None,
             shows_jids: false,
+            anonymous_up_to: 0,
             open_subject: false,
             open_invitations: false,
             private_messages: Speakers::Anyone,
@@ -174,6 +184,7 @@ impl Default for RoomConfig {
             broadcast: Roles::default(),
             member_list: Roles::default(),
             archived: true,
+            public_log: true,
             reserved_nicks: false,
             nick_changes: true,
             registration: true,
@@ -206,9 +217,8 @@ const OWNERS: &str = "muc#roomconfig_roomowners";
 const PRIVATE: &str = "muc#roomconfig_allowpm";
 const BROADCAST: &str = "muc#roomconfig_presencebroadcast";
 const MEMBER_LIST: &str = "muc#roomconfig_getmemberlist";
-/// Names of the archive's one switch: the first two are shown, all are taken, and the one that differs from what is so counts.
-const ARCHIVE: [&str; 4] = [
-    "muc#roomconfig_enablelogging",
+/// Names of the archive's switch. The form shows the first; all are accepted, and one that differs from the current value wins.
+const ARCHIVE: [&str; 3] = [
     "muc#roomconfig_enablearchiving",
     "muc#roomconfig_mam",
     "mam",
@@ -236,7 +246,12 @@ const TEXTS: [Text; 4] = [
     ),
 ];
 
-const SWITCHES: [Switch; 10] = [
+const SWITCHES: [Switch; 11] = [
+    (
+        "muc#roomconfig_enablelogging",
+        "Public log: if the room is open, anyone may read its archive without joining",
+        |c| &mut c.public_log,
+    ),
     ("muc#roomconfig_publicroom", "Listed for everyone", |c| {
         &mut c.public
     }),
@@ -306,8 +321,18 @@ impl RoomConfig {
             config: config.into(),
             subject: subject.unwrap_or_default(),
             public: self.public && self.is_open,
-            persistent: self.persistent,
+            persistent: self.lasts(),
         }
+    }
+
+    /// Whether the room remains without occupants. A locked room never does, whatever the host's defaults are.
+    pub fn lasts(&self) -> bool {
+        self.persistent && self.is_open
+    }
+
+    /// §7.2.12: whether anyone at all can read the archive, provided that the host allows archives.
+    pub fn is_publicly_logged(&self) -> bool {
+        self.archived && self.public_log && !self.members_only && self.password.is_none()
     }
 
     /// The form, filled in.
@@ -327,12 +352,7 @@ impl RoomConfig {
         for (var, label, get) in SWITCHES {
             form = form.with(switch(var, label, *get(&mut this)));
         }
-        for (var, label) in ARCHIVE.into_iter().zip([
-            "What is said can be read later by who may enter",
-            "The same by its other name",
-        ]) {
-            form = form.with(switch(var, label, self.archived));
-        }
+        form = form.with(switch(ARCHIVE[0], "Archive messages", self.archived));
         let is_protected = self.password.is_some();
         form.with(switch(PASSWORD_PROTECTED, "Needs a password", is_protected))
             .with(
@@ -407,18 +427,37 @@ impl RoomConfig {
                 return Err(refuse(format!("{var} cannot have this value")));
             }
         }
-        let protects = form.boolean(PASSWORD_PROTECTED);
-        if let Some(secret) = form.value(SECRET) {
-            new.config.password = Some(secret.to_owned()).filter(|secret| !secret.is_empty());
+        if new.config.shows_jids && !self.shows_jids {
+            new.config.anonymous_up_to = UNTIL_NEXT_MESSAGE;
         }
-        match protects {
-            Some(true) if new.config.password.is_none() => Err(refuse("the password is missing")),
-            Some(false) => {
-                new.config.password = None;
-                Ok(new)
+        new.config.password = self.submitted_password(form)?;
+        Ok(new)
+    }
+
+    /// The password after a form. Clients send back the whole form, so of the switch and the text, the one that changed wins.
+    fn submitted_password(&self, form: &Form) -> Result<Option<String>, StanzaError> {
+        let current = self.password.as_deref();
+        let secret = form
+            .value(SECRET)
+            .or(current)
+            .filter(|secret| !secret.is_empty());
+        let password = match form.boolean(PASSWORD_PROTECTED) {
+            Some(true) if secret.is_none() => return Err(refuse("the password is missing")),
+            Some(false) if secret.is_none() || secret == current => None,
+            Some(false) if current.is_some() => {
+                return Err(refuse(
+                    "the form sets a new password and also switches the password off",
+                ));
             }
-            _ => Ok(new),
-        }
+            None if form
+                .field(SECRET)
+                .is_some_and(|field| field.values.is_empty()) =>
+            {
+                None
+            }
+            _ => secret,
+        };
+        Ok(password.map(str::to_owned))
     }
 
     /// Takes one field; false where its value is none that it can have.
@@ -446,7 +485,12 @@ impl RoomConfig {
             return Ok(on.is_some());
         }
         match var {
-            WHOIS => config.shows_jids = value == Some("anyone"),
+            PASSWORD_PROTECTED => return Ok(value.is_none() || boolean(field).is_some()),
+            WHOIS => match value {
+                Some("anyone") => config.shows_jids = true,
+                Some("moderators") => config.shows_jids = false,
+                _ => return Ok(false),
+            },
             PRIVATE => {
                 let mut all = Speakers::ALL.into_iter();
                 let Some((_, found)) = all.find(|(name, _)| Some(*name) == value) else {

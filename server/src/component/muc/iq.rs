@@ -103,18 +103,20 @@ impl Room {
         })
     }
 
-    /// Who may enter may read, also before; nobody else.
+    /// Anyone who may join may read the archive. Without a public log, a stranger has to join first.
     fn read(&self, ask: &Ask, out: &mut Effects) -> Result<(), StanzaError> {
         if !self.is_archived() {
             return Err(refuse(StanzaCondition::ServiceUnavailable));
         }
         let admitted = self.admits(ask, None);
         let affiliation = admitted.map_err(|_| refuse(StanzaCondition::Forbidden))?;
-        let sees_jids = match self.occupants.of(ask.from.key) {
-            Some(occupant) => self.sees_jids(occupant.role),
-            None => self.config.shows_jids || affiliation >= Affiliation::Admin,
-        };
-        out.0.push(Effect::Archive(ask.clone(), sees_jids));
+        let is_inside = self.occupants.key_of(ask.from.key).is_some();
+        if !self.config.public_log && !is_inside && affiliation == Affiliation::None {
+            let text = "this room has no public log; join it to read its archive";
+            return Err(refuse(StanzaCondition::Forbidden).text(text));
+        }
+        out.0
+            .push(Effect::Archive(ask.clone(), self.visible_senders(ask)));
         Ok(())
     }
 
@@ -312,8 +314,20 @@ impl Room {
                 form = form.with(field(var, value.clone()));
             }
         }
-        let open = if config.open_subject { "1" } else { "0" };
-        let subject = Field::new("muc#roominfo_subjectmod", FieldKind::Boolean);
-        form.with(subject.value(open))
+        // Clients read these settings here, because only owners get the configuration form.
+        for (var, is_on) in [
+            ("muc#roominfo_subjectmod", config.open_subject),
+            ("muc#roomconfig_changesubject", config.open_subject),
+            (
+                "muc#roomconfig_allowinvites",
+                config.open_invitations || !config.members_only,
+            ),
+        ] {
+            let value = if is_on { "1" } else { "0" };
+            form = form.with(Field::new(var, FieldKind::Boolean).value(value));
+        }
+        let private = Field::new("muc#roomconfig_allowpm", FieldKind::ListSingle);
+        form.with(private.value(config.private_messages.as_str()))
+            .with(field("muc#roomconfig_roomname", config.name.clone()))
     }
 }

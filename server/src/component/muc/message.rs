@@ -119,7 +119,13 @@ impl Room {
             return Ok(());
         }
         self.check_pace(ask, now)?;
+        if said.has("body", ns::CLIENT) {
+            self.pace.note_message(&ask.from.bare);
+        }
         let is_kept = self.may_keep() && hints::is_kept(&said);
+        if is_kept {
+            self.end_anonymous_period(out);
+        }
         let real = ask.from.full.clone();
         out.0.push(Effect::Commit(said, real, is_kept));
         Ok(())

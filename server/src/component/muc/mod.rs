@@ -4,6 +4,7 @@
 mod admin;
 mod affiliation;
 mod again;
+mod anonymity;
 mod avatar;
 mod away;
 mod ban_lists;
@@ -11,6 +12,7 @@ mod catching_up;
 mod change;
 mod closing;
 mod config;
+mod creating;
 mod deserted;
 mod granted;
 mod hats;
@@ -32,6 +34,7 @@ mod pace;
 mod presence;
 mod reach;
 mod requests;
+mod reservation;
 mod returning;
 mod role;
 mod room;
@@ -46,9 +49,10 @@ mod visitors;
 
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 
+pub use creating::settings_of_command;
 pub use here::is_farewell;
 pub use orders::change_stored;
-pub use service::{Rooms, RoomsParts, name_of, settings_of_command};
+pub use service::{Rooms, RoomsParts, name_of};
 
 fn refuse(condition: StanzaCondition) -> StanzaError {
     StanzaError::new(condition)

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use eider_storage::{ArchiveFilter, Direction, PageRequest, RoomFound, RoomGone, RoomOccupant};
+use eider_storage::{
+    ArchiveFilter, Direction, PageRequest, RoomFound, RoomGone, RoomOccupant, Storage,
+};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{FullJid, Jid};
 use eider_xmpp::ns;
@@ -12,11 +14,13 @@ use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 use futures_util::stream::{self, StreamExt};
 
 use super::closing::Inside;
-use super::config::RoomConfig;
+use super::creating::{initial_config, may_create};
 use super::hearing::{Heard, Hearing};
 use super::here;
+use super::history;
 use super::nick;
 use super::presence::not_inside;
+use super::reservation;
 use super::room::{Ask, Effect, Effects, Event, Room};
 use super::task::{Known, Task};
 use crate::clock;
@@ -29,6 +33,41 @@ use crate::sessions::guests::absent;
 const READ_AT_ONCE: usize = 16;
 /// Bytes of old messages read for who enters.
 const HISTORY_BYTES: u64 = 1 << 20;
+/// Further rows read at once if the newest do not fill the history.
+const HISTORY_PAGE_ROWS: u32 = 200;
+
+/// Fills a room's history from the end of its archive.
+async fn read_history(storage: &dyn Storage, room: &mut Room) -> Result<(), eider_storage::Error> {
+    let mut missing = room.history_max();
+    let mut page = PageRequest {
+        direction: Direction::Backward,
+        anchor: None,
+        limit: u32::try_from(missing).unwrap_or(u32::MAX),
+        bytes_max: HISTORY_BYTES,
+        count_max: 0,
+    };
+    let (all, mut pages) = (ArchiveFilter::default(), Vec::new());
+    while missing > 0 && page.bytes_max > 0 {
+        let found = storage.archive_query(room.id(), &all, &page).await?;
+        for row in &found.rows {
+            let stanza = Stanza::parse_stored(row.bytes.clone());
+            let belongs = stanza.is_ok_and(|stanza| history::belongs(&stanza));
+            missing = missing.saturating_sub(usize::from(belongs));
+            page.bytes_max = page.bytes_max.saturating_sub(row.bytes.len() as u64);
+        }
+        (page.anchor, page.limit) = (found.rows.first().map(|row| row.pos), HISTORY_PAGE_ROWS);
+        pages.push(found.rows);
+        if found.complete || page.anchor.is_none() {
+            break;
+        }
+    }
+    pages
+        .iter()
+        .rev()
+        .flatten()
+        .for_each(|row| room.remember(row));
+    Ok(())
+}
 
 impl Task {
     /// Loads the room with who was inside; what people have to know then. `leaver`: a session whose end the room is about to
@@ -53,18 +92,7 @@ impl Task {
         let bounds = self.shared.bounds(service);
         let (jid, ids) = (self.jid.clone(), self.shared.ids.clone());
         let mut room = Room::new(jid, &record, &affiliations, last, bounds, ids);
-        let page = PageRequest {
-            direction: Direction::Backward,
-            anchor: None,
-            limit: u32::try_from(room.history_max()).unwrap_or(u32::MAX),
-            bytes_max: HISTORY_BYTES,
-            count_max: 0,
-        };
-        if page.limit > 0 {
-            let all = ArchiveFilter::default();
-            let said = storage.archive_query(record.id, &all, &page).await?;
-            said.rows.iter().for_each(|row| room.remember(row));
-        }
+        read_history(&*storage, &mut room).await?;
         if !occupants.is_empty() {
             occupants.append(&mut self.survivors());
             // Whatever becomes of this write, they are not forgotten.
@@ -230,7 +258,8 @@ impl Task {
             return out;
         };
         if ask.stanza.kind() != Kind::Presence {
-            out.refuse(&ask, &self.missing());
+            let missing = || StanzaError::new(StanzaCondition::ItemNotFound);
+            out.refuse(&ask, &self.reserved(&ask).unwrap_or_else(missing));
             return out;
         }
         if ask.stanza.presence_type() != Ok(PresenceType::Available) {
@@ -249,21 +278,24 @@ impl Task {
         }
     }
 
-    /// No room, or one that was destroyed: with where people go instead.
-    fn missing(&self) -> StanzaError {
+    /// The error for a requester who may not use the name of a destroyed room, with the room that replaces it.
+    fn reserved(&self, ask: &Ask) -> Option<StanzaError> {
         let Known::Nothing(Some(gone)) = &self.known else {
-            return StanzaError::new(StanzaCondition::ItemNotFound);
+            return None;
         };
+        if reservation::is_held_for(&self.shared.ids, &self.jid, &ask.from.bare, gone) {
+            return None;
+        }
         let mut error = StanzaError::new(StanzaCondition::Gone);
         error.address = gone.address.as_ref().map(|jid| format!("xmpp:{jid}?join"));
         error.text = gone.reason.clone();
-        error.by(self.jid.to_jid())
+        Some(error.by(self.jid.to_jid()))
     }
 
     /// §10.1: makes the room, which is locked until its owner has configured it.
     async fn create(&mut self, ask: &Ask) -> Result<(), StanzaError> {
-        if let Known::Nothing(Some(_)) = &self.known {
-            return Err(self.missing());
+        if let Some(error) = self.reserved(ask) {
+            return Err(error);
         }
         let nick = ask.stanza.to().and_then(Jid::resource);
         let text = match (self.jid.localpart(), nick.and_then(nick::key)) {
@@ -274,22 +306,21 @@ impl Task {
         if !text.is_empty() {
             return Err(StanzaError::new(StanzaCondition::JidMalformed).text(text));
         }
-        if ask.from.account.is_none() {
-            let text = "only accounts make rooms";
+        let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
+        if !self
+            .shared
+            .with_host(service, |host| may_create(host, &ask.from))
+        {
+            let text = "this room does not exist, and you may not create rooms here (option rooms.creators)";
             return Err(StanzaError::new(StanzaCondition::NotAllowed).text(text));
         }
-        let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
         let bounds = self.shared.bounds(service);
         let now = clock::timestamp();
         let pace = &self.shared.pace;
         pace.lock().count(&ask.from.bare, 1, bounds.changes, now)?;
-        let (rooms_max, archived) = self
-            .shared
-            .with_host(service, |host| (host.rooms.per_account, host.archives()));
-        let config = RoomConfig {
-            archived,
-            ..RoomConfig::default()
-        };
+        let (rooms_max, config) = self.shared.with_host(service, |host| {
+            (host.rooms.per_account, initial_config(host))
+        });
         let (owner, settings) = (ask.from.bare.as_str(), config.stored(None));
         let storage = self.shared.storage.clone();
         let made = storage.room_create(service, name, &settings, owner, rooms_max, now);

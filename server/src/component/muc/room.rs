@@ -35,6 +35,7 @@ use crate::account::presence::RoomOrder;
 use crate::account::stanza_ids::StanzaIds;
 use crate::ban_lists::Hashes;
 use crate::sessions::SessionHandle;
+use crate::xep::archive::Senders;
 
 /// A stanza of a client for the room or one of its occupants, both addresses in it.
 #[derive(Clone)]
@@ -113,8 +114,8 @@ pub enum Effect {
     Post(Box<Letter>),
     /// An occupant's account answers the request instead of its client.
     Account(Ask, BareJid, Jid),
-    /// The archive answers; with real JIDs or without.
-    Archive(Ask, bool),
+    /// Answers from the archive, with the real JIDs that the requester may see.
+    Archive(Ask, Senders),
     /// Answers with the room's card.
     Card(Ask),
     /// Takes a message back.
@@ -230,7 +231,7 @@ pub struct Room {
     pub(super) whispered: Whispered,
     /// When the forms of presences were forgotten.
     rested_at: Timestamp,
-    pace: Pace,
+    pub(super) pace: Pace,
     pub(super) bounds: Bounds,
     pub(super) ids: Arc<Ids>,
 }
@@ -309,12 +310,7 @@ impl Room {
                     password: None,
                     reason: gone.reason.clone(),
                 };
-                let end = Lasting::End {
-                    destroy: Some(destroy),
-                    by: None,
-                };
-                let change = Change::Destroy(Some(gone));
-                out.0.push(Effect::Store(change, Box::new(end)));
+                self.destroy(None, Some(gone), destroy, &mut out);
             }
             Event::SwitchedOff => self.switched_off(&mut out),
             Event::Tick => self.tick(now, &mut out),
@@ -326,6 +322,7 @@ impl Room {
             self.rested_at = now;
             self.granted.forget_if_over(now);
             self.occupants.rest();
+            self.pace.forget_messages();
             self.notes.mark();
         }
         out
@@ -450,7 +447,7 @@ impl Room {
     /// §10.1.3, §7.14: who has made a room and gone without configuring it has made none, and a temporary one goes with its
     /// last occupant.
     pub(super) fn end_if_deserted(&mut self, out: &mut Effects) {
-        if self.occupants.is_empty() && !self.config.persistent && !self.is_over {
+        if self.occupants.is_empty() && !self.config.lasts() && !self.is_over {
             let end = Box::new(Lasting::End {
                 destroy: None,
                 by: None,
