@@ -115,6 +115,18 @@ async fn a_proxy_tells_whose_request_it_is() -> Result<()> {
         status("Forwarded: for=198.51.100.7, for=127.0.0.3").await?,
         "403"
     );
+    let forged = "X-Forwarded-For: 198.51.100.7\r\nForwarded: for=192.0.2.7";
+    assert_eq!(status(forged).await?, "403");
+    let warns = || -> Result<bool> {
+        let findings = server.told(&["check", "--no-dns"])?;
+        Ok(findings.iter().any(|one| one["id"] == "proxy-header-unset"))
+    };
+    assert!(warns()?);
+    let named = "tls = 'none'\nhttp_proxy_header = 'Forwarded'";
+    server.change_config(&listener("'127.0.0.0/8'").replace("tls = 'none'", named))?;
+    server.command(&["reload".to_owned()], "").await?;
+    assert_eq!(status(forged).await?, "200");
+    assert!(!warns()?);
     server.change_config(&listener(""))?;
     server.command(&["reload".to_owned()], "").await?;
     assert_eq!(

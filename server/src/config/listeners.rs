@@ -108,9 +108,12 @@ listener! {
     pub struct WebListener on "*" 5443, 2_000 a second {
         /// Whether it speaks TLS.
         pub tls: WebTls = WebTls::Direct,
-        /// Networks of HTTP proxies, whose `Forwarded` or `X-Forwarded-For` header tells the client's address. Without TLS
+        /// Networks of HTTP proxies that are trusted to report the client's address, see `http_proxy_header`. Without TLS
         /// nobody else is served.
         pub http_proxy_networks: Vec<IpNet> = Vec::new(),
+        /// The header in which those proxies report the client's address. The other header is ignored, because proxies pass on
+        /// whatever a client puts there. Unset: `X-Forwarded-For`, or `Forwarded` if a request has none; `eider check` then warns.
+        pub http_proxy_header: Option<ProxyHeader> = None,
     }
 }
 
@@ -252,6 +255,16 @@ choice! {
         Starttls = "starttls",
         /// TLS from the first byte (XEP-0368).
         Direct = "direct",
+    }
+}
+
+choice! {
+    /// The header in which an HTTP proxy reports the client's address.
+    pub enum ProxyHeader {
+        /// With `X-Forwarded-Proto` for the scheme. Caddy, Traefik and most load balancers set it by default.
+        XForwardedFor = "X-Forwarded-For",
+        /// RFC 7239.
+        Forwarded = "Forwarded",
     }
 }
 

@@ -63,7 +63,7 @@ pub use layers::secret_keys;
 pub use limits::Limits;
 pub use listeners::{
     Accepting, C2sListener, ComponentListener, HealthListener, HttpListener, Listener, Listeners,
-    PlainListener, S2sListener, TlsMode, WebListener, WebTls,
+    PlainListener, ProxyHeader, S2sListener, TlsMode, WebListener, WebTls,
 };
 pub use load::{Error, Problem, Sources};
 pub use logging::{Level, LogFormat, Logging};

@@ -35,6 +35,7 @@ const AT_START: &[&str] = &[
 const OF_OPEN_LISTENERS: &[&str] = &[
     "proxy_networks",
     "http_proxy_networks",
+    "http_proxy_header",
     "max_connections",
     "max_connections_per_address",
     "connections_per_second",

@@ -162,7 +162,8 @@ impl Http {
         }
         let listener = config.listeners.web.get(self.place);
         let proxies = listener.map_or(&[][..], |listener| &listener.http_proxy_networks);
-        let (address, in_the_clear) = forwarded::client(headers, self.peer, proxies);
+        let trusted = listener.and_then(|listener| listener.http_proxy_header);
+        let (address, in_the_clear) = forwarded::client(headers, trusted, self.peer, proxies);
         match self.parts.policy.may_connect(address.ip()) {
             true => Ok(Client {
                 address,

@@ -6,6 +6,7 @@ use axum::http::{HeaderMap, header};
 use ipnet::IpNet;
 
 use crate::access::within;
+use crate::config::ProxyHeader;
 
 const X_FORWARDED_FOR: &str = "x-forwarded-for";
 const X_FORWARDED_PROTO: &str = "x-forwarded-proto";
@@ -22,9 +23,14 @@ pub struct Hop {
 /// Whose request it is that `proxy` passes on. Each proxy adds at the right who connected to it, so that all is true from
 /// there up to the first address that is none of our proxies'; what stands before it anybody may have made up. Where a proxy
 /// does not tell, its client counts as the proxy.
-pub fn client(headers: &HeaderMap, proxy: SocketAddr, networks: &[IpNet]) -> (SocketAddr, bool) {
+pub fn client(
+    headers: &HeaderMap,
+    trusted: Option<ProxyHeader>,
+    proxy: SocketAddr,
+    networks: &[IpNet],
+) -> (SocketAddr, bool) {
     let (mut address, mut in_the_clear) = (proxy, false);
-    for hop in hops(headers).into_iter().rev() {
+    for hop in hops(headers, trusted) {
         let Some(client) = hop.client.filter(|_| within(networks, address.ip())) else {
             break;
         };
@@ -33,16 +39,20 @@ pub fn client(headers: &HeaderMap, proxy: SocketAddr, networks: &[IpNet]) -> (So
     (address, in_the_clear)
 }
 
-/// What all proxies say, the nearest last. `Forwarded` is the standard; who sends that as well means the same.
-pub fn hops(headers: &HeaderMap) -> Vec<Hop> {
-    let standard = values(headers, header::FORWARDED.as_str());
-    if !standard.is_empty() {
-        return standard.iter().map(|element| hop(element)).collect();
+/// The hops in the trusted header, nearest proxy first.
+fn hops(headers: &HeaderMap, trusted: Option<ProxyHeader>) -> Vec<Hop> {
+    let is_standard = match trusted {
+        Some(trusted) => trusted == ProxyHeader::Forwarded,
+        None => !headers.contains_key(X_FORWARDED_FOR),
+    };
+    if is_standard {
+        let elements = values(headers, header::FORWARDED.as_str());
+        return elements.iter().map(|element| hop(element)).collect();
     }
-    // One word for all of them.
+    // One scheme applies to all hops.
     let schemes = values(headers, X_FORWARDED_PROTO);
     let in_the_clear = schemes
-        .last()
+        .first()
         .is_some_and(|scheme| scheme.eq_ignore_ascii_case("http"));
     let clients = values(headers, X_FORWARDED_FOR);
     let clients = clients.iter().map(|client| Hop {
@@ -52,23 +62,29 @@ pub fn hops(headers: &HeaderMap) -> Vec<Hop> {
     clients.collect()
 }
 
-/// The elements of a header that is a list, over all its lines.
+/// The elements of a list header over all its lines, last element first.
 fn values(headers: &HeaderMap, name: &str) -> Vec<String> {
-    let lines = headers.get_all(name).iter();
+    let lines = headers.get_all(name).iter().rev();
     let lines = lines.map(|line| String::from_utf8_lossy(line.as_bytes()));
-    lines.flat_map(|line| parts(&line, ',')).collect()
+    lines
+        .flat_map(|line| split_from_right(&line, b','))
+        .collect()
 }
 
-/// Splits where a separator stands outside quotes.
-fn parts(text: &str, separator: char) -> Vec<String> {
-    let (mut quoted, mut escaped) = (false, false);
-    let split = text.split(|c| {
-        let splits = c == separator && !quoted;
-        quoted ^= c == '"' && !escaped;
-        escaped = c == '\\' && quoted && !escaped;
-        splits
-    });
-    split.map(|part| part.trim().to_owned()).collect()
+/// Splits at separators outside quotes, last part first. Proxies append to the client's text, so reading from the left would let
+/// a client's unclosed quote swallow what they added.
+fn split_from_right(text: &str, separator: u8) -> Vec<String> {
+    let (mut parts, mut end, mut quoted) = (Vec::new(), text.len(), false);
+    for (at, byte) in text.bytes().enumerate().rev() {
+        if byte == b'"' {
+            quoted = !quoted || text[..at].ends_with('\\');
+        } else if byte == separator && !quoted {
+            parts.push(text[at + 1..end].trim().to_owned());
+            end = at;
+        }
+    }
+    parts.push(text[..end].trim().to_owned());
+    parts
 }
 
 /// `for=192.0.2.7;proto=https;by=…`
@@ -77,7 +93,7 @@ fn hop(element: &str) -> Hop {
         client: None,
         in_the_clear: false,
     };
-    for pair in parts(element, ';') {
+    for pair in split_from_right(element, b';') {
         let Some((name, value)) = pair.split_once('=') else {
             continue;
         };
@@ -106,13 +122,20 @@ mod tests {
     const PROXY: &str = "10.0.0.1:4000";
 
     fn asks(lines: &[(&'static str, &str)]) -> (String, bool) {
+        asks_trusting(None, lines)
+    }
+
+    fn asks_trusting(
+        trusted: Option<ProxyHeader>,
+        lines: &[(&'static str, &str)],
+    ) -> (String, bool) {
         let mut headers = HeaderMap::new();
         for (name, value) in lines {
             headers.append(*name, value.parse().expect("a header"));
         }
         let networks = ["10.0.0.0/8".parse().expect("a network")];
         let proxy = PROXY.parse().expect("an address");
-        let (client, in_the_clear) = client(&headers, proxy, &networks);
+        let (client, in_the_clear) = client(&headers, trusted, proxy, &networks);
         (client.to_string(), in_the_clear)
     }
 
@@ -128,6 +151,7 @@ mod tests {
             ("::ffff:192.0.2.7", "192.0.2.7:0"),
             ("192.0.2.7, unknown", PROXY),
             ("192.0.2.7, ", PROXY),
+            ("198.51.100.1, \", 192.0.2.7", "192.0.2.7:0"),
             ("10.0.0.3", "10.0.0.3:0"),
         ] {
             assert_eq!(asks(&[(X_FORWARDED_FOR, value)]).0, client, "{value}");
@@ -156,12 +180,34 @@ mod tests {
                 "192.0.2.7:0",
                 false,
             ),
+            ("for=1.1.1.1;x=\", for=192.0.2.7", "192.0.2.7:0", false),
+            (
+                r#"for=192.0.2.7;host="a\",for=1.1.1.1;b=\\""#,
+                "192.0.2.7:0",
+                false,
+            ),
             ("for=_hidden;proto=http", PROXY, false),
             ("by=192.0.2.7", PROXY, false),
         ] {
             let lines = [("forwarded", value), (X_FORWARDED_FOR, "9.9.9.9")];
-            assert_eq!(asks(&lines), (client.to_owned(), in_the_clear), "{value}");
+            let found = asks_trusting(Some(ProxyHeader::Forwarded), &lines);
+            assert_eq!(found, (client.to_owned(), in_the_clear), "{value}");
         }
+    }
+
+    #[test]
+    fn only_one_header_is_trusted() {
+        let (old, new) = (
+            (X_FORWARDED_FOR, "192.0.2.7"),
+            ("forwarded", "for=192.0.2.8"),
+        );
+        assert_eq!(asks(&[old, new]).0, "192.0.2.7:0");
+        assert_eq!(asks(&[new]).0, "192.0.2.8:0");
+        assert_eq!(
+            asks_trusting(Some(ProxyHeader::XForwardedFor), &[new]).0,
+            PROXY
+        );
+        assert_eq!(asks_trusting(Some(ProxyHeader::Forwarded), &[old]).0, PROXY);
     }
 
     #[test]

@@ -302,9 +302,9 @@ pub(super) fn forwarded(input: &[u8]) {
     }
     let networks = ["10.0.0.0/8".parse().expect("a network")];
     let proxy = "10.0.0.1:1".parse().expect("an address");
-    forwarded::client(&headers, proxy, &networks);
-    headers.remove("forwarded");
-    forwarded::client(&headers, proxy, &networks);
+    forwarded::client(&headers, None, proxy, &networks);
+    headers.remove("x-forwarded-for");
+    forwarded::client(&headers, None, proxy, &networks);
 }
 
 fn config(input: &[u8]) {

@@ -79,6 +79,16 @@ const OPEN_REGISTRATION: Kind = Kind {
     remedy: "add [[access.rules]] with actions = [\"register\"], or set registration = false; then: eider reload",
 };
 
+const PROXY_HEADER_UNSET: Kind = Kind {
+    id: "proxy-header-unset",
+    severity: Severity::Warning,
+    symptom: Symptom::Authentication,
+    what: "the web listener on port {port} trusts HTTP proxies, but http_proxy_header is not set",
+    effect: "can choose their own address, and escape bans and login limits, unless the proxy sets X-Forwarded-For",
+    remedy: "set http_proxy_header = \"X-Forwarded-For\" under [[listeners.web]] (or \"Forwarded\", if the proxy sets that one), \
+             then: eider reload",
+};
+
 /// Every kind of this area.
 pub const KINDS: &[&Kind] = &[
     &INVALID,
@@ -89,6 +99,7 @@ pub const KINDS: &[&Kind] = &[
     &NO_ADMINISTRATOR,
     &NEW_MECHANISMS_ONLY,
     &OPEN_REGISTRATION,
+    &PROXY_HEADER_UNSET,
 ];
 
 /// A configuration that cannot be used.
@@ -118,6 +129,11 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
             .any(|r| r.actions.contains(&crate::config::Action::Register));
         if host.registration && !limited {
             findings.push(OPEN_REGISTRATION.found(&[("host", &host.name)]));
+        }
+    }
+    for listener in &config.listeners.web {
+        if !listener.http_proxy_networks.is_empty() && listener.http_proxy_header.is_none() {
+            findings.push(PROXY_HEADER_UNSET.found(&[("port", &listener.port)]));
         }
     }
     let login = &config.login;
