@@ -76,10 +76,28 @@ enum Command {
     },
 }
 
+impl Command {
+    /// Whether it works with the configuration of a server that was set up before.
+    fn is_about_a_server(&self) -> bool {
+        match self {
+            Command::Serve | Command::Dev(_) => false,
+            Command::Config(command) => matches!(command, cli::config::Config::Check),
+            _ => true,
+        }
+    }
+}
+
 fn main() -> ExitCode {
-    let Cli { global, command } = Cli::parse();
+    let Cli {
+        mut global,
+        command,
+    } = Cli::parse();
     lifecycle::keep_files_private();
-    let result = match command.unwrap_or(Command::Serve) {
+    let command = command.unwrap_or(Command::Serve);
+    if command.is_about_a_server() {
+        global.find_config_file();
+    }
+    let result = match command {
         Command::Serve => cli::serve::run(&global),
         Command::Config(command) => cli::config::run(&global, &command),
         command => asking(&global, command),

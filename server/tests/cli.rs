@@ -474,3 +474,61 @@ fn a_data_directory_belongs_to_one_process() {
     drop(server);
     place.json(&["user", "list"], "");
 }
+
+#[test]
+fn a_database_is_never_created_to_be_read_and_never_silently() {
+    let place = Place::new("missing");
+    let file = |name: &str| place.folder.join(name).to_string_lossy().into_owned();
+    let (backup, target) = (file("backup"), file("target.toml"));
+    std::fs::write(&target, "data_directory = 'other'").unwrap();
+    for command in [
+        &["backup", &backup][..],
+        &["user", "list"],
+        &["user", "remove", "anna@localhost"],
+        &["room", "list"],
+        &["storage", "copy", "--to", &target],
+    ] {
+        let (code, said) = place.failure(command, "");
+        assert_eq!(code, 3, "{command:?}: {said}");
+        assert!(said.contains(&file("data/eider.sqlite")), "{said}");
+    }
+    assert_eq!(std::fs::read_dir(&place.folder).unwrap().count(), 2);
+
+    let dsn = "storage.dsn=postgres://db.invalid/eider";
+    let (code, said) = place.failure(&["user", "add", "anna@localhost", "--set", dsn], "pencil\n");
+    assert_eq!(code, 0);
+    assert!(said.contains("creating a new database"), "{said}");
+    assert!(said.contains("storage.dsn has no effect"), "{said}");
+    let again = place.failure(&["user", "add", "bert@localhost"], "pencil\n");
+    assert_eq!(again, (0, String::new()));
+}
+
+#[test]
+fn commands_find_the_file_in_their_directory() {
+    let place = Place::new("found");
+    place.json(&["user", "add", "anna@localhost"], "pencil\n");
+    let list = |more: &[&str]| {
+        let mut command = environment::isolated(env!("CARGO_BIN_EXE_eider"));
+        command.current_dir(&place.folder).args(["user", "list"]);
+        let output = command.args(more).output().unwrap();
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    assert!(list(&[]).contains("anna@localhost"));
+    let named = list(&["--data-directory", "other"]);
+    assert!(named.contains("other/eider.sqlite"), "{named}");
+    std::fs::create_dir(place.folder.join("eider-data")).unwrap();
+    let both = list(&[]);
+    assert!(both.contains("ignoring ./eider.toml"), "{both}");
+}
+
+#[test]
+fn a_list_says_when_it_is_cut_short() {
+    let place = Place::new("limit");
+    for account in ["anna@localhost", "bert@localhost"] {
+        place.json(&["user", "add", account], "pencil\n");
+    }
+    assert_eq!(place.json(&["user", "list", "--limit", "1"], "").len(), 1);
+    let warning = |limit| place.failure(&["user", "list", "--limit", limit], "").1;
+    assert!(warning("1").contains("raise --limit"));
+    assert_eq!(warning("2"), "");
+}

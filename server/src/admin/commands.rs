@@ -211,10 +211,10 @@ impl Commands {
             | Request::UserRemove { .. }
             | Request::UserShow { .. }
             | Request::UserList { .. }
-            | Request::UserEnable { .. } => self.user(request).await,
+            | Request::UserEnable { .. } => self.user(request, replies).await,
             Request::SessionList { account } => {
-                let live = self.live()?;
-                json(sessions::list(&live.accounts.sessions, account.as_deref()).await)
+                let all = &self.live()?.accounts.sessions;
+                json(sessions::list(all, account.as_deref(), replies).await)
             }
             Request::SessionKick { jid } => self.kick(&jid).await,
             Request::Room(wanted) => self.room(wanted).await,
@@ -313,7 +313,7 @@ impl Commands {
         })
     }
 
-    async fn user(&self, request: Request) -> Result<Value, Failure> {
+    async fn user(&self, request: Request, replies: &Replies) -> Result<Value, Failure> {
         let config = self.config.get();
         let storage = &*self.storage;
         match request {
@@ -340,8 +340,8 @@ impl Commands {
                 let account = accounts::named(&account, &config)?;
                 let mut info = accounts::show(storage, &account).await?;
                 if let Some(live) = &self.live {
-                    info.sessions =
-                        sessions::list(&live.accounts.sessions, Some(&account.jid())).await;
+                    let all = &live.accounts.sessions;
+                    info.sessions = sessions::list(all, Some(&account.jid()), replies).await;
                 }
                 json(info)
             }

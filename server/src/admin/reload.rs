@@ -88,6 +88,9 @@ impl Reloader {
                 return Err(e);
             }
         };
+        for ignored in new.ignored() {
+            tracing::warn!("{ignored}");
+        }
         let new = with_components(new, &self.added.lock());
         let running = self.current();
         let changes = Changes::between(&running, &new);

@@ -3,19 +3,35 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::UNIX_EPOCH;
 
+use super::commands::Replies;
+use super::protocol::Reply;
 use crate::clock;
 use crate::peers::parcel;
 pub use crate::peers::payload::SessionInfo;
 use crate::sessions::{SessionHandle, Sessions};
 
+/// Labels the [`Reply::Progress`] that counts members missing from a list. Older versions would reject a new kind of reply.
+pub const SILENT_MEMBERS: &str = "cluster members that did not answer";
+
 /// All sessions, or those of one account (bare JID), ordered by JID: of all homes that answer.
-pub async fn list(sessions: &Sessions, account: Option<&str>) -> Vec<SessionInfo> {
+pub async fn list(
+    sessions: &Sessions,
+    account: Option<&str>,
+    replies: &Replies,
+) -> Vec<SessionInfo> {
     let mut infos = here(sessions, account);
     let asked = parcel::Sessions {
         account: account.map(str::to_owned),
     };
+    let mut silent = 0;
     for reply in sessions.peers.ask_all(&asked).await {
+        silent += u64::from(reply.is_none());
         infos.extend(reply.unwrap_or_default());
+    }
+    if silent > 0 {
+        let what = SILENT_MEMBERS.to_owned();
+        // The command may have been interrupted.
+        let _ = replies.send(Reply::Progress { what, done: silent }).await;
     }
     infos.sort_by(|a, b| a.jid.cmp(&b.jid));
     infos

@@ -11,11 +11,13 @@ use serde_json::Value;
 use tokio::sync::mpsc;
 
 use super::Global;
-use super::output::Progress;
+use super::locate::{announce_if_new, require_database};
+use super::output::{self, Progress};
 use crate::admin::commands::{Commands, ConfigSource, not_running};
 use crate::admin::protocol::{Failure, FailureKind, Reply, Request};
 use crate::admin::pubsub::PubsubRequest;
 use crate::admin::rooms::RoomRequest;
+use crate::admin::sessions::SILENT_MEMBERS;
 use crate::admin::socket::Asking;
 use crate::lifecycle::DataDirectory;
 use crate::server::recovery;
@@ -26,10 +28,14 @@ use crate::server::recovery;
 /// Why it was not done.
 pub async fn ask<T: DeserializeOwned>(global: &Global, request: Request) -> Result<T, Failure> {
     let mut progress = Progress::new(global);
-    let result = ask_with(global, request, |reply| {
-        if let Reply::Progress { what, done } = reply {
-            progress.show(&what, done);
+    let result = ask_with(global, request, |reply| match reply {
+        Reply::Progress { what, done } if what == SILENT_MEMBERS => {
+            output::warn(format_args!(
+                "the list of sessions is incomplete; {what}: {done}"
+            ));
         }
+        Reply::Progress { what, done } => progress.show(&what, done),
+        _ => {}
     });
     let value = result.await;
     progress.end();
@@ -119,6 +125,10 @@ async fn offline(
         return Err(not_running());
     }
     let config = global.load()?;
+    match request {
+        Request::UserAdd { .. } => announce_if_new(&config).await?,
+        _ => require_database(&config).await?,
+    }
     let _directory = own_data_directory(&config.data_directory).await?;
     if writes_accounts(&request) {
         recovery::alone(&config).await?;

@@ -7,6 +7,7 @@ use clap::Args;
 use parking_lot::Mutex;
 
 use super::ask::{ask, own_data_directory};
+use super::locate::announce_if_new;
 use super::output::Progress;
 use super::{Global, output};
 use crate::admin::commands::{new_file, running};
@@ -62,6 +63,7 @@ pub async fn restore(global: &Global, restore: Restore) -> Result<(), Failure> {
     }
     let config = global.load()?;
     stopped(&config, "a restore").await?;
+    announce_if_new(&config).await?;
     let _directory = own_data_directory(&config.data_directory).await?;
     let progress = Mutex::new(Progress::new(global));
     let show = |table: &str, rows: u64| progress.lock().show(table, rows);

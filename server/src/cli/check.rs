@@ -123,7 +123,7 @@ async fn all(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
             Err(reason) => findings.extend(dns::unreachable(config, &reason)),
         }
     }
-    let mut of_database = database_findings(global, config, running).await;
+    let mut of_database = database_findings(global, config).await;
     of_database.retain(|one| !findings.contains(one));
     findings.extend(of_database);
     findings.extend(system::check(config, now, status.as_ref()));
@@ -153,14 +153,11 @@ async fn file_findings(global: &Global, dns: &Dns, config: &Config, now: i64) ->
     findings
 }
 
-async fn database_findings(global: &Global, config: &Config, running: bool) -> Vec<Finding> {
-    // Opening would make the directory and the file, which is for the server to do.
-    let sqlite = config.storage.engine == crate::config::Engine::Sqlite;
-    if sqlite && !running && !config.sqlite_file().exists() {
-        return Vec::new();
-    }
+async fn database_findings(global: &Global, config: &Config) -> Vec<Finding> {
     let info: DatabaseInfo = match ask(global, Request::Database).await {
         Ok(info) => info,
+        // The server creates it when it starts.
+        Err(failure) if failure.kind == FailureKind::NotFound => return Vec::new(),
         Err(failure) => return vec![database::unreachable(&failure)],
     };
     let mut findings = database::check(&info, config.storage.standby);

@@ -45,6 +45,7 @@ pub fn run(global: &Global, command: &Config) -> Result<(), Failure> {
 
 fn check(global: &Global) -> Result<(), Failure> {
     let config = global.load()?;
+    config.ignored().iter().for_each(output::warn);
     let mut defaults = crate::config::Config::default();
     if config.listeners.c2s != defaults.listeners.c2s {
         // Naming any replaces these: they would be told as if they were there.

@@ -10,6 +10,7 @@ pub mod component;
 pub mod config;
 pub mod dev;
 pub mod federation;
+mod locate;
 pub mod log;
 pub mod output;
 pub mod password;
@@ -40,7 +41,8 @@ Exit codes: 0 done; 1 failed; 2 wrong arguments; 3 no such account, session or f
 /// Options of every subcommand.
 #[derive(Debug, Clone, Args)]
 pub struct Global {
-    /// The configuration file (TOML); without one, defaults and the environment hold
+    /// The configuration file (TOML). Without it `serve` uses defaults and the environment; other commands also look for
+    /// ./eider.toml and /etc/eider/eider.toml, unless ./eider-data exists
     #[arg(long, short, global = true, value_name = "FILE", env = "EIDER_CONFIG")]
     pub config: Option<PathBuf>,
     /// Sets a configuration key, over file and environment: --set logging.level=debug

@@ -20,6 +20,11 @@ pub fn line(line: impl Display) {
     text(format_args!("{line}\n"));
 }
 
+/// Prints a warning on standard error, so that it does not mix with output that scripts parse.
+pub fn warn(warning: impl Display) {
+    eprintln!("eider: warning: {warning}");
+}
+
 /// Prints a value as one line of JSON.
 pub fn json(value: &impl Serialize) {
     match serde_json::to_string(value) {

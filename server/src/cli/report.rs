@@ -27,8 +27,18 @@ pub enum Report {
 /// Why it was not done.
 pub async fn run(global: &Global, command: Report) -> Result<(), Failure> {
     let Report::List { host, limit } = command;
-    let request = Request::ReportList { host, limit };
-    let reports: Vec<ReportInfo> = ask(global, request).await?;
+    // One more shows whether the list is complete.
+    let request = Request::ReportList {
+        host,
+        limit: limit.saturating_add(1),
+    };
+    let mut reports: Vec<ReportInfo> = ask(global, request).await?;
+    if reports.len() > limit as usize {
+        reports.truncate(limit as usize);
+        output::warn(format_args!(
+            "there are more reports than the {limit} shown; raise --limit"
+        ));
+    }
     if global.json {
         reports.iter().for_each(output::json);
         return Ok(());

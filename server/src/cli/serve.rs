@@ -3,6 +3,7 @@
 use super::Global;
 use crate::admin::log;
 use crate::admin::protocol::{Failure, FailureKind};
+use crate::config::Engine;
 use crate::{lifecycle, server};
 
 /// Serves with the configuration.
@@ -12,6 +13,15 @@ use crate::{lifecycle, server};
 pub fn run(global: &Global) -> Result<(), Failure> {
     let config = global.load()?;
     let log = log::start(&config.logging);
+    for ignored in config.ignored() {
+        tracing::warn!("{ignored}");
+    }
+    if config.storage.engine == Engine::Sqlite && !config.sqlite_file().exists() {
+        tracing::info!(
+            "creating a new database at {}",
+            config.sqlite_file().display()
+        );
+    }
     if let Some(limit) = lifecycle::raise_file_limit() {
         tracing::debug!(limit, "limit on open files");
     }

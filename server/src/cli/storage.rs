@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use super::Global;
 use super::ask::own_data_directory;
 use super::backup::{not_empty, report, stopped};
+use super::locate::{announce_if_new, require_database};
 use super::output::Progress;
 use crate::admin::protocol::{Failure, FailureKind, Tables};
 use crate::config::{Engine, Sources};
@@ -53,6 +54,8 @@ pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
     }
     stopped(&from, "a copy").await?;
     stopped(&target, "a copy").await?;
+    require_database(&from).await?;
+    announce_if_new(&target).await?;
     let _target = own_data_directory(&target.data_directory).await?;
     // Both engines may be configured for the same directory.
     let _source = match from.data_directory == target.data_directory {

@@ -1,5 +1,7 @@
 //! `eider user`: accounts.
 
+use std::collections::HashMap;
+
 use clap::Subcommand;
 
 use super::ask::ask;
@@ -100,16 +102,13 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
             search,
             limit,
         } => {
-            let accounts: Vec<AccountInfo> = ask(
-                global,
-                Request::UserList {
-                    host,
-                    search,
-                    limit,
-                },
-            )
-            .await?;
-            list(global, &accounts);
+            let request = Request::UserList {
+                host,
+                search,
+                // One more shows whether the list is complete.
+                limit: limit.saturating_add(1),
+            };
+            list(global, &limited(ask(global, request).await?, limit));
             Ok(())
         }
         User::Show { account } => {
@@ -145,6 +144,23 @@ fn report(
         output::line(format_args!("{}", text()));
     }
     Ok(())
+}
+
+/// Keeps the first `limit` accounts of each host, and warns about each host that has more.
+fn limited(mut accounts: Vec<AccountInfo>, limit: u32) -> Vec<AccountInfo> {
+    let mut counts = HashMap::<String, u32>::new();
+    accounts.retain(|info| {
+        let host = info.account.rsplit('@').next().unwrap_or_default();
+        let count = counts.entry(host.to_owned()).or_default();
+        *count += 1;
+        if *count > limit {
+            output::warn(format_args!(
+                "{host} has more accounts than the {limit} shown; raise --limit"
+            ));
+        }
+        *count <= limit
+    });
+    accounts
 }
 
 fn list(global: &Global, accounts: &[AccountInfo]) {

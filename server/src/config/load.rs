@@ -97,6 +97,13 @@ impl Sources {
         }
     }
 
+    /// Whether a file, the environment or the command line says where the server's data is.
+    pub fn locate_data(&self) -> bool {
+        let layers = [environment(&self.environment), commandline(&self.overrides)];
+        let locates = |layer: &Layer| layer.sets("data_directory") || layer.sets("storage.engine");
+        self.file.is_some() || layers.iter().any(locates)
+    }
+
     /// Reads all layers again and makes the configuration of them.
     ///
     /// # Errors

@@ -12,6 +12,7 @@ pub mod components;
 pub mod federation;
 pub mod first_account;
 pub mod hosts;
+mod ignored;
 pub mod keepalive;
 mod layers;
 pub mod limits;
@@ -58,6 +59,7 @@ pub use hosts::{
     ArchiveDefault, ArchiveForce, Contact, Feature, Host, NodeMakers, PubsubService, RoomService,
     ban_list,
 };
+pub use ignored::Ignored;
 pub use keepalive::{Keepalive, ProbeKind};
 pub use layers::secret_keys;
 pub use limits::Limits;

@@ -114,6 +114,23 @@ impl<T> Storage for T where
 {
 }
 
+/// Whether the database has been created: its file on SQLite, its tables on PostgreSQL. Unlike [`open`], this creates nothing.
+///
+/// # Errors
+/// If the file's directory cannot be read, or PostgreSQL cannot be reached.
+pub async fn exists(config: &Config) -> Result<bool, Error> {
+    match config {
+        Config::Sqlite(config) => config
+            .path
+            .try_exists()
+            .map_err(|error| Error::Unavailable(format!("{}: {error}", config.path.display()))),
+        Config::Postgres(config) => {
+            let mut lease = postgres::Postgres::console(config).await?;
+            Ok(postgres::migrate::version(&mut lease).await? > 0)
+        }
+    }
+}
+
 /// Opens the database named by `config`, runs its migrations and starts its writer.
 ///
 /// # Errors

@@ -16,6 +16,15 @@ const INVALID: Kind = Kind {
     remedy: "eider config check (all options: eider config example)",
 };
 
+const IGNORED: Kind = Kind {
+    id: "setting-ignored",
+    severity: Severity::Warning,
+    symptom: Symptom::Start,
+    what: "{key} has no effect, because {reason}",
+    effect: "nothing, but the server does not work as the configuration suggests",
+    remedy: "add the missing setting or remove {key}, then: eider config check",
+};
+
 const FILE_READABLE: Kind = Kind {
     id: "configuration-file-readable",
     severity: Severity::Warning,
@@ -92,6 +101,7 @@ const PROXY_HEADER_UNSET: Kind = Kind {
 /// Every kind of this area.
 pub const KINDS: &[&Kind] = &[
     &INVALID,
+    &IGNORED,
     &FILE_READABLE,
     &DIRECTORY_MISSING,
     &DIRECTORY_UNUSABLE,
@@ -115,6 +125,9 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(file.and_then(|file| readable(config, file)));
     findings.extend(directory(&config.data_directory));
+    for ignored in config.ignored() {
+        findings.push(IGNORED.found(&[("key", &ignored.key), ("reason", &ignored.reason)]));
+    }
     if config.hosts.iter().all(|h| h.name == "localhost") {
         findings.push(ONLY_LOCALHOST.found(&[]));
     }
