@@ -467,8 +467,8 @@ where
     }))
 }
 
-/// Whether the access rules let the session send there: within this server, components included, to everyone. Anonymous
-/// users reach no other server: anybody could send spam in the name of this one.
+/// Whether the session may send there. Access rules restrict only what leaves this server and its components. Anonymous users
+/// are confined to their host and its `anonymous_domains`, and never reach another server: anybody could send spam that way.
 fn may_send(
     policy: &Policy,
     config: &Config,
@@ -485,7 +485,12 @@ fn may_send(
     let is_outside = matches!(destination, Destination::Elsewhere)
         && (is_anonymous || !policy.allows(Action::SendOutside, &subject()))
         && config.component(to.domain()).is_none();
-    match is_outside {
+    let confined_to = is_anonymous.then(|| config.host(from.bare.domain()));
+    let leaves_host = confined_to.flatten().is_some_and(|own| {
+        let is_own = destination.host().is_some_and(|host| host.name == own.name);
+        !is_own && !own.anonymous_domains.iter().any(|one| one == to.domain())
+    });
+    match is_outside || leaves_host {
         true => Err(StanzaError::new(StanzaCondition::NotAllowed)),
         false => Ok(()),
     }

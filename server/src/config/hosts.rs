@@ -23,8 +23,12 @@ section! {
         pub archive_retention_days: Option<u32> = None,
         /// Whether accounts can be made from a client (XEP-0077). See also the section `registration`.
         pub registration: bool = false,
-        /// Whether users may log in without an account (SASL ANONYMOUS); they reach only this host.
+        /// Whether users may log in without an account (SASL ANONYMOUS). They reach only this host, with its rooms and its pubsub
+        /// service, and the `anonymous_domains`.
         pub anonymous: bool = false,
+        /// Additional domains of this server that anonymous users may reach: other hosts, their services (for example
+        /// `conference.example.org`) and gateways. Remote servers are never reachable.
+        pub anonymous_domains: Vec<String> = Vec::new(),
         /// Whether a client certificate that names the account logs in (SASL EXTERNAL).
         pub external: bool = false,
         /// Whether messages for an account without a session are kept until it returns (XEP-0160).

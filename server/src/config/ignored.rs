@@ -165,6 +165,12 @@ impl Config {
             );
             let no_files = host.upload_address.is_some() && !self.takes_uploads(host);
             note(no_files, "upload_address", "the host accepts no uploads");
+            let no_guests = !host.anonymous_domains.is_empty() && !host.anonymous;
+            note(
+                no_guests,
+                "anonymous_domains",
+                "the host does not have anonymous = true",
+            );
             let no_ca = host.external && self.tls.client_authorities.is_none();
             note(no_ca, "external", "tls.client_authorities is not set");
         }

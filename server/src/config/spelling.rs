@@ -9,6 +9,7 @@ impl Config {
     pub(super) fn spell(&mut self) {
         for host in &mut self.hosts {
             domain(&mut host.name);
+            host.anonymous_domains.iter_mut().for_each(domain);
             host.admins.iter_mut().for_each(account);
         }
         self.tls.default_host.iter_mut().for_each(domain);
