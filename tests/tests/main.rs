@@ -14,6 +14,7 @@ mod loss;
 mod models;
 mod operators;
 mod released;
+mod removal;
 mod routes;
 mod start;
 mod tidy;

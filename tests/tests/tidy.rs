@@ -41,7 +41,7 @@ const IMPORTS: [(&str, &str); 29] = [
     ("sessions", "peers slots stream"),
     (
         "account",
-        "config destination peers sessions slots spec stream",
+        "config destination peers pubsub sessions slots spec stream",
     ),
     (
         "xep",

@@ -14,6 +14,7 @@ use eider_xmpp::sasl;
 use tokio::sync::watch;
 
 use crate::account::facts::AccountFacts;
+use crate::account::leftovers;
 use crate::account::outside::Outside;
 use crate::account::presence::{Presence, RoomChange, RoomOrder};
 use crate::account::roster::Rosters;
@@ -346,6 +347,15 @@ impl AccountChanges {
     ) -> Result<usize, Error> {
         let jid = account.jid();
         if matches!(change, Change::Remove) {
+            let storage = self.storage.as_ref();
+            // An address can have affiliations without having an account.
+            if storage
+                .account_id(&account.host, &account.localpart)
+                .await?
+                .is_some()
+            {
+                leftovers::delete(self, storage, config, &jid).await?;
+            }
             self.leaving(&jid).await;
         }
         let done = change_stored(self.storage.as_ref(), config, account, change).await;

@@ -5,6 +5,7 @@ pub mod changes;
 pub mod contacts;
 pub mod delivery;
 pub mod facts;
+mod leftovers;
 pub mod message;
 pub mod outside;
 pub mod presence;

@@ -26,7 +26,10 @@ pub enum User {
         #[command(flatten)]
         password: PasswordSource,
     },
-    /// Removes an account and all that belongs to it: roster, archive, everything
+    /// Removes an account with its roster, archive and files, and the rooms and pubsub nodes that only it could use
+    ///
+    /// Members-only rooms without another member, and nodes without another owner or publisher, are deleted. Other users'
+    /// archives, other rooms and nodes, and abuse reports keep what the account sent to them.
     Remove {
         /// The account
         account: String,

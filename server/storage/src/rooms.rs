@@ -154,6 +154,9 @@ pub trait Rooms {
         after: Option<&str>,
         limit: u32,
     ) -> Result<Vec<RoomRecord>, Error>;
+
+    /// Rooms of a service in which `jid` is an owner, admin or member, and nobody else is.
+    async fn room_list_sole(&self, service: &str, jid: &str) -> Result<Vec<RoomRecord>, Error>;
 }
 
 /// The same on both engines.

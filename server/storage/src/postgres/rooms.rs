@@ -329,4 +329,15 @@ impl Rooms for Postgres {
         let rows = self.all(statement).await?;
         rows.iter().map(record).collect()
     }
+
+    async fn room_list_sole(&self, service: &str, jid: &str) -> Result<Vec<RoomRecord>, Error> {
+        let sql = room!(
+            "service = $1 AND id IN
+             (SELECT own.room FROM room_affiliation own WHERE own.jid = $2 AND own.affiliation IN ('owner', 'admin', 'member')
+              AND NOT EXISTS (SELECT 1 FROM room_affiliation other WHERE other.room = own.room AND other.jid <> own.jid
+                              AND other.affiliation IN ('owner', 'admin', 'member')))"
+        );
+        let rows = self.all(sqlx::query(sql).bind(service).bind(jid)).await?;
+        rows.iter().map(record).collect()
+    }
 }

@@ -17,6 +17,8 @@ use crate::{
 
 /// Archive rows of a removed account deleted in one transaction.
 const REMOVE_STEP_ROWS: u32 = 1000;
+/// Pages of the search index rewritten after a removal, about 4 MB. SQLite merges the rest of a larger index as it grows.
+const MERGE_PAGES: i64 = 1000;
 
 const LOGIN: &str = concat!(
     "SELECT a.id, a.disabled, a.credentials, a.roster_version, a.archive_preferences, a.blocked_version,
@@ -171,6 +173,12 @@ impl Accounts for Sqlite {
             .await?;
         if removed {
             while self.write(move |c| remove_step(c, id)).await? > 0 {}
+            // The search index only marks rows as deleted; their words disappear when its segments are merged.
+            let sql = "INSERT INTO message_words (message_words, rank) VALUES ('merge', ?1)";
+            let merged = self.write(move |c| execute(c, sql, [-MERGE_PAGES])).await;
+            if let Err(error) = merged {
+                tracing::warn!(%error, "the search index keeps a removed account's words until its next merge");
+            }
         }
         Ok(removed)
     }

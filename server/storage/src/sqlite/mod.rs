@@ -125,12 +125,13 @@ pub(crate) fn connect(config: &SqliteConfig, connection_use: Use) -> Result<Conn
         Synchronous::Off => "OFF",
     };
     // fullfsync: F_FULLFSYNC where the system's fsync leaves data in the disk's cache (macOS).
+    // secure_delete: deleted messages and accounts must not stay readable in free pages.
     connection
         .execute_batch(&format!(
             "PRAGMA journal_mode = WAL; PRAGMA synchronous = {synchronous}; PRAGMA fullfsync = ON;
              PRAGMA checkpoint_fullfsync = ON; PRAGMA foreign_keys = ON; PRAGMA temp_store = MEMORY;
              PRAGMA cache_size = -{}; PRAGMA wal_autocheckpoint = 4000; PRAGMA journal_size_limit = 67108864;
-             PRAGMA trusted_schema = OFF; PRAGMA query_only = {};",
+             PRAGMA secure_delete = ON; PRAGMA trusted_schema = OFF; PRAGMA query_only = {};",
             connection_use.cache_kib(),
             if connection_use == Use::Write {
                 "OFF"

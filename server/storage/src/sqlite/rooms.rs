@@ -290,4 +290,16 @@ impl Rooms for Sqlite {
         self.read(move |c| all(c, &sql, params![service, after, limit], record))
             .await
     }
+
+    async fn room_list_sole(&self, service: &str, jid: &str) -> Result<Vec<RoomRecord>, Error> {
+        let (service, jid) = (service.to_owned(), jid.to_owned());
+        let sql = format!(
+            "{ROOM} WHERE service = ?1 AND id IN
+             (SELECT own.room FROM room_affiliation own WHERE own.jid = ?2 AND own.affiliation IN ('owner', 'admin', 'member')
+              AND NOT EXISTS (SELECT 1 FROM room_affiliation other WHERE other.room = own.room AND other.jid <> own.jid
+                              AND other.affiliation IN ('owner', 'admin', 'member')))"
+        );
+        self.read(move |c| all(c, &sql, [service, jid], record))
+            .await
+    }
 }

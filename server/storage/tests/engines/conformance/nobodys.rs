@@ -1,7 +1,7 @@
 //! Calls of storage that need no check of whose data they touch.
 
 /// Calls that take nobody's key, and why that is right.
-pub const NOBODYS: [(&str, &str); 53] = [
+pub const NOBODYS: [(&str, &str); 54] = [
     ("account_create", "makes one"),
     ("account_login", "by name: the login itself"),
     ("account_id", "by name: whom to deliver to"),
@@ -29,6 +29,7 @@ pub const NOBODYS: [(&str, &str); 53] = [
     ("room_vcard_set", "the room's task, which knows who may"),
     ("room_occupants_set", "the room's task, which knows who may"),
     ("room_list", "by name: those that are public, to anybody"),
+    ("room_list_sole", "the server's own, for a removed account"),
     ("pubsub_expiring", "the server's own"),
     ("pubsub_expire", "the server's own"),
     ("pubsub_end_subscriptions", "the server's own"),

@@ -1,0 +1,35 @@
+//! What a removed account leaves in the SQLite file.
+
+use anyhow::Result;
+use eider_tests::harness::{Kind, Server};
+use eider_tests::scripts::client::{Client, Way};
+use eider_tests::scripts::run::PASSWORD;
+
+const WORD: &str = "unmistakable";
+
+#[tokio::test]
+async fn removed_text_is_not_readable_in_the_database_file() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    let mut anna = Client::log_in(Way::Direct, &server, ("anna", PASSWORD), "desk").await?;
+    let note = format!("<message type='chat' to='anna@localhost'><body>{WORD}</body></message>");
+    anna.send(note.as_bytes()).await?;
+    anna.barrier().await?;
+    drop(anna);
+    server.terminate()?;
+
+    let file = server.directory.join("data/eider.sqlite");
+    // The server indexes words only after a pause.
+    rusqlite::Connection::open(&file)?.execute_batch(
+        "INSERT INTO message_words (rowid, content) SELECT message, content FROM message_text
+         WHERE message > (SELECT up_to FROM words_head);
+         UPDATE words_head SET up_to = (SELECT max(message) FROM message_text);",
+    )?;
+    let is_readable =
+        || -> Result<bool> { Ok(String::from_utf8_lossy(&std::fs::read(&file)?).contains(WORD)) };
+    assert!(is_readable()?);
+    let remove = ["user", "remove", "anna@localhost"].map(str::to_owned);
+    server.command(&remove, "").await?;
+    assert!(!is_readable()?);
+    Ok(())
+}
