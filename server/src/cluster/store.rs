@@ -242,12 +242,12 @@ async fn open_store(
     let address = own_address(&config)?;
     let disk = Arc::new(FileDisk::open(&directory(&config.data_directory))?);
     let dir = PathBuf::from(MEMBER);
+    let listen = cluster.bind_ip(Some(address));
     let tcp = TcpSettings {
-        listen: SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), cluster.port),
+        listen: SocketAddr::new(listen.unwrap_or(Ipv6Addr::UNSPECIFIED.into()), cluster.port),
         dir: dir.clone(),
         secrets: vec![secret(cluster)?],
     };
-    let tcp = listen(tcp, address);
     let parts = TcpParts {
         disk: disk.clone(),
         random: Arc::new(SystemRandom),
@@ -279,17 +279,6 @@ async fn open_store(
     Ok((store, fatal, member, reachable))
 }
 
-/// Members on one machine have an address of the loopback network each, and the same port.
-fn listen(tcp: TcpSettings, own: IpAddr) -> TcpSettings {
-    match own.is_loopback() {
-        true => TcpSettings {
-            listen: SocketAddr::new(own, tcp.listen.port()),
-            ..tcp
-        },
-        false => tcp,
-    }
-}
-
 fn secret(cluster: &Cluster) -> Result<JoinSecret, Error> {
     let text = cluster
         .join_secret
@@ -311,6 +300,9 @@ fn own_address(config: &Config) -> Result<IpAddr, Error> {
         return address
             .parse()
             .map_err(|_| wrong(format!("{address} is no address: write it as 10.0.0.5")));
+    }
+    if let Some(address) = config.cluster.listen_ip().filter(|ip| !ip.is_unspecified()) {
+        return Ok(address);
     }
     let databases = config.storage.hosts();
     let is_here = |database: &String| database.is_empty() || database.starts_with('/');

@@ -1,5 +1,6 @@
 //! Cluster: several servers that share one PostgreSQL and serve as one.
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use super::schema::{choice, section};
@@ -11,8 +12,12 @@ section! {
         /// Makes this server a member: whoever knows this secret may join. At least 32 hexadecimal digits, as
         /// `eider cluster secret` prints them.
         pub join_secret: Option<Secret> = None,
-        /// Address by which the other members reach this one. Unset: that by which this machine reaches the database.
+        /// Address by which the other members reach this one. Unset: `listen_address`, or else the address from which
+        /// this machine reaches the database.
         pub address: Option<String> = None,
+        /// The local address on which this member listens for the others, for example that of a private network. It is also the
+        /// default of `address`. Unset: all addresses, or only `address` if that is a loopback address.
+        pub listen_address: Option<String> = None,
         /// The port for it, on every member the same.
         pub port: u16 = 5285,
         /// Where the machine stands, as `eu-west-1a`: those that decide are spread over zones.
@@ -63,9 +68,35 @@ impl Cluster {
         self.join_secret.is_some()
     }
 
+    /// `listen_address`, if it is set and valid.
+    pub fn listen_ip(&self) -> Option<IpAddr> {
+        self.listen_address.as_ref()?.parse().ok()
+    }
+
+    /// The address to bind for other members, if it is not the wildcard `::`. `own` is the address by which they reach this one.
+    pub fn bind_ip(&self, own: Option<IpAddr>) -> Option<IpAddr> {
+        // Members on one machine have a loopback address each, and the same port.
+        self.listen_ip().or(own.filter(IpAddr::is_loopback))
+    }
+
     /// What keys of all members are derived from.
     pub fn secret(&self) -> &[u8] {
         let secret = self.join_secret.as_ref();
         secret.map_or("", Secret::reveal).trim().as_bytes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_members_port_is_narrowed_only_on_request() {
+        let ip = |text: &str| text.parse::<IpAddr>().ok();
+        let mut cluster = Cluster::default();
+        assert_eq!(cluster.bind_ip(ip("192.0.2.1")), None);
+        assert_eq!(cluster.bind_ip(ip("127.0.0.2")), ip("127.0.0.2"));
+        cluster.listen_address = Some("192.0.2.9".to_owned());
+        assert_eq!(cluster.bind_ip(ip("192.0.2.1")), ip("192.0.2.9"));
     }
 }

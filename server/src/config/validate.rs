@@ -506,10 +506,13 @@ fn cluster<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         let what = "must be an address by which the other members reach this one, as 10.0.0.5";
         found.add("cluster.address", &cluster.address, what);
     }
-    let listens = match own {
-        // Members on one machine have an address each.
-        Some(Ok(own)) if own.is_loopback() => vec![own],
-        _ => vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()],
+    if cluster.listen_address.is_some() && cluster.listen_ip().is_none() {
+        let what = "must be an IP address of this machine, for example 10.0.0.5";
+        found.add("cluster.listen_address", &cluster.listen_address, what);
+    }
+    let listens = match cluster.bind_ip(own.and_then(Result::ok)) {
+        Some(one) => vec![one],
+        None => vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()],
     };
     let listens = listens.into_iter();
     let listens: Vec<_> = listens

@@ -411,6 +411,8 @@ fn a_member_needs_a_secret_and_a_port_of_its_own() {
     assert_eq!(keys("join_secret = \"secret\""), ["cluster.join_secret"]);
     let address = format!("{good}\naddress = \"node-1\"");
     assert_eq!(keys(&address), ["cluster.address"]);
+    let listen = format!("{good}\nlisten_address = \"eth0\"");
+    assert_eq!(keys(&listen), ["cluster.listen_address"]);
     for (port, address, meets) in [
         (5222, "192.0.2.1", true),
         (5280, "127.0.0.1", true),
