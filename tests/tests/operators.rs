@@ -83,5 +83,13 @@ fn look() -> Result<()> {
     everywhere(&["member-certificate"])?;
 
     odd.kill();
-    everywhere(&["no-member-may-end", "member-down"])
+    everywhere(&["no-member-may-end", "member-down"])?;
+    // A change behind the back of the running members is refused.
+    let refused = odd.told(&["room", "set", "cave@conference.localhost", "roomname=Cave"])?;
+    let refused = refused.first().context("no answer")?.to_string();
+    ensure!(
+        refused.contains("members of the cluster are running"),
+        "{refused}"
+    );
+    Ok(())
 }

@@ -103,16 +103,17 @@ fn needs_only_the_database(request: &Request) -> bool {
     )
 }
 
-/// Whether whoever serves the accounts has to know of it.
-fn writes_accounts(request: &Request) -> bool {
+/// Whether it changes nothing that a running member caches. Listing these and not the writes makes a new request safe by default.
+fn only_reads(request: &Request) -> bool {
     matches!(
         request,
-        Request::UserAdd { .. }
-            | Request::UserPasswd { .. }
-            | Request::UserRemove { .. }
-            | Request::UserEnable { .. }
-            | Request::Room(RoomRequest::Create { .. } | RoomRequest::Destroy { .. })
-            | Request::Pubsub(PubsubRequest::Delete { .. })
+        Request::UserShow { .. }
+            | Request::UserList { .. }
+            | Request::Room(RoomRequest::List { .. } | RoomRequest::Show { .. })
+            | Request::Pubsub(PubsubRequest::List { .. } | PubsubRequest::Show { .. })
+            | Request::ReportList { .. }
+            | Request::Database
+            | Request::Backup { .. }
     )
 }
 
@@ -130,7 +131,7 @@ async fn offline(
         _ => require_database(&config).await?,
     }
     let _directory = own_data_directory(&config.data_directory).await?;
-    if writes_accounts(&request) {
+    if !only_reads(&request) {
         recovery::alone(&config).await?;
     }
     let storage = eider_storage::open(&config.storage_config()).await?;
