@@ -85,6 +85,21 @@ async fn one_port_sorts_what_connects() -> Result<()> {
 }
 
 #[tokio::test]
+async fn the_paths_of_other_servers_work_too() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let body = format!("{BODY} sid='nobody' rid='1'/>");
+    let length = body.len();
+    let bosh = format!("POST /http-bind HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}");
+    let said = says(&server, &[], &bosh, "").await?;
+    assert!(said.contains("condition='item-not-found'"), "{said}");
+    let upgrade = "GET /xmpp-websocket HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+        Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: xmpp\r\n\r\n";
+    let said = says(&server, &[], upgrade, "\r\n\r\n").await?;
+    assert!(said.starts_with("HTTP/1.1 101"), "{said}");
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_proxy_tells_whose_request_it_is() -> Result<()> {
     let port = free_port()?;
     let listener = |networks: &str| {

@@ -165,7 +165,12 @@ impl Bosh {
 
 /// Where browsers send their requests.
 pub fn routes(bosh: Arc<Bosh>) -> Router {
-    Router::new().route(PATH, post(asked)).with_state(bosh)
+    // Web clients that were set up for Prosody or ejabberd use the other paths.
+    let paths = [PATH, "/http-bind", "/http-bind/"].into_iter();
+    let router = paths.fold(Router::new(), |router, path| {
+        router.route(path, post(asked))
+    });
+    router.with_state(bosh)
 }
 
 async fn asked(

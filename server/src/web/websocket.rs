@@ -54,9 +54,12 @@ thread_local! {
 
 /// The WebSocket of XMPP clients.
 pub fn routes(config: ConfigWatch) -> Router {
-    Router::new()
-        .route(PATH, get(shake_hands))
-        .with_state(config)
+    // Web clients that were set up for Prosody use the other paths.
+    let paths = [PATH, "/xmpp-websocket", "/xmpp-websocket/"].into_iter();
+    let router = paths.fold(Router::new(), |router, path| {
+        router.route(path, get(shake_hands))
+    });
+    router.with_state(config)
 }
 
 /// RFC 6455 §4.2.
