@@ -380,8 +380,14 @@ fn tag(upload: &Upload) -> String {
     format!("\"{}\"", upload.id)
 }
 
+/// The type that the client named, or else the one that the file's extension suggests.
 fn file_type(upload: &Upload) -> &str {
-    upload.content_type.as_deref().unwrap_or(UNKNOWN_TYPE)
+    let guessed = || mime_guess::from_path(&upload.name).first_raw();
+    upload
+        .content_type
+        .as_deref()
+        .or_else(guessed)
+        .unwrap_or(UNKNOWN_TYPE)
 }
 
 /// Whether a file shows itself in place, and what it is called where it is kept.
@@ -420,9 +426,7 @@ fn describe(upload: &Upload, part: Option<&str>, headers: &mut HeaderMap) {
 
 /// Pictures, sounds and films; but not those that are documents with scripts in them.
 fn shows_itself(upload: &Upload) -> bool {
-    let file_type = upload.content_type.as_deref().map(essence);
-    file_type.is_some_and(|file_type| {
-        let kind = file_type.split_once('/').map(|(kind, _)| kind);
-        matches!(kind, Some("image" | "audio" | "video")) && !file_type.contains("xml")
-    })
+    let file_type = essence(file_type(upload));
+    let kind = file_type.split_once('/').map(|(kind, _)| kind);
+    matches!(kind, Some("image" | "audio" | "video")) && !file_type.contains("xml")
 }

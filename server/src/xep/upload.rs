@@ -40,6 +40,8 @@ pub const SPEC: Spec = Spec {
 
 /// File systems take no longer names, nor should those who get the file have to.
 const NAME_BYTES_MAX: usize = 255;
+/// A longer text after the last dot is not treated as an extension.
+const EXTENSION_BYTES_MAX: usize = 16;
 
 /// What the component says of itself (§3).
 pub fn info(config: &Config, host: &Host) -> Info {
@@ -118,7 +120,7 @@ pub async fn give(
             Purpose::Ephemeral(_) => UploadPurpose::Ephemeral,
             Purpose::Permanent => UploadPurpose::Permanent,
         },
-        name: asked.filename,
+        name: file_name(&asked.filename),
         content_type: asked.content_type,
         size: asked.size,
         made_at: now,
@@ -152,11 +154,22 @@ fn check(config: &Config, asked: &SlotRequest) -> Result<(), StanzaError> {
             ))
             .application(too_large(max)));
     }
-    if asked.filename.len() > NAME_BYTES_MAX {
-        let text = format!("The name of the file has more than {NAME_BYTES_MAX} bytes");
-        return Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text));
-    }
     Ok(())
+}
+
+/// A name that recipients can save: without path separators, and shortened before its extension if it is too long.
+fn file_name(asked: &str) -> String {
+    let mut name = asked.replace(['/', '\\'], "_");
+    if name.len() > NAME_BYTES_MAX {
+        let dot = name
+            .rfind('.')
+            .filter(|dot| name.len() - dot <= EXTENSION_BYTES_MAX);
+        let extension = dot.unwrap_or(name.len());
+        let room = NAME_BYTES_MAX - (name.len() - extension);
+        let cut = (0..=room).rfind(|at| name.is_char_boundary(*at));
+        name.replace_range(cut.unwrap_or_default()..extension, "");
+    }
+    name
 }
 
 /// When a file that is asked for now goes.
@@ -232,5 +245,17 @@ mod tests {
         assert_eq!(ends(&config, Purpose::Message), 8 * DAY);
         assert_eq!(ends(&config, Purpose::Ephemeral(2 * DAY)), 2 * DAY);
         assert_eq!(ends(&config, Purpose::Ephemeral(9 * DAY)), 3 * DAY);
+    }
+
+    #[test]
+    fn names_are_made_safe_to_save() {
+        assert_eq!(file_name("très cool.jpg"), "très cool.jpg");
+        assert_eq!(file_name("../a/b\\c.txt"), ".._a_b_c.txt");
+        let long = "ä".repeat(200);
+        assert_eq!(file_name(&format!("{long}.jpg")), "ä".repeat(125) + ".jpg");
+        assert_eq!(
+            file_name(&format!("a.{long}")),
+            format!("a.{}", "ä".repeat(126))
+        );
     }
 }

@@ -131,6 +131,7 @@ async fn documents_are_not_shown_in_place() -> Result<()> {
             ("a.svg", "image/svg+xml", "attachment"),
             ("a.pdf", "application/pdf", "attachment"),
             ("a", "", "attachment"),
+            ("a.png", "", "inline"),
             ("a.webm", "video/webm", "inline"),
             ("a.ogg", "audio/ogg; codecs=opus", "inline"),
         ] {
@@ -139,10 +140,10 @@ async fn documents_are_not_shown_in_place() -> Result<()> {
             let answer = browser.get(&slot.get, "").await?;
             let disposition = answer.header("content-disposition").context("one")?;
             ensure!(disposition.starts_with(shown), "{name}: {disposition}");
-            let expected = if kind.is_empty() {
-                "application/octet-stream"
-            } else {
-                kind
+            let expected = match (name, kind) {
+                ("a.png", "") => "image/png",
+                (_, "") => "application/octet-stream",
+                _ => kind,
             };
             ensure!(answer.header("content-type") == Some(expected), "{name}");
         }
