@@ -10,6 +10,8 @@ use hickory_resolver::proto::rr::{RData, RecordType};
 
 /// How long one question may take.
 const ANSWER: Duration = Duration::from_secs(5);
+/// CNAME records followed for one SRV name.
+const MAX_ALIASES: usize = 8;
 
 /// See the module's documentation.
 pub struct Dns {
@@ -58,6 +60,25 @@ impl Dns {
     /// # Errors
     /// Why there is no answer; that there are none is one.
     pub async fn lookup(&self, name: &str, kind: RecordType) -> Result<Vec<RData>, String> {
+        let mut name = name.to_owned();
+        for _ in 0..MAX_ALIASES {
+            let found = self.query(&name, kind).await?;
+            // hickory follows a CNAME for other types, but for SRV it goes on to the record's target and finds nothing there.
+            if kind != RecordType::SRV || !found.is_empty() {
+                return Ok(found);
+            }
+            let aliases = self.query(&name, RecordType::CNAME).await?;
+            let alias = aliases.into_iter().find_map(|data| match data {
+                RData::CNAME(alias) => Some(alias.0.to_ascii()),
+                _ => None,
+            });
+            let Some(alias) = alias else { return Ok(found) };
+            name = alias;
+        }
+        Err(format!("more than {MAX_ALIASES} CNAME records in a row"))
+    }
+
+    async fn query(&self, name: &str, kind: RecordType) -> Result<Vec<RData>, String> {
         match tokio::time::timeout(ANSWER, self.resolver.lookup(name, kind)).await {
             Ok(Ok(found)) => Ok(found
                 .answers()

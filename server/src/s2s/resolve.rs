@@ -154,7 +154,12 @@ impl Finder {
         let targets = in_order(all, chance);
         match (targets.is_empty(), failed, has_records) {
             (false, ..) => Ok(targets),
-            (true, Some(failed), _) => Err(failed),
+            (true, Some(failed), true) => Err(failed),
+            // §3.2.1, step 9. A missing address is not final here: the SRV records may exist.
+            (true, Some(failed), false) => {
+                let found = addresses(&dns, &own.host, OTHER_FAMILY).await;
+                found.map(|_| vec![own]).map_err(|_| failed)
+            }
             (true, None, true) => {
                 let what = format!("{domain} says that it has no server for others (SRV \".\")");
                 Err(NotFound::Nothing(what))

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use hickory_resolver::proto::op::{Message, OpCode, ResponseCode};
 use hickory_resolver::proto::rr::Record;
-use hickory_resolver::proto::rr::rdata::A;
+use hickory_resolver::proto::rr::rdata::{A, CNAME};
 use tokio::net::{TcpListener, TcpSocket, UdpSocket};
 
 use super::*;
@@ -42,10 +42,14 @@ async fn finder(zone: impl Fn(&str, RecordType) -> Said + Send + 'static) -> Fin
             let mut answer = Message::response(asked.metadata.id, OpCode::Query);
             answer.metadata.response_code = code;
             answer.metadata.recursion_available = true;
-            let name = query.name().clone();
+            let mut owner = query.name().clone();
             answer.add_query(query);
-            let records = records.into_iter();
-            answer.add_answers(records.map(|data| Record::from_rdata(name.clone(), 60, data)));
+            for data in records {
+                answer.add_answer(Record::from_rdata(owner.clone(), 60, data.clone()));
+                if let RData::CNAME(alias) = data {
+                    owner = alias.0;
+                }
+            }
             let answer = answer.to_vec().expect("an answer");
             socket.send_to(&answer, from).await.expect("sent");
         }
@@ -115,6 +119,29 @@ async fn addresses_count_only_without_records() {
 }
 
 #[tokio::test]
+async fn an_srv_name_may_be_an_alias() {
+    let alias = |name: &str| RData::CNAME(CNAME(Name::from_ascii(name).expect("a name")));
+    let finder = finder(move |name, kind| {
+        let (provider, record) = (
+            alias("_xmpp-server._tcp.provider.example."),
+            srv(0, 5269, "box.example."),
+        );
+        match (name, kind) {
+            ("_xmpp-server._tcp.hosted.example", RecordType::SRV) => says(vec![provider, record]),
+            ("_xmpp-server._tcp.hosted.example", _) => says(vec![provider]),
+            ("_xmpp-server._tcp.provider.example", RecordType::SRV) => says(vec![record]),
+            ("_xmpp-server._tcp.loop.example", RecordType::CNAME) => {
+                says(vec![alias("_xmpp-server._tcp.loop.example.")])
+            }
+            _ => says(vec![]),
+        }
+    })
+    .await;
+    assert_eq!(find(&finder, "hosted.example").await, "box.example:5269");
+    assert_eq!(find(&finder, "loop.example").await, "unknown");
+}
+
+#[tokio::test]
 async fn only_a_clear_no_is_final() {
     let failure = || Some((ResponseCode::ServFail, vec![]));
     let finder = finder(move |name, kind| match (name, kind) {
@@ -122,12 +149,15 @@ async fn only_a_clear_no_is_final() {
         ("_xmpp-server._tcp.half.example", _) => says(vec![srv(0, 5269, "one.example.")]),
         ("_xmpps-server._tcp.ill.example", _) => failure(),
         ("_xmpp-server._tcp.ill.example", _) => Some((ResponseCode::NXDomain, vec![])),
+        ("_xmpp-server._tcp.old.example" | "_xmpps-server._tcp.old.example", _) => failure(),
+        ("old.example", RecordType::A) => says(vec![four("192.0.2.7")]),
         ("addressless.example", RecordType::AAAA) => failure(),
         _ => says(vec![]),
     })
     .await;
     assert_eq!(find(&finder, "half.example").await, "one.example:5269");
     assert_eq!(find(&finder, "ill.example").await, "unknown");
+    assert_eq!(find(&finder, "old.example").await, "old.example:5269");
     assert_eq!(find(&finder, "addressless.example").await, "unknown");
 }
 
