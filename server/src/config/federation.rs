@@ -58,6 +58,7 @@ section! {
         /// The name server that is asked for other servers, as 192.0.2.53:53. Unset: those of the system.
         pub name_server: Option<String> = None,
         /// File with authorities (PEM) that certificates of other servers may be from, beside those that the system trusts.
+        /// It may also contain the self-signed certificate of a remote server. Each entry is trusted to certify any domain.
         pub authorities: Option<PathBuf> = None,
         /// Where servers are that the DNS does not tell, or tells wrongly.
         pub domains: Vec<FederationDomain> = Vec::new(),

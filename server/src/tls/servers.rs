@@ -129,6 +129,8 @@ impl TlsContext {
 /// Whom certificates of other servers may be from.
 pub struct ServerAuthorities {
     roots: RootCertStore,
+    /// The certificates in `federation.authorities`. A server may present one of them as its own.
+    named: Vec<CertificateDer<'static>>,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -142,6 +144,7 @@ impl ServerAuthorities {
     /// Those that the system trusts, or public ones where it knows none, and those of `federation.authorities`.
     pub(super) fn load(config: &Config) -> Result<Self, Error> {
         let mut roots = RootCertStore::empty();
+        let mut named = Vec::new();
         if config.federation.enabled {
             // The system may have some that nobody can read: they certify nobody, and the others do.
             let known = rustls_native_certs::load_native_certs().certs;
@@ -150,11 +153,15 @@ impl ServerAuthorities {
                 roots = public_authorities();
             }
             if let Some(file) = &config.federation.authorities {
-                add_authorities(file, &mut roots)?;
+                named = add_authorities(file, &mut roots)?;
             }
         }
         let algorithms = aws_lc_rs::default_provider().signature_verification_algorithms;
-        Ok(ServerAuthorities { roots, algorithms })
+        Ok(ServerAuthorities {
+            roots,
+            named,
+            algorithms,
+        })
     }
 }
 
@@ -219,18 +226,27 @@ impl Shown {
         let (leaf, others) = self.0.split_first().ok_or(Unproven::Nothing)?;
         let bad = |error: &dyn fmt::Display| Unproven::Bad(error.to_string());
         let (_, read) = X509Certificate::from_der(leaf).map_err(|error| bad(&error))?;
-        let parsed = ParsedCertificate::try_from(leaf).map_err(|error| bad(&error))?;
-        let now = now.duration_since(UNIX_EPOCH).unwrap_or_default();
-        verify_server_cert_signed_by_trust_anchor(
-            &parsed,
-            &authorities.roots,
-            others,
-            UnixTime::since_unix_epoch(now),
-            authorities.algorithms.all,
-        )
-        .map_err(|error| why(&error, &read))?;
-        let domain = ascii(domain);
         let mut names = dns_names(&read);
+        if authorities.named.contains(leaf) {
+            // Self-signed certificates usually say CA:TRUE or have only a common name. Path validation refuses both.
+            check_validity(&read, now)?;
+            if names.is_empty() {
+                let common = read.subject().iter_common_name();
+                names.extend(common.filter_map(|name| name.as_str().ok()).map(ascii));
+            }
+        } else {
+            let parsed = ParsedCertificate::try_from(leaf).map_err(|error| bad(&error))?;
+            let now = now.duration_since(UNIX_EPOCH).unwrap_or_default();
+            verify_server_cert_signed_by_trust_anchor(
+                &parsed,
+                &authorities.roots,
+                others,
+                UnixTime::since_unix_epoch(now),
+                authorities.algorithms.all,
+            )
+            .map_err(|error| why(&error, &read))?;
+        }
+        let domain = ascii(domain);
         if covers(&names, &domain) {
             return Ok(());
         }
@@ -270,6 +286,19 @@ impl Shown {
                 }
                 Err(_) => true,
             })
+    }
+}
+
+fn check_validity(certificate: &X509Certificate<'_>, now: SystemTime) -> Result<(), Unproven> {
+    let validity = certificate.validity();
+    let (begins, ends) = (
+        validity.not_before.to_datetime(),
+        validity.not_after.to_datetime(),
+    );
+    match OffsetDateTime::from(now) {
+        now if now < begins => Err(Unproven::Early(begins.date())),
+        now if now > ends => Err(Unproven::Expired(ends.date())),
+        _ => Ok(()),
     }
 }
 

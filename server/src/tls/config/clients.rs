@@ -18,18 +18,22 @@ use rustls::{
 
 use crate::tls::{Error, pem};
 
-/// Adds the authorities of a PEM file.
-pub fn add_authorities(file: &Path, roots: &mut RootCertStore) -> Result<(), Error> {
+/// Adds the authorities of a PEM file, and returns their certificates.
+pub fn add_authorities(
+    file: &Path,
+    roots: &mut RootCertStore,
+) -> Result<Vec<CertificateDer<'static>>, Error> {
     let bad = |reason: String| Error::Authorities {
         path: file.to_owned(),
         reason,
     };
     let bytes = std::fs::read(file).map_err(|error| bad(error.to_string()))?;
-    for certificate in pem::read(&bytes).map_err(bad)?.certificates {
-        let added = roots.add(certificate);
+    let certificates = pem::read(&bytes).map_err(bad)?.certificates;
+    for certificate in &certificates {
+        let added = roots.add(certificate.clone());
         added.map_err(|error| bad(error.to_string()))?;
     }
-    Ok(())
+    Ok(certificates)
 }
 
 /// The authorities whose client certificates log in.

@@ -11,15 +11,17 @@ use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{
     CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
+    verify_tls13_signature_with_raw_key,
 };
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::NoServerSessionStorage;
+use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::server::{NoServerSessionStorage, ParsedCertificate};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{
-    ClientConfig, DigitallySignedStruct, DistinguishedName, Error as TlsError, ServerConfig,
-    SignatureScheme, SupportedProtocolVersion,
+    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error as TlsError,
+    ServerConfig, SignatureScheme, SupportedProtocolVersion,
 };
+use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use super::{ALPN_SERVER, NEWER_VERSION};
 
@@ -71,6 +73,54 @@ impl ServerConfigs {
 #[derive(Debug)]
 struct AnyCertificate(WebPkiSupportedAlgorithms);
 
+/// rustls reads the key from a certificate only if that is well-formed by today's rules. From others, such as those of X.509
+/// version 1, the key is extracted here. They fail path validation later, so they are accepted only if a rule waives it.
+impl AnyCertificate {
+    fn verify_tls12(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, TlsError> {
+        let Some(odd) = odd_certificate(certificate) else {
+            return verify_tls12_signature(message, certificate, signature, &self.0);
+        };
+        let key = &odd.public_key().subject_public_key.data;
+        let schemes = self
+            .0
+            .mapping
+            .iter()
+            .filter(|(scheme, _)| *scheme == signature.scheme);
+        let mut algorithms = schemes.flat_map(|(_, algorithms)| algorithms.iter());
+        match algorithms.any(|one| {
+            one.verify_signature(key, message, signature.signature())
+                .is_ok()
+        }) {
+            true => Ok(HandshakeSignatureValid::assertion()),
+            false => Err(CertificateError::BadSignature.into()),
+        }
+    }
+
+    fn verify_tls13(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, TlsError> {
+        let Some(odd) = odd_certificate(certificate) else {
+            return verify_tls13_signature(message, certificate, signature, &self.0);
+        };
+        let key = SubjectPublicKeyInfoDer::from(odd.public_key().raw);
+        verify_tls13_signature_with_raw_key(message, &key, signature, &self.0)
+    }
+}
+
+/// The certificate, if it can be parsed but not by rustls.
+fn odd_certificate<'a>(certificate: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
+    ParsedCertificate::try_from(certificate).err()?;
+    Some(X509Certificate::from_der(certificate).ok()?.1)
+}
+
 impl ServerCertVerifier for AnyCertificate {
     fn verify_server_cert(
         &self,
@@ -89,7 +139,7 @@ impl ServerCertVerifier for AnyCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, TlsError> {
-        verify_tls12_signature(message, certificate, signature, &self.0)
+        self.verify_tls12(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -98,7 +148,7 @@ impl ServerCertVerifier for AnyCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, TlsError> {
-        verify_tls13_signature(message, certificate, signature, &self.0)
+        self.verify_tls13(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -131,7 +181,7 @@ impl ClientCertVerifier for AnyCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, TlsError> {
-        verify_tls12_signature(message, certificate, signature, &self.0)
+        self.verify_tls12(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -140,7 +190,7 @@ impl ClientCertVerifier for AnyCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, TlsError> {
-        verify_tls13_signature(message, certificate, signature, &self.0)
+        self.verify_tls13(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -163,6 +163,39 @@ fn only_authorities_that_are_trusted() {
     assert!(matches!(garbage, Err(Unproven::Bad(_))), "{garbage:?}");
 }
 
+#[test]
+fn a_self_signed_certificate_counts_if_the_operator_names_it() {
+    for names in [&["friend.example"][..], &[]] {
+        let mut own = params(names);
+        own.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        own.distinguished_name
+            .push(DnType::CommonName, "friend.example");
+        let make = || {
+            own.self_signed(&KeyPair::generate().expect("key"))
+                .expect("signed")
+        };
+        let (named, lookalike) = (make(), make());
+        let directory = Directory::new();
+        let file = directory.0.join("friend.pem");
+        std::fs::write(&file, named.pem()).expect("written");
+        let mut config = directory.config(&["localhost"]);
+        config.federation.authorities = Some(file);
+        let trusted = ServerAuthorities::load(&config).expect("loads");
+        let judge = |certificate: &rcgen::Certificate, domain, at| {
+            Shown(vec![certificate.der().clone()]).proves(domain, &trusted, at)
+        };
+        let now = clock::now();
+        assert_eq!(judge(&named, "friend.example", now), Ok(()));
+        assert_eq!(judge(&named, "bank.example", now), is_for("friend.example"));
+        assert_eq!(
+            judge(&lookalike, "friend.example", now),
+            Err(Unproven::SelfSigned)
+        );
+        let late = judge(&named, "friend.example", now + 2 * DAY);
+        assert!(matches!(late, Err(Unproven::Expired(_))), "{late:?}");
+    }
+}
+
 /// One DER element of less than 128 bytes.
 fn der(tag: u8, content: &[u8]) -> Vec<u8> {
     let length = u8::try_from(content.len()).expect("short");
@@ -270,12 +303,27 @@ async fn each_shows_its_certificate() {
 /// Whoever shows a certificate without its key is nobody, whatever certificate that is.
 #[tokio::test]
 async fn a_certificate_needs_its_key() {
+    let is_self_signed = |why: &Unproven| *why == Unproven::SelfSigned;
+    needs_its_key(&params(&["example.org"]), is_self_signed).await;
+}
+
+/// A certificate that rustls cannot parse gets through the handshake, for rules that waive verification, but proves nothing.
+#[tokio::test]
+async fn an_odd_certificate_needs_its_key_too() {
+    let mut unknown = CustomExtension::from_oid_content(&[1, 3, 6, 1, 4, 1, 32473, 1], vec![5, 0]);
+    unknown.set_criticality(true);
+    let mut odd = params(&["example.org"]);
+    odd.custom_extensions.push(unknown);
+    needs_its_key(&odd, |why| matches!(why, Unproven::Bad(_))).await;
+}
+
+async fn needs_its_key(params: &CertificateParams, is_expected: fn(&Unproven) -> bool) {
     let (context, trusted) = server(&["localhost"]);
     let (made, other) = (
         KeyPair::generate().expect("key"),
         KeyPair::generate().expect("key"),
     );
-    let certificate = params(&["example.org"]).self_signed(&made).expect("signed");
+    let certificate = params.self_signed(&made).expect("signed");
     let provider = Arc::new(aws_lc_rs::default_provider());
     for (key, fits) in [(&made, true), (&other, false)] {
         let key = rustls::pki_types::PrivatePkcs8KeyDer::from(key.serialize_der()).into();
@@ -293,7 +341,7 @@ async fn a_certificate_needs_its_key() {
             assert_eq!(accepted.is_ok(), fits, "{version:?}: {accepted:?}");
             if let Ok(accepted) = accepted {
                 let judged = accepted.shown.proves("example.org", &trusted, clock::now());
-                assert_eq!(judged, Err(Unproven::SelfSigned));
+                assert!(judged.as_ref().is_err_and(is_expected), "{judged:?}");
             }
             let (one, theirs) = duplex(16 * 1024);
             let acceptor = TlsAcceptor::from(configs.starttls.clone());
