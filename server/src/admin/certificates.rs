@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::accounts::date;
 use super::protocol::{Failure, FailureKind};
+use crate::clock;
 use crate::config::Config;
 use crate::tls::acme::{self, Vault};
 use crate::tls::{Origin, TlsContext};
@@ -54,9 +55,16 @@ fn at(seconds: u64) -> String {
 pub async fn list(config: &Config, tls: &TlsContext) -> Result<Vec<CertificateInfo>, Failure> {
     let vault = vault(tls)?;
     let shown = tls.current();
+    let now = clock::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default()
+        .as_secs();
     let mut all = Vec::new();
     for host in &config.hosts {
         let record = acme::record(vault, &host.name).await.map_err(failure)?;
+        let limited_until = record
+            .limited_until(now)
+            .filter(|_| config.acme.agree_terms);
         for name in acme::names_of(config, &host.name) {
             let certificate = shown.for_domain(&name);
             let origin = certificate.map(|one| one.origin);
@@ -64,6 +72,15 @@ pub async fn list(config: &Config, tls: &TlsContext) -> Result<Vec<CertificateIn
             let newest = newest.filter(|_| origin == Some(Origin::Ordered));
             let trouble = record.unproven.get(&name).or(record.refused.as_ref());
             let trouble = trouble.filter(|_| config.acme.agree_terms);
+            let mut problem = trouble.map(|failure| failure.what.clone());
+            let mut next_try = trouble.map(|failure| failure.pause.end());
+            let is_missing = problem.is_some() || matches!(origin, None | Some(Origin::Local));
+            if let Some(until) = limited_until.filter(|_| is_missing) {
+                let limit =
+                    "the orders for this day are used up; `eider certificate renew` allows more";
+                problem = Some(problem.map_or(limit.to_owned(), |what| format!("{what}; {limit}")));
+                next_try = next_try.max(Some(until));
+            }
             all.push(CertificateInfo {
                 host: host.name.clone(),
                 from: origin.map(|origin| origin.as_str().to_owned()),
@@ -72,8 +89,8 @@ pub async fn list(config: &Config, tls: &TlsContext) -> Result<Vec<CertificateIn
                     .map(|one| one.source.display().to_string()),
                 ends: certificate.map(|one| text(one.not_after)),
                 renewed: newest.map(|newest| at(newest.renewed_at)),
-                problem: trouble.map(|failure| failure.what.clone()),
-                next_try: trouble.map(|failure| at(failure.pause.end())),
+                problem,
+                next_try: next_try.map(at),
                 name,
             });
         }

@@ -47,6 +47,27 @@ impl Refusal {
             retry_after: None,
         }
     }
+
+    /// Those of the ordered names that caused it, each with the reason. Let's Encrypt lists subproblems only for two or more
+    /// names, and mentions a single one only in the text.
+    pub fn blamed(&self, ordered: &[String]) -> Vec<(String, String)> {
+        let mut names = self.names.clone();
+        let is_about_names = matches!(
+            self.kind.as_deref(),
+            Some("rejectedIdentifier" | "caa" | "dns")
+        );
+        if names.is_empty() && is_about_names {
+            let words = self
+                .what
+                .split(|c: char| !c.is_ascii_alphanumeric() && !"-.".contains(c));
+            let mut words = words.map(|word| word.trim_matches('.'));
+            // Later ones may be parents of the name, for example where a CAA record was found.
+            let first = words.find(|word| ordered.iter().any(|name| name == word));
+            names.extend(first.map(|name| (name.to_owned(), self.what.clone())));
+        }
+        names.retain(|(name, _)| ordered.contains(name));
+        names
+    }
 }
 
 /// The way to one authority. Clones share what it last said of waiting.

@@ -149,7 +149,10 @@ impl Host {
         let now = seconds(clock::now());
         let (record, version) = self.vault.read::<Record>(&host_key(&self.name)).await?;
         let mut kept = Kept { record, version };
-        if kept.record.set_right(now) {
+        let profile = config.acme.profile.as_deref().unwrap_or_default();
+        let issuer = format!("{} {profile}", config.acme.authority);
+        let is_other_issuer = kept.record.follow_issuer(&issuer);
+        if kept.record.set_right(now) || is_other_issuer {
             self.save(&mut kept).await?;
         }
         let wanted = names_of(config, &self.name);
@@ -198,6 +201,8 @@ impl Host {
                 fault::reached(Point::OrderKept);
             }
             Step::Announce => {
+                // A CA that cannot be reached gets no order, so that attempt does not count.
+                self.session(&config.acme).await?;
                 kept.record.count(now);
                 self.save(kept).await?;
                 self.announce(kept, &config.acme).await?;
@@ -382,13 +387,13 @@ impl Host {
         let session = self.session.take();
         let order = kept.record.order.as_ref();
         let ordered = order.map_or(&[][..], |order| &order.names);
+        let names = refusal.blamed(ordered);
         let Refusal {
             what,
             kind,
-            mut names,
             retry_after,
+            ..
         } = refusal;
-        names.retain(|(name, _)| ordered.contains(name));
         if !names.is_empty() && retry_after.is_none() {
             return self.give_up(names, what, kept, now).await;
         }

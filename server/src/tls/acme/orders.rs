@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 /// Names of one certificate; authorities take 25 at least.
 pub const NAMES_MAX: usize = 25;
-/// Orders of a host within a day, whatever goes wrong, and whoever asks for them. Authorities allow more.
+/// Orders of a host within a day, whatever goes wrong, unless the operator asks for more. Authorities allow more.
 pub const ORDERS_A_DAY: usize = 10;
 /// A proof that failed is given again soon, as after a restart at the wrong moment, then after this, then after twice that, and
 /// so on: less than five times within an hour.
@@ -25,6 +25,8 @@ const LONGEST_WAIT_AWAY: u64 = 60 * 60;
 const LONGEST_RETRY_AFTER: u64 = 7 * DAY;
 /// An order that is not done by then never will be.
 const ORDER_LASTS: u64 = 3 * 60 * 60;
+/// For this long after a certificate was issued, a failed attempt to add names is not followed by a duplicate of it.
+const FRESH: u64 = DAY;
 const DAY: u64 = 86_400;
 
 /// What is kept of a host.
@@ -43,6 +45,10 @@ pub struct Record {
     pub refused: Option<Failure>,
     /// Whether somebody wants a new certificate now.
     pub is_wanted: bool,
+    /// The CA and profile that this record is about. Older versions did not store them.
+    pub issuer: Option<String>,
+    /// When that CA last issued a certificate; 0 if unknown.
+    pub issued_at: u64,
 }
 
 /// A certificate with what is known of its end.
@@ -222,6 +228,24 @@ impl Record {
         is_wrong
     }
 
+    /// Starts over if the configuration names another CA or profile. The old certificates are presented until new ones arrive.
+    /// Returns whether the record changed.
+    pub fn follow_issuer(&mut self, issuer: &str) -> bool {
+        match self.issuer.as_deref() {
+            Some(known) if known == issuer => return false,
+            Some(_) => {
+                *self = Record {
+                    certificates: std::mem::take(&mut self.certificates),
+                    is_wanted: true,
+                    ..Record::default()
+                };
+            }
+            None => {}
+        }
+        self.issuer = Some(issuer.to_owned());
+        true
+    }
+
     /// What comes next for a host that wants these names.
     pub fn next(&self, wanted: &[String], now: u64) -> Step {
         if let Some(refused) = self.refused.as_ref().filter(|one| !one.pause.is_over(now)) {
@@ -259,11 +283,13 @@ impl Record {
 
     /// The last barrier before the limits of the authority, should anything above be wrong.
     fn unless_too_many(&self, now: u64, step: Step) -> Step {
+        self.limited_until(now).map_or(step, Step::Rest)
+    }
+
+    /// When the next order may be made, if the day's orders are used up.
+    pub fn limited_until(&self, now: u64) -> Option<u64> {
         let recent = self.recent(now);
-        match recent.len() < ORDERS_A_DAY {
-            true => step,
-            false => Step::Rest(recent[recent.len() - ORDERS_A_DAY] + DAY),
-        }
+        Some(recent[recent.len().checked_sub(ORDERS_A_DAY)?] + DAY)
     }
 
     fn recent(&self, now: u64) -> Vec<u64> {
@@ -277,8 +303,10 @@ impl Record {
         self.ordered.push(now);
     }
 
-    /// Forgets the waits: somebody who has mended something wants a certificate now.
+    /// Forgets the waits and the count of orders: the operator has fixed something and wants a certificate now. Only a wait that
+    /// the CA demanded stays.
     pub fn hurry(&mut self) {
+        self.ordered.clear();
         self.is_wanted = true;
         let failures = self.unproven.values_mut().chain(&mut self.refused);
         failures.for_each(|failure| failure.pause.seconds = failure.least);
@@ -289,6 +317,7 @@ impl Record {
         self.order = None;
         self.refused = None;
         self.is_wanted = false;
+        self.issued_at = now;
         self.unproven.retain(|name, _| !issued.names.contains(name));
         let is_useful = |old: &Issued| {
             old.ends > now && old.names.iter().any(|name| !issued.names.contains(name))
@@ -305,6 +334,8 @@ impl Record {
         if names.is_empty() {
             return self.refuse(what, now, None);
         }
+        // CAs issue only a few certificates a week for the same names.
+        self.is_wanted &= self.issued_at.saturating_add(FRESH) <= now;
         for (name, what) in names {
             let known = self.unproven.get(&name);
             let failure = Failure::after(known, what, now, wait);

@@ -97,3 +97,18 @@ async fn an_authority_that_hangs_is_left() {
     );
     assert_eq!(refusal.kind, None);
 }
+
+#[test]
+fn a_single_refused_name_is_found_in_the_text() {
+    let ordered = ["example.org", "chat.example.org"].map(str::to_owned);
+    let blamed = |kind: &str| {
+        let refusal = Refusal {
+            kind: Some(kind.to_owned()),
+            ..Refusal::away("Cannot issue for \"chat.example.org\": forbidden by policy")
+        };
+        let names = refusal.blamed(&ordered).into_iter();
+        names.map(|(name, _)| name).collect::<Vec<_>>()
+    };
+    assert_eq!(blamed("rejectedIdentifier"), ["chat.example.org"]);
+    assert!(blamed("serverInternal").is_empty());
+}

@@ -157,6 +157,36 @@ fn who_is_in_a_hurry_waits_for_the_authority_alone() {
         record.count(START);
     }
     assert_eq!(record.next(&names, START), Step::Rest(START + DAY));
+    record.hurry();
+    assert_eq!(record.next(&names, START), Step::Begin(names));
+}
+
+#[test]
+fn a_failed_renewal_by_hand_orders_no_duplicate_of_a_fresh_certificate() {
+    let names = wanted(&["a.example", "b.example"]);
+    for (later, is_ordered) in [(HOUR, false), (2 * DAY, true)] {
+        let mut record = Record::default();
+        record.issue(issued(names[..1].to_vec(), START, 90), START);
+        record.hurry();
+        let failed = vec![(names[1].clone(), "no address".to_owned())];
+        record.give_up(failed, String::new(), START + later);
+        let next = record.next(&names, START + later);
+        assert_eq!(matches!(next, Step::Begin(_)), is_ordered, "{next:?}");
+    }
+}
+
+#[test]
+fn another_ca_gets_a_new_order() {
+    let names = wanted(&["a.example"]);
+    let mut record = Record::default();
+    record.issue(issued(names.clone(), START, 90), START);
+    assert!(record.follow_issuer("staging"));
+    assert!(!record.follow_issuer("staging"));
+    assert!(matches!(record.next(&names, START), Step::Rest(_)));
+    record.refuse("too many".to_owned(), START, Some(HOUR));
+    assert!(record.follow_issuer("production"));
+    assert_eq!(record.next(&names, START), Step::Begin(names));
+    assert_eq!(record.certificates.len(), 1);
 }
 
 /// Numbers that look random, the same in each run.
