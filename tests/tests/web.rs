@@ -100,6 +100,19 @@ async fn the_paths_of_other_servers_work_too() -> Result<()> {
 }
 
 #[tokio::test]
+async fn the_public_name_is_in_urls_and_has_a_certificate() -> Result<()> {
+    let mut server = Server::start(Kind::Eider, "public_name = 'xmpp.eider.example'")?;
+    "xmpp.eider.example".clone_into(&mut server.domain);
+    let link = format!("wss://xmpp.eider.example:{}/ws", server.web_port);
+    for name in ["localhost", "xmpp.eider.example"] {
+        let request = format!("GET /.well-known/host-meta HTTP/1.0\r\nHost: {name}\r\n\r\n");
+        let said = says(&server, &[], &request, "").await?;
+        assert!(said.contains(&link), "{said}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_proxy_tells_whose_request_it_is() -> Result<()> {
     let port = free_port()?;
     let listener = |networks: &str| {

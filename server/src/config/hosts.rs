@@ -34,7 +34,7 @@ section! {
         /// Whether messages for an account without a session are kept until it returns (XEP-0160).
         pub offline_messages: bool = true,
         /// Where browsers reach files of this host, as `https://upload.example.org`: a name that leads to listeners for
-        /// browsers. Unset, it is the host's own name. Addresses that were given before have to go on working.
+        /// browsers. Unset: `public_name`, or the host's own name. Addresses that were given before have to go on working.
         pub upload_address: Option<String> = None,
         /// Its group chats.
         pub rooms: RoomService = RoomService::default(),

@@ -91,6 +91,10 @@ section! {
         pub data_directory: PathBuf = PathBuf::from("eider-data"),
         /// Threads that serve clients; 0 takes one per core.
         pub worker_threads: u32 = 0,
+        /// The DNS name of this server, if the hosts' own names lead elsewhere: for example `xmpp.example.org` if `example.org` is
+        /// a website. It is used in WebSocket, BOSH and upload URLs and as the target of suggested SRV records, and is added to
+        /// the first host's certificate. Unset: each host's own name.
+        pub public_name: Option<String> = None,
         /// The domains that are served. Naming any replaces the default.
         pub hosts: Vec<Host> = vec![Host::named("localhost")],
         /// The account with which a new service begins.

@@ -12,6 +12,7 @@ impl Config {
             host.anonymous_domains.iter_mut().for_each(domain);
             host.admins.iter_mut().for_each(account);
         }
+        self.public_name.iter_mut().for_each(domain);
         self.tls.default_host.iter_mut().for_each(domain);
         for rule in &mut self.access.rules {
             rule.accounts.iter_mut().for_each(account);

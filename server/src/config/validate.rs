@@ -18,6 +18,7 @@ pub(super) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
         place,
     };
     hosts(config, &mut found);
+    names(config, &mut found);
     listeners(config, &mut found);
     login(config, &mut found);
     limits(config, &mut found);
@@ -148,8 +149,17 @@ fn hosts<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
             }
         }
     }
+}
+
+/// Options outside `hosts` that name a domain.
+fn names<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     if let Some(name) = &config.tls.default_host {
         found.known_hosts("tls.default_host", std::slice::from_ref(name), config);
+    }
+    if let Some(name) = &config.public_name
+        && eider_xmpp::jid::prepare_domain(name).is_err()
+    {
+        found.add("public_name", name, spelling::domain_fault(name));
     }
 }
 

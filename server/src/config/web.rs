@@ -27,14 +27,21 @@ section! {
 const HTTPS: u16 = 443;
 
 impl Config {
-    /// A domain with the port by which browsers reach the server, as it stands in addresses.
-    pub fn web_authority(&self, domain: &str) -> String {
+    /// The DNS name, in ASCII form, under which the server of a host is reached.
+    pub fn server_name(&self, host: &str) -> String {
+        let name = self.public_name.as_deref().unwrap_or(host);
+        idna::domain_to_ascii(name).unwrap_or_else(|_| name.to_owned())
+    }
+
+    /// The name and port under which browsers reach the server of a host, as they appear in URLs.
+    pub fn web_authority(&self, host: &str) -> String {
+        let domain = self.server_name(host);
         let own = self.listeners.web.iter();
         let own = own.filter(|listener| listener.tls == WebTls::Direct);
         let port = self.web.public_port;
         let port = port.or_else(|| own.map(|listener| listener.port).next());
         match port.unwrap_or(HTTPS) {
-            HTTPS => domain.to_owned(),
+            HTTPS => domain,
             port => format!("{domain}:{port}"),
         }
     }
@@ -56,5 +63,10 @@ mod tests {
         assert_eq!(config.web_authority("a.example"), "a.example");
         config.web.public_port = Some(8443);
         assert_eq!(config.web_authority("a.example"), "a.example:8443");
+        config.public_name = Some("xmpp.bücher.example".to_owned());
+        assert_eq!(
+            config.web_authority("a.example"),
+            "xmpp.xn--bcher-kva.example:8443"
+        );
     }
 }

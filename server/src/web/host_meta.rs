@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::{asked_domain, bosh, host_at, websocket};
 use crate::config::{Config, ConfigWatch};
+use crate::tls;
 
 /// Where the file lies that names the ways: as XML, and as JSON (RFC 6415).
 pub const XML: &str = "/.well-known/host-meta";
@@ -31,7 +32,11 @@ pub fn routes(config: ConfigWatch) -> Router {
 
 async fn serve(State(config): State<ConfigWatch>, headers: HeaderMap, address: Uri) -> Response {
     let config = config.borrow().clone();
-    let domain = asked_domain(&headers).filter(|domain| host_at(&config, domain).is_some());
+    // At the public name too, so that a host's website can redirect there.
+    let public = config.public_name.as_deref().map(tls::ascii);
+    let is_ours =
+        |domain: &String| host_at(&config, domain).is_some() || public.as_ref() == Some(domain);
+    let domain = asked_domain(&headers).filter(is_ours);
     let Some(host) = domain else {
         return StatusCode::NOT_FOUND.into_response();
     };

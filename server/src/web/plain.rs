@@ -88,8 +88,12 @@ async fn elsewhere(State(shown): State<Shown>, headers: HeaderMap, address: Uri)
     let mut hosts = config.hosts.iter();
     let host = hosts.find(|host| acme::names_of(&config, &host.name).contains(&asked));
     let path = address.path_and_query().map_or("/", |path| path.as_str());
+    let target = match config.public_name {
+        Some(_) => config.web_authority(&asked),
+        None => asked,
+    };
     match host {
-        Some(_) => Redirect::permanent(&format!("https://{asked}{path}")).into_response(),
+        Some(_) => Redirect::permanent(&format!("https://{target}{path}")).into_response(),
         None => StatusCode::NOT_FOUND.into_response(),
     }
 }

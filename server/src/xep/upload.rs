@@ -222,11 +222,7 @@ fn address(config: &Config, host: &Host, upload: &Upload) -> String {
     let path = blob::path(&upload.id, &upload.name);
     match &host.upload_address {
         Some(address) => format!("{}{path}", address.trim_end_matches('/')),
-        None => {
-            let domain = idna::domain_to_ascii(&host.name);
-            let domain = domain.as_deref().unwrap_or(&host.name);
-            format!("https://{}{path}", config.web_authority(domain))
-        }
+        None => format!("https://{}{path}", config.web_authority(&host.name)),
     }
 }
 

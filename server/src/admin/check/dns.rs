@@ -120,9 +120,11 @@ struct Records {
     addresses: BTreeMap<String, Result<Vec<IpAddr>, String>>,
 }
 
+const CLIENT: &str = "_xmpp-client._tcp";
+
 /// The four services, with the port where no listener says another.
 const SERVICES: [(&str, u16, &Kind); 4] = [
-    ("_xmpp-client._tcp", 5222, &CLIENT_MISSING),
+    (CLIENT, 5222, &CLIENT_MISSING),
     ("_xmpps-client._tcp", 5223, &DIRECT_MISSING),
     ("_xmpp-server._tcp", 5269, &SERVER_MISSING),
     ("_xmpps-server._tcp", 5270, &SERVER_MISSING),
@@ -139,10 +141,28 @@ pub async fn check(dns: &Dns, config: &Config) -> Vec<Finding> {
     let mut findings = Vec::new();
     let hosts = config.hosts.iter().map(|host| &host.name);
     for host in hosts.filter(|host| dns.can_know(host)) {
-        let records = ask(dns, host).await;
+        let mut records = ask(dns, host).await;
+        if config.public_name.is_some() {
+            let name = config.server_name(host);
+            let found = dns.addresses(&name).await;
+            records.addresses.insert(name, found);
+        }
         findings.extend(judge(config, host, &records));
     }
     findings
+}
+
+/// The target to suggest for a new SRV record of a host or its services.
+pub async fn suggested_target(dns: &Dns, config: &Config, host: &str) -> String {
+    let found = services(dns, &format!("{CLIENT}.{host}.")).await;
+    target(config, host, &found.unwrap_or_default())
+}
+
+/// The public name; else where clients are already sent, because the host's own name may be a website's.
+fn target(config: &Config, host: &str, client: &[Srv]) -> String {
+    let mut known = client.iter().map(|srv| &srv.target);
+    let known = known.find(|target| config.public_name.is_none() && !target.is_empty());
+    known.cloned().unwrap_or_else(|| config.server_name(host))
 }
 
 async fn ask(dns: &Dns, host: &str) -> Records {
@@ -184,12 +204,17 @@ fn judge(config: &Config, host: &str, records: &Records) -> Vec<Finding> {
     if let Some(reason) = failed {
         return vec![UNREACHABLE.found(&[("name", &host), ("reason", reason)])];
     }
+    let client = records
+        .services
+        .get(CLIENT)
+        .and_then(|found| found.as_deref().ok());
+    let target = target(config, host, client.unwrap_or_default());
     let mut findings = Vec::new();
     for (service, port, missing) in SERVICES {
         let ports = ports(config, service);
         let record = format!("{service}.{host}");
         let best = ports.first().copied().unwrap_or(port);
-        let line = format!("{record}. 3600 IN SRV 0 5 {best} {host}.");
+        let line = format!("{record}. 3600 IN SRV 0 5 {best} {target}.");
         let found = records
             .services
             .get(service)
@@ -216,14 +241,14 @@ fn judge(config: &Config, host: &str, records: &Records) -> Vec<Finding> {
             }
         }
     }
-    findings.extend(judge_addresses(host, records));
+    findings.extend(judge_addresses(&config.server_name(host), records));
     findings
 }
 
-/// The host itself needs an address only where clients are not sent elsewhere.
-fn judge_addresses(host: &str, records: &Records) -> Option<Finding> {
-    let client = records.services.get("_xmpp-client._tcp")?.as_ref().ok()?;
-    let name = client.first().map_or(host, |srv| srv.target.as_str());
+/// The server's name needs an address only if clients are not sent elsewhere.
+fn judge_addresses(server: &str, records: &Records) -> Option<Finding> {
+    let client = records.services.get(CLIENT)?.as_ref().ok()?;
+    let name = client.first().map_or(server, |srv| srv.target.as_str());
     match records.addresses.get(name)? {
         Err(reason) => Some(UNREACHABLE.found(&[("name", &name), ("reason", reason)])),
         Ok(none) if none.is_empty() && client.is_empty() => {

@@ -5,6 +5,7 @@ use std::time::SystemTime;
 
 use hickory_resolver::proto::rr::RecordType;
 
+use super::dns::suggested_target;
 use super::finding::{Finding, Kind, Severity, Symptom};
 use crate::config::{Config, Host, TlsMode};
 use crate::dns::{Dns, is_public};
@@ -76,8 +77,11 @@ pub async fn check_dns(dns: &Dns, config: &Config) -> Vec<Finding> {
             && has_none("_xmpps-server._tcp").await
             && dns.addresses(&name).await.is_ok_and(|all| all.is_empty())
         {
-            let (port, host) = (listener.port, tls::ascii(&host.name));
-            let line = format!("{service}.{name}. 3600 IN SRV 0 5 {port} {host}.");
+            let target = suggested_target(dns, config, &tls::ascii(&host.name)).await;
+            let line = format!(
+                "{service}.{name}. 3600 IN SRV 0 5 {} {target}.",
+                listener.port
+            );
             findings.push(NOT_FOUND.found(&[("name", &name), ("line", &line)]));
         }
     }

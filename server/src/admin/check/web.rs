@@ -19,7 +19,7 @@ const UNREACHED: Kind = Kind {
     what: "browsers are told to come to {address}, and that cannot be reached from here: {reason}",
     effect: "no page connects, and files can be neither sent nor seen",
     remedy: "curl -i https://{address}/.well-known/host-meta (fails from elsewhere too? Open that port in the firewall, or set \
-             web.public_port to the one that leads here)",
+             public_name and web.public_port to the name and port that lead here)",
 };
 
 const ELSEWHERE: Kind = Kind {
@@ -29,7 +29,7 @@ const ELSEWHERE: Kind = Kind {
     what: "browsers are told to come to {address}, and something else than this server answers there ({reason})",
     effect: "no page connects, and files can be neither sent nor seen",
     remedy: "have what has that port pass /ws, /bosh, /files, /chat and /.well-known/host-meta on to listeners.web, or set \
-             web.public_port to the port that leads here",
+             public_name and web.public_port to the name and port that lead here",
 };
 
 const CORS: Kind = Kind {
@@ -55,7 +55,7 @@ const SITE_SILENT: Kind = Kind {
     severity: Severity::Warning,
     symptom: Symptom::Web,
     what: "{address} does not tell browsers where this server is: {reason}",
-    effect: "web clients of other sites do not find it; {host}'s own page at /chat does",
+    effect: "web clients of other sites do not find it; its own page at /chat does",
     remedy: "put a file there that says: {file}",
 };
 
@@ -109,7 +109,10 @@ pub async fn check(dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
         let allowed = config.web.allowed_origins.first();
         let origin = allowed.map_or_else(|| format!("https://{host}"), String::clone);
         let browser = Browser { dns, origin, now };
-        findings.extend(port(&browser, config, &host).await);
+        // With a public name, all hosts have the same findings here.
+        let mut found = port(&browser, config, &host).await;
+        found.retain(|one| !findings.contains(one));
+        findings.extend(found);
         // Else the site is this server.
         if config.web_authority(&host) != host {
             for path in [host_meta::XML, host_meta::JSON] {
@@ -186,9 +189,8 @@ async fn site(browser: &Browser<'_>, config: &Config, host: &str, path: &str) ->
         }
     };
     let file = host_meta::file(config, host, path);
-    let values: [(&str, &dyn Display); 6] = [
+    let values: [(&str, &dyn Display); 5] = [
         ("address", &address),
-        ("host", &host),
         ("reason", &said),
         ("other", &said),
         ("own", &config.web_authority(host)),

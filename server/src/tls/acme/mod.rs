@@ -88,7 +88,14 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
     let mut names = vec![ascii(&host.name)];
     let files = host.upload_address.as_deref().and_then(domain_of);
     let further = host.further_names.iter().map(String::as_str);
-    for name in further.chain(files).map(ascii) {
+    // One certificate is enough for the name that all hosts share.
+    let is_first = config
+        .hosts
+        .first()
+        .is_some_and(|first| first.name == host.name);
+    let public = config.public_name.as_deref();
+    let public = public.filter(|name| is_first && config.host(name).is_none());
+    for name in public.into_iter().chain(further).chain(files).map(ascii) {
         if !names.contains(&name) {
             names.push(name);
         }

@@ -56,6 +56,24 @@ fn says_the_line_to_paste() {
 }
 
 #[test]
+fn suggested_records_lead_to_the_server_and_not_to_the_website() {
+    let config = Config {
+        public_name: Some("xmpp.eider-im.org".to_owned()),
+        ..Config::default()
+    };
+    let none = records(Ok(Vec::new()), &[]);
+    let named = judge(&config, "eider-im.org", &none);
+    let mut some = records(srv("xmpp.eider-im.org", 5222), &[]);
+    some.services.insert("_xmpp-server._tcp", Ok(Vec::new()));
+    for findings in [named, found(&some)] {
+        assert!(
+            findings[0].remedy.ends_with(" xmpp.eider-im.org."),
+            "{findings:?}"
+        );
+    }
+}
+
+#[test]
 fn finds_wrong_ports_and_targets() {
     let wrong = records(
         srv("chat.eider-im.org", 443),
