@@ -236,7 +236,7 @@ async fn alone(begun: Begun) -> Result<(), Error> {
     let serve = move |authenticated| bind::serve(parts.clone(), authenticated);
     let always_open = watch::Sender::new(true);
     let bosh = entrance::bosh(&streams, lifecycle, serve.clone(), None);
-    let router = begun.pages(&storage, files.as_ref(), bosh);
+    let router = begun.pages(&storage, files.as_ref(), bosh, &streams.tls);
     let open = always_open.subscribe();
     let meet = hosts.clone().meet();
     entrance::accept(bound, &open, &streams, lifecycle, router, (serve, meet));
@@ -353,8 +353,10 @@ impl Begun {
         storage: &Arc<dyn Storage>,
         files: Option<&Arc<Files>>,
         bosh: Arc<Bosh>,
+        tls: &Arc<TlsContext>,
     ) -> Router {
         let chat = web::chat::routes(self.reloader.watch());
+        let chat = chat.merge(web::plain::challenge_routes(tls.clone()));
         let pages = chat.merge(web::routes(self.reloader.watch(), bosh));
         let Some(files) = files else {
             return pages;

@@ -175,6 +175,32 @@ async fn a_server_gets_a_certificate_by_itself() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_web_listener_behind_a_proxy_answers_challenges() -> Result<()> {
+    let http_port = free_port()?;
+    let config = format!(
+        "hosts = [{{ name = '{HOST}' }}]\nlisteners.plain.enabled = false\n\
+         [[listeners.web]]\naddress = '127.0.0.1'\nport = {http_port}\ntls = 'none'\nhttp_proxy_networks = ['127.0.0.1']"
+    );
+    let server = Server::start(Kind::Eider, &config)?;
+    let tls_port = server.direct_port;
+    // The second CA stands for the switch from staging to production.
+    for _ in 0..2 {
+        let authority = Authority::start(
+            Looks {
+                tls_port,
+                http_port,
+            },
+            json!({}),
+        )?;
+        server.change_config(&authority.config())?;
+        command(&server, "reload").await?;
+        let eyes = Eyes::new(&server, &authority).await?;
+        eyes.await_public(&server, HOST).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_name_that_is_refused_holds_up_no_other() -> Result<()> {
     let profiles = json!({
         "default": { "description": "long", "validityPeriod": 90 * 86_400 },

@@ -42,7 +42,8 @@ choice! {
     pub enum Proof {
         /// It connects to port 443 of the name, which a listener with direct TLS has to have.
         TlsAlpn01 = "tls-alpn-01",
-        /// It connects to port 80 of the name, which `listeners.plain` has to have.
+        /// It connects to port 80 of the name, which `listeners.plain` has to have, or a proxy that passes
+        /// `/.well-known/acme-challenge/` to `listeners.web`.
         Http01 = "http-01",
         /// It looks for a record in the DNS, which `dns_command` or `dns` puts there.
         Dns01 = "dns-01",
@@ -105,12 +106,14 @@ pub(super) fn faults(config: &Config) -> Vec<(&'static str, String, &'static str
             "and acme.dns belong together: set both or none",
         ));
     }
+    let mut web = config.listeners.web.iter();
+    let is_reachable = config.listens_plain() || web.any(|one| !one.http_proxy_networks.is_empty());
     let missing = match acme.proof {
         Some(Proof::Dns01) if !acme.has_dns() => {
             "needs acme.dns_command or acme.dns, which puts records into the DNS"
         }
-        _ if acme.agree_terms && acme.proof() == Proof::Http01 && !config.listens_plain() => {
-            "is http-01, which needs listeners.plain: set another one, or switch that on"
+        _ if acme.agree_terms && acme.proof() == Proof::Http01 && !is_reachable => {
+            "is http-01, which needs listeners.plain or a web listener behind a proxy: enable one, or choose another challenge"
         }
         _ => return found,
     };
@@ -135,6 +138,9 @@ mod tests {
         assert!(config.listens_plain() && keys(&config).is_empty());
         config.listeners.plain.enabled = Some(false);
         assert_eq!(keys(&config), ["acme.proof"]);
+        config.listeners.web[0].http_proxy_networks = vec!["127.0.0.1/32".parse().unwrap()];
+        assert!(keys(&config).is_empty());
+        config.listeners.web.clear();
         config.acme.proof = Some(Proof::TlsAlpn01);
         assert!(keys(&config).is_empty());
         config.acme.proof = Some(Proof::Dns01);

@@ -103,7 +103,7 @@ pub(super) async fn run(begun: Begun) -> Result<(), Error> {
     let (lifecycle, others) = (&begun.lifecycle, Arc::new(OtherMembers(homes.clone())));
     let bosh = entrance::bosh(&streams, lifecycle, serve.clone(), Some(others));
     let bosh = member.bosh.get_or_init(async || bosh).await.clone();
-    let router = begun.pages(&member.storage, member.files.as_ref(), bosh);
+    let router = begun.pages(&member.storage, member.files.as_ref(), bosh, &streams.tls);
     let watched = open.subscribe();
     let meeting = member.clone();
     let meet = move |connection, guest| {

@@ -21,21 +21,17 @@ use crate::tls::{TlsContext, acme};
 /// Before another try at a port that somebody else has.
 const TAKEN: Duration = Duration::from_secs(10);
 
-#[derive(Clone)]
-struct Shown {
-    tls: Arc<TlsContext>,
-    config: ConfigWatch,
+/// The route for ACME challenges. Web listeners have it too, for when a proxy has port 80.
+pub fn challenge_routes(tls: Arc<TlsContext>) -> Router {
+    Router::new()
+        .route("/.well-known/acme-challenge/{token}", get(proof))
+        .with_state(tls)
 }
 
 /// Serves the plain port, while the configuration has one.
 pub async fn serve(tls: Arc<TlsContext>, mut config: ConfigWatch) {
-    let router = Router::new()
-        .route("/.well-known/acme-challenge/{token}", get(proof))
-        .fallback(elsewhere)
-        .with_state(Shown {
-            tls,
-            config: config.clone(),
-        });
+    let redirects = Router::new().fallback(elsewhere).with_state(config.clone());
+    let router = redirects.merge(challenge_routes(tls));
     loop {
         let addresses = addresses(&config.borrow_and_update());
         let serving = async {
@@ -49,7 +45,10 @@ pub async fn serve(tls: Arc<TlsContext>, mut config: ConfigWatch) {
                 }
                 Err(error) => {
                     let place = addresses[0];
-                    tracing::error!("listeners.plain, {place}: {error}");
+                    tracing::error!(
+                        "listeners.plain, {place}: {error}. If a proxy has this port, have it pass /.well-known/acme-challenge/ to \
+                         listeners.web, and set listeners.plain.enabled = false"
+                    );
                     sleep(TAKEN).await;
                 }
             }
@@ -70,8 +69,8 @@ fn addresses(config: &Config) -> Vec<SocketAddr> {
         .unwrap_or_default()
 }
 
-async fn proof(State(shown): State<Shown>, Path(token): Path<String>) -> Response {
-    let answer = match shown.tls.published.get() {
+async fn proof(State(tls): State<Arc<TlsContext>>, Path(token): Path<String>) -> Response {
+    let answer = match tls.published.get() {
         Some(published) => published.answer(|one| one.token == token).await,
         None => None,
     };
@@ -82,8 +81,12 @@ async fn proof(State(shown): State<Shown>, Path(token): Path<String>) -> Respons
 }
 
 /// The same address with HTTPS, where that is ours: this port sends nobody to strangers.
-async fn elsewhere(State(shown): State<Shown>, headers: HeaderMap, address: Uri) -> Response {
-    let config = shown.config.borrow().clone();
+async fn elsewhere(
+    State(config): State<ConfigWatch>,
+    headers: HeaderMap,
+    address: Uri,
+) -> Response {
+    let config = config.borrow().clone();
     let asked = asked_domain(&headers).unwrap_or_default();
     let mut hosts = config.hosts.iter();
     let host = hosts.find(|host| acme::names_of(&config, &host.name).contains(&asked));

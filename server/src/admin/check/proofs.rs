@@ -6,8 +6,9 @@ use std::fmt::Display;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use axum::http::Uri;
 use hickory_resolver::proto::rr::{RData, RecordType};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -20,6 +21,9 @@ use crate::tls::acme;
 
 /// How long a port may take.
 const ANSWER: Duration = Duration::from_secs(5);
+
+/// Redirects that Let's Encrypt follows.
+const REDIRECTS: usize = 10;
 
 const FAILED: Kind = Kind {
     id: "public-certificate-missing",
@@ -63,7 +67,8 @@ const ELSEWHERE: Kind = Kind {
     symptom: Symptom::Certificates,
     what: "{name} leads elsewhere: at {address}, port {port}, something else than this server answers",
     effect: "get no public certificate for {name}",
-    remedy: "change the address of {name} in the zone, or what has port {port} there",
+    remedy: "have the proxy or website there pass or redirect /.well-known/acme-challenge/ to this server (listeners.web or \
+             listeners.plain), or set acme.proof = \"dns-01\"; if {name} should lead here, correct its A and AAAA records",
 };
 
 const FORBIDDEN: Kind = Kind {
@@ -123,40 +128,114 @@ async fn find(dns: &Dns, config: &Config, one: &CertificateInfo) -> Option<Findi
     };
     // Where the DNS gives no answer, its own checks say so.
     let addresses = dns.addresses(&one.name).await.ok()?;
-    let Some(address) = addresses.first() else {
+    if addresses.is_empty() {
         return Some(NO_ADDRESS.found(&[("name", &one.name)]));
-    };
-    look(one, *address, port).await
+    }
+    look(dns, one, &addresses, port).await
 }
 
-async fn look(one: &CertificateInfo, address: IpAddr, port: u16) -> Option<Finding> {
+async fn look(
+    dns: &Dns,
+    one: &CertificateInfo,
+    addresses: &[IpAddr],
+    port: u16,
+) -> Option<Finding> {
     let name = &one.name;
+    let (address, connected) = connect(addresses, port).await?;
     let values: [(&str, &dyn Display); 3] =
         [("name", name), ("address", &address), ("port", &port)];
-    let closed = |reason: &dyn Display| {
-        let values = [&values[..], &[("reason", reason)]].concat();
-        Some(CLOSED.found(&values))
-    };
-    let mut socket = match timeout(ANSWER, TcpStream::connect((address, port))).await {
-        Ok(Ok(socket)) => socket,
-        Ok(Err(error)) => return closed(&error),
-        Err(_) => return closed(&"time-out"),
+    let socket = match connected {
+        Ok(socket) => socket,
+        Err(reason) => return Some(CLOSED.found(&[&values[..], &[("reason", &reason)]].concat())),
     };
     let is_ours = async {
         if port != 80 {
             let (_, shown) = handshake(socket, name, Some(XMPP)).await.ok()?;
             return Some(one.ends_at(shown.not_after));
         }
-        let path = acme::NO_PROOF_PATH;
-        let request = format!("GET {path} HTTP/1.0\r\nHost: {name}\r\n\r\n");
-        socket.write_all(request.as_bytes()).await.ok()?;
-        let mut answer = String::new();
-        socket.take(4_096).read_to_string(&mut answer).await.ok()?;
+        let url = format!("http://{name}{}", acme::NO_PROOF_PATH);
+        let answer = follow(dns, socket, url.parse().ok()?).await?;
         Some(answer.ends_with(acme::NO_PROOF))
     };
     match timeout(ANSWER, is_ours).await {
         Ok(Some(true)) => None,
         _ => Some(ELSEWHERE.found(&values)),
+    }
+}
+
+/// Connects as Let's Encrypt does: by IPv6, and by IPv4 only if that fails. Returns the last attempt.
+async fn connect(addresses: &[IpAddr], port: u16) -> Option<(IpAddr, Result<TcpStream, String>)> {
+    let first = |is_six| addresses.iter().find(|one| one.is_ipv6() == is_six);
+    let mut last = None;
+    for &address in [first(true), first(false)].into_iter().flatten() {
+        let reason = match timeout(ANSWER, TcpStream::connect((address, port))).await {
+            Ok(Ok(socket)) => return Some((address, Ok(socket))),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "timeout".to_owned(),
+        };
+        last = Some((address, Err(reason)));
+    }
+    last
+}
+
+/// The last response for `url`, whose host `socket` is connected to. Like Let's Encrypt, it follows redirects to ports 80 and 443
+/// only, and accepts any certificate.
+async fn follow(dns: &Dns, mut socket: TcpStream, mut url: Uri) -> Option<String> {
+    for _ in 0..=REDIRECTS {
+        let answer = match url.scheme_str()? {
+            "https" => {
+                get(
+                    handshake(socket, url.host()?, Some("http/1.1"))
+                        .await
+                        .ok()?
+                        .0,
+                    &url,
+                )
+                .await?
+            }
+            _ => get(socket, &url).await?,
+        };
+        let Some(next) = redirect(&answer, &url) else {
+            return Some(answer);
+        };
+        let port = match (next.scheme_str()?, next.port_u16()) {
+            ("http" | "https", Some(port @ (80 | 443))) => port,
+            ("http", None) => 80,
+            ("https", None) => 443,
+            _ => return None,
+        };
+        let addresses = dns.addresses(next.host()?).await.ok()?;
+        socket = connect(&addresses, port).await?.1.ok()?;
+        url = next;
+    }
+    None
+}
+
+async fn get(mut socket: impl AsyncRead + AsyncWrite + Unpin, url: &Uri) -> Option<String> {
+    let request = format!(
+        "GET {} HTTP/1.0\r\nHost: {}\r\n\r\n",
+        url.path_and_query()?,
+        url.host()?
+    );
+    socket.write_all(request.as_bytes()).await.ok()?;
+    socket.flush().await.ok()?;
+    let mut answer = Vec::new();
+    // Many servers close TLS without notice. What has arrived by then is the response.
+    let _ = socket.take(16_384).read_to_end(&mut answer).await;
+    Some(String::from_utf8_lossy(&answer).into_owned())
+}
+
+/// Where a response to a request for `url` redirects to, if it does.
+fn redirect(answer: &str, url: &Uri) -> Option<Uri> {
+    let mut head = answer.lines().take_while(|line| !line.is_empty());
+    head.next()?.split(' ').nth(1)?.strip_prefix('3')?;
+    let mut fields = head.filter_map(|line| line.split_once(':'));
+    let (_, location) = fields.find(|(name, _)| name.eq_ignore_ascii_case("location"))?;
+    match location.trim() {
+        path if path.starts_with('/') => format!("{}://{}{path}", url.scheme()?, url.authority()?)
+            .parse()
+            .ok(),
+        whole => whole.parse().ok(),
     }
 }
 
@@ -247,10 +326,24 @@ mod tests {
                 .await
                 .unwrap();
         };
-        let (found, ()) = tokio::join!(look(&one, place.ip(), place.port()), answers);
+        // It is never queried: nothing redirects.
+        let dns = Dns::new(Some(place)).unwrap();
+        let addresses = [place.ip()];
+        let (found, ()) = tokio::join!(look(&dns, &one, &addresses, place.port()), answers);
         assert_eq!(found.unwrap().id, "proof-name-elsewhere");
         drop(listener);
-        let found = look(&one, place.ip(), place.port()).await;
+        let found = look(&dns, &one, &addresses, place.port()).await;
         assert_eq!(found.unwrap().id, "proof-port-closed");
+    }
+
+    #[test]
+    fn redirects_are_read() {
+        let url: Uri = "http://a.example/x".parse().unwrap();
+        let next = |answer| redirect(answer, &url).map(|url| url.to_string());
+        let absolute = next("HTTP/1.1 301 Moved\r\nLocation: https://b.example/y\r\n\r\n");
+        assert_eq!(absolute.as_deref(), Some("https://b.example/y"));
+        let relative = next("HTTP/1.1 302 Found\r\nlocation: /y\r\n\r\n");
+        assert_eq!(relative.as_deref(), Some("http://a.example/y"));
+        assert_eq!(next("HTTP/1.1 200 OK\r\nLocation: /y\r\n\r\n"), None);
     }
 }
