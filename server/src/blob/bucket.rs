@@ -2,9 +2,11 @@
 
 use std::error::Error as StdError;
 use std::io;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
+use aws_credential_types::provider::{ProvideCredentials, future};
 use aws_sdk_s3::Client;
 use aws_sdk_s3::config::retry::RetryConfig;
 use aws_sdk_s3::config::{
@@ -12,14 +14,15 @@ use aws_sdk_s3::config::{
     ResponseChecksumValidation,
 };
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
-use aws_sdk_s3::presigning::PresigningConfig;
-use aws_sdk_s3::types::Object;
+use aws_sdk_s3::presigning::{PresignedRequest, PresigningConfig};
+use aws_sdk_s3::types::{BucketVersioningStatus, ExpirationStatus, Object};
 use eider_storage::UPLOAD_SLOT_SECONDS;
 use tokio::sync::{Mutex, MutexGuard};
 
 use super::{BlobStore, Way, if_there, is_id, percent_encoded};
 use crate::aws::OwnKeys;
-use crate::config::{self, Secret};
+use crate::clock;
+use crate::config::{self, Addressing, Secret};
 use crate::errors::causes;
 
 /// For so long an address to get a file from is good. Players come back to it for the next part of a film.
@@ -28,6 +31,8 @@ const GETTING: Duration = Duration::from_secs(15 * 60);
 const PATIENCE: Duration = Duration::from_secs(20);
 /// It copies at this speed at least.
 const COPIED_BYTES_PER_SECOND: u64 = 8 << 20;
+/// The same if the bytes have to pass through this server.
+const RELAYED_BYTES_PER_SECOND: u64 = 1 << 20;
 /// Files are put below this and get their own names once the database knows them.
 const ARRIVALS: &str = "arrivals/";
 /// Files that are taken up at the same time, at least.
@@ -39,8 +44,36 @@ pub struct Bucket {
     name: String,
     prefix: String,
     place: String,
+    /// When the credentials that were fetched last expire.
+    expiry: Expiry,
     /// Whoever takes up a file waits for who does that already.
     turns: [Mutex<()>; TURNS],
+}
+
+type Expiry = Arc<parking_lot::Mutex<Option<SystemTime>>>;
+
+/// Passes credentials on to the SDK and notes when they expire, which the SDK does not reveal.
+#[derive(Debug)]
+struct NoteExpiry<P>(P, Expiry);
+
+impl<P: ProvideCredentials> ProvideCredentials for NoteExpiry<P> {
+    fn provide_credentials<'a>(&'a self) -> future::ProvideCredentials<'a>
+    where
+        Self: 'a,
+    {
+        future::ProvideCredentials::new(async {
+            let credentials = self.0.provide_credentials().await?;
+            *self.1.lock() = credentials.expiry();
+            Ok(credentials)
+        })
+    }
+}
+
+/// One page of a listing.
+struct Page {
+    objects: Vec<Object>,
+    is_truncated: bool,
+    next: Option<String>,
 }
 
 /// A file that a client has put into the bucket and that nobody sees yet.
@@ -59,6 +92,26 @@ impl Bucket {
             key.unwrap_or_default().trim().to_owned()
         };
         let (access, secret) = (key(&settings.access_key), key(&settings.secret_key));
+        match access.is_empty() {
+            true => Bucket::with_credentials(name, settings, OwnKeys),
+            false => {
+                let keys = Credentials::new(access, secret, None, None, "eider");
+                Bucket::with_credentials(name, settings, keys)
+            }
+        }
+    }
+
+    fn with_credentials(
+        name: &str,
+        settings: &config::Bucket,
+        credentials: impl ProvideCredentials + 'static,
+    ) -> Bucket {
+        let expiry = Expiry::default();
+        let is_path_style = match settings.addressing {
+            Some(addressing) => addressing == Addressing::Path,
+            // Not every S3-compatible store has a DNS name for each bucket.
+            None => settings.endpoint.is_some(),
+        };
         let config = Config::builder()
             .behavior_version(BehaviorVersion::latest())
             .region(Region::new(settings.region.clone()))
@@ -68,15 +121,8 @@ impl Bucket {
             .request_checksum_calculation(RequestChecksumCalculation::WhenRequired)
             .response_checksum_validation(ResponseChecksumValidation::WhenRequired)
             .retry_config(RetryConfig::standard())
-            // Not all who speak like S3 have a name for each bucket.
-            .force_path_style(settings.endpoint.is_some());
-        let config = match access.is_empty() {
-            true => config.credentials_provider(OwnKeys),
-            false => {
-                let keys = Credentials::new(access, secret, None, None, "eider");
-                config.credentials_provider(keys)
-            }
-        };
+            .force_path_style(is_path_style)
+            .credentials_provider(NoteExpiry(credentials, expiry.clone()));
         let config = match &settings.endpoint {
             Some(endpoint) => config.endpoint_url(endpoint),
             None => config,
@@ -87,6 +133,7 @@ impl Bucket {
             name: name.to_owned(),
             prefix: settings.prefix.clone(),
             place: format!("the bucket {name}/{} at {at}", settings.prefix),
+            expiry,
             turns: [const { Mutex::const_new(()) }; TURNS],
         }
     }
@@ -113,12 +160,39 @@ impl Bucket {
     pub async fn address_to_put(&self, id: &str, size: u64) -> io::Result<String> {
         let put = self.client.put_object().bucket(&self.name);
         let put = put.key(self.arrival_key(id)).content_length(length(size));
-        let good = PresigningConfig::expires_in(Duration::from_secs(UPLOAD_SLOT_SECONDS));
-        let signed = put.presigned(good.map_err(io::Error::other)?).await;
-        Ok(signed.map_err(said)?.uri().to_owned())
+        let wanted = Duration::from_secs(UPLOAD_SLOT_SECONDS);
+        let signed = self.sign(wanted, |valid| put.clone().presigned(valid));
+        Ok(signed.await?.0)
     }
 
-    /// The address to get a file from, which is shown as these headers say.
+    /// A signed URL and its lifetime: `wanted`, or less if the credentials expire before.
+    async fn sign<E, F>(
+        &self,
+        wanted: Duration,
+        presign: impl Fn(PresigningConfig) -> F,
+    ) -> io::Result<(String, Duration)>
+    where
+        E: ProvideErrorMetadata + StdError + 'static,
+        F: Future<Output = Result<PresignedRequest, SdkError<E>>>,
+    {
+        let valid = |lifetime| PresigningConfig::expires_in(lifetime).map_err(io::Error::other);
+        // Signing is what fetches new credentials, so their expiry is known only afterwards.
+        let mut signed = presign(valid(wanted)?).await.map_err(said)?;
+        let expiry = *self.expiry.lock();
+        let left = expiry.map(|at| at.duration_since(clock::now()).unwrap_or_default());
+        let lifetime = left.map_or(wanted, |left| left.min(wanted));
+        if lifetime.as_secs() == 0 {
+            return Err(io::Error::other(
+                "the credentials for the bucket have expired",
+            ));
+        }
+        if lifetime < wanted {
+            signed = presign(valid(lifetime)?).await.map_err(said)?;
+        }
+        Ok((signed.uri().to_owned(), lifetime))
+    }
+
+    /// The address to get a file from, which is shown as these headers say, and for how long that address is valid.
     ///
     /// # Errors
     /// Where nothing can be signed.
@@ -128,14 +202,13 @@ impl Bucket {
         content_type: &str,
         disposition: &str,
         caching: &str,
-    ) -> io::Result<String> {
+    ) -> io::Result<(String, Duration)> {
         let get = self.client.get_object().bucket(&self.name);
         let get = get.key(self.key(id)).response_content_type(content_type);
         let get = get.response_content_disposition(disposition);
         let get = get.response_cache_control(caching);
-        let good = PresigningConfig::expires_in(GETTING);
-        let signed = get.presigned(good.map_err(io::Error::other)?).await;
-        Ok(signed.map_err(said)?.uri().to_owned())
+        self.sign(GETTING, |valid| get.clone().presigned(valid))
+            .await
     }
 
     /// A file that has been put to its address and not been taken up.
@@ -158,7 +231,7 @@ impl Bucket {
     /// The bucket's.
     pub async fn arrivals(&self) -> io::Result<Vec<String>> {
         let below = format!("{}{ARRIVALS}", self.prefix);
-        let (found, _) = self.page(&below, None).await?;
+        let found = self.page(&below, None).await?.objects;
         let names = found.iter().filter_map(|object| object.key());
         let ids = names.filter_map(|name| name.strip_prefix(&below));
         Ok(ids.filter(|id| is_id(id)).map(str::to_owned).collect())
@@ -174,7 +247,57 @@ impl Bucket {
         let copy = self.client.copy_object().bucket(&self.name);
         let copy = copy.key(self.key(id)).copy_source(from.join("/"));
         let patience = PATIENCE + Duration::from_secs(size / COPIED_BYTES_PER_SECOND);
-        answered(patience, copy.send()).await.map(drop)
+        match answered(patience, copy.send()).await {
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    io::ErrorKind::Unsupported | io::ErrorKind::PermissionDenied
+                ) =>
+            {
+                tracing::debug!(%error, id, "the bucket refuses CopyObject; the file is copied through this server");
+                self.relay(id, size).await
+            }
+            copied => copied.map(drop),
+        }
+    }
+
+    /// Copies an arrival by streaming it down and up again.
+    async fn relay(&self, id: &str, size: u64) -> io::Result<()> {
+        let get = self.client.get_object().bucket(&self.name);
+        let file = answered(PATIENCE, get.key(self.arrival_key(id)).send()).await?;
+        if file.content_length != Some(length(size)) {
+            return Err(io::Error::other(
+                "the file was replaced by one of another size",
+            ));
+        }
+        let put = self.client.put_object().bucket(&self.name);
+        let put = put.key(self.key(id)).content_length(length(size));
+        let timeout = PATIENCE + Duration::from_secs(size / RELAYED_BYTES_PER_SECOND);
+        answered(timeout, put.body(file.body).send())
+            .await
+            .map(drop)
+    }
+
+    /// Whether the bucket keeps deleted files: versioning is on, and no lifecycle rule is known to expire old versions.
+    ///
+    /// # Errors
+    /// If the bucket does not report its versioning state, for example to a key without that permission.
+    pub async fn keeps_deleted_files(&self) -> io::Result<bool> {
+        let versioning = self.client.get_bucket_versioning().bucket(&self.name);
+        let status = answered(PATIENCE, versioning.send()).await?.status;
+        if status != Some(BucketVersioningStatus::Enabled) {
+            return Ok(false);
+        }
+        let lifecycle = self.client.get_bucket_lifecycle_configuration();
+        let lifecycle = answered(PATIENCE, lifecycle.bucket(&self.name).send()).await;
+        let rules = lifecycle
+            .ok()
+            .and_then(|found| found.rules)
+            .unwrap_or_default();
+        let mut enabled = rules
+            .iter()
+            .filter(|rule| rule.status == ExpirationStatus::Enabled);
+        Ok(!enabled.any(|rule| rule.noncurrent_version_expiration.is_some()))
     }
 
     /// Removes a file from where it was put.
@@ -191,18 +314,19 @@ impl Bucket {
     }
 
     /// Some of what begins so, and where the next ones begin.
-    async fn page(
-        &self,
-        beginning: &str,
-        next: Option<String>,
-    ) -> io::Result<(Vec<Object>, Option<String>)> {
+    async fn page(&self, beginning: &str, next: Option<String>) -> io::Result<Page> {
         let list = self.client.list_objects_v2().bucket(&self.name);
         let list = list.prefix(beginning).set_continuation_token(next);
         let page = answered(PATIENCE, list.send()).await?;
-        Ok((
-            page.contents.unwrap_or_default(),
-            page.next_continuation_token,
-        ))
+        let next = page
+            .next_continuation_token
+            .filter(|token| !token.is_empty());
+        Ok(Page {
+            objects: page.contents.unwrap_or_default(),
+            // Some stores send a token with the last page too.
+            is_truncated: page.is_truncated.unwrap_or(next.is_some()),
+            next,
+        })
     }
 }
 
@@ -237,15 +361,21 @@ impl BlobStore for Bucket {
         let key = self.key(beginning);
         let (mut files, mut next) = (Vec::new(), None);
         loop {
-            let (page, further) = self.page(&key, next).await?;
-            files.extend(page.into_iter().filter_map(|object| {
+            let page = self.page(&key, next).await?;
+            files.extend(page.objects.into_iter().filter_map(|object| {
                 let name = object.key?.rsplit('/').next()?.to_owned();
                 Some((name, object.last_modified?.try_into().ok()?))
             }));
-            match further {
-                Some(_) => next = further,
-                None => return Ok(files),
-            }
+            next = match (page.is_truncated, page.next) {
+                (false, _) => return Ok(files),
+                // Files that are missing from the list would be taken for lost.
+                (true, None) => {
+                    return Err(io::Error::other(
+                        "the listing is truncated and has no continuation token",
+                    ));
+                }
+                (true, next) => next,
+            };
         }
     }
 }
@@ -256,13 +386,12 @@ fn length(size: u64) -> i64 {
 }
 
 /// What the bucket says to a request, in time.
-async fn answered<T, E, R>(
+async fn answered<T, E>(
     patience: Duration,
-    request: impl Future<Output = Result<T, SdkError<E, R>>>,
+    request: impl Future<Output = Result<T, SdkError<E>>>,
 ) -> io::Result<T>
 where
     E: ProvideErrorMetadata + StdError + 'static,
-    R: std::fmt::Debug + 'static,
 {
     match tokio::time::timeout(patience, request).await {
         Ok(answer) => answer.map_err(said),
@@ -274,15 +403,19 @@ where
 }
 
 /// An error in a line: what the bucket says, or why it says nothing.
-fn said<E, R>(error: SdkError<E, R>) -> io::Error
+fn said<E>(error: SdkError<E>) -> io::Error
 where
     E: ProvideErrorMetadata + StdError + 'static,
-    R: std::fmt::Debug + 'static,
 {
     let code = error.code().unwrap_or_default().to_owned();
+    let status = error
+        .raw_response()
+        .map(|response| response.status().as_u16());
     let kind = match code.as_str() {
         "NotFound" | "NoSuchKey" => io::ErrorKind::NotFound,
         "AccessDenied" | "Forbidden" => io::ErrorKind::PermissionDenied,
+        "InvalidRequest" => io::ErrorKind::Unsupported,
+        _ if matches!(status, Some(405 | 501)) => io::ErrorKind::Unsupported,
         _ => io::ErrorKind::Other,
     };
     let mut what = match error.message() {
@@ -296,27 +429,4 @@ where
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::blob::new_id;
-
-    #[tokio::test]
-    async fn clients_need_no_header_that_they_do_not_send() {
-        let key = Some(Secret::new("key"));
-        let settings = config::Bucket {
-            endpoint: Some("https://s3.example.org".to_owned()),
-            prefix: "eider/".to_owned(),
-            access_key: key.clone(),
-            secret_key: key,
-            ..config::Bucket::default()
-        };
-        let (bucket, id) = (Bucket::new("files", &settings), new_id());
-        let address = bucket.address_to_put(&id, 3).await.unwrap();
-        let beginning = format!("https://s3.example.org/files/eider/arrivals/{id}?");
-        assert!(address.starts_with(&beginning), "{address}");
-        for part in ["SignedHeaders=content-length%3Bhost&", "Expires=300&"] {
-            assert!(address.contains(part), "{address}");
-        }
-        assert!(!address.contains("checksum"), "{address}");
-    }
-}
+mod tests;

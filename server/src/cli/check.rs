@@ -118,6 +118,7 @@ async fn all(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
                 if running {
                     findings.extend(web::check(&dns, config, seconds).await);
                     findings.extend(file_findings(global, &dns, config, seconds).await);
+                    findings.extend(uploads::check_versioning(config).await);
                 }
             }
             Err(reason) => findings.extend(dns::unreachable(config, &reason)),

@@ -78,7 +78,7 @@ pub use storage::{Engine, Standby, Storage};
 pub use stream_management::StreamManagement;
 pub use tls::{Tls, TlsVersion};
 pub use traffic::{COMPONENTS, OverRate, SERVERS, Traffic, TrafficAssignment, TrafficClass};
-pub use uploads::{Bucket, UploadPlace, Uploads};
+pub use uploads::{Addressing, Bucket, UploadPlace, Uploads};
 pub use web::Web;
 
 /// Where parts read the configuration that is valid now: `borrow().clone()` gives the [`Arc`].

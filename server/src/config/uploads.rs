@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::schema::section;
+use super::schema::{choice, section};
 use super::secret::Secret;
 use super::{Config, Feature, Host};
 
@@ -43,12 +43,24 @@ section! {
         pub region: String = "us-east-1".to_owned(),
         /// Where it is, if not at Amazon: an address that clients reach too, as `https://s3.example.org`.
         pub endpoint: Option<String> = None,
+        /// Where the bucket's name appears in URLs. Unset: "path" if `endpoint` is set, else "virtual-hosted".
+        pub addressing: Option<Addressing> = None,
         /// What the names of all files there begin with, as `eider/`, so that other things may lie there too.
         pub prefix: String = String::new(),
         /// The name of the key that may use it. Unset, at Amazon: those that this machine has there.
         pub access_key: Option<Secret> = None,
         /// The key itself.
         pub secret_key: Option<Secret> = None,
+    }
+}
+
+choice! {
+    /// Where a bucket's name appears in URLs.
+    pub enum Addressing {
+        /// `https://s3.example.org/bucket/key`
+        Path = "path",
+        /// `https://bucket.s3.example.org/key`
+        VirtualHosted = "virtual-hosted",
     }
 }
 

@@ -33,7 +33,7 @@ const POLICY: &str = "default-src 'none'; img-src 'self'; media-src 'self'; styl
 /// Whatever is at an address stays the same; who removes a file waits a day for the last copy.
 const CACHING: &str = "private, max-age=86400, immutable";
 /// A browser need not ask again where a file is while the address that it was told is good for some minutes more.
-const SENT_CACHING: &str = "private, max-age=600";
+const REDIRECT_MARGIN: Duration = Duration::from_secs(300);
 
 /// What files are served from.
 pub struct Served {
@@ -305,13 +305,14 @@ async fn take_up(served: Arc<Served>, id: String) -> Result<(), Refusal> {
 async fn send_there(bucket: &Bucket, upload: &Upload) -> Result<Response, Refusal> {
     let (kind, shown) = (file_type(upload), disposition(upload));
     let address = bucket.address_to_get(&upload.id, kind, &shown, CACHING);
-    let address = address.await.map_err(|error| {
+    let (address, lifetime) = address.await.map_err(|error| {
         tracing::error!(%error, "the address of a file cannot be signed");
         NOT_NOW
     })?;
+    let cached = lifetime.saturating_sub(REDIRECT_MARGIN).as_secs();
     let about = [
-        (header::LOCATION, address.as_str()),
-        (header::CACHE_CONTROL, SENT_CACHING),
+        (header::LOCATION, address),
+        (header::CACHE_CONTROL, format!("private, max-age={cached}")),
     ];
     Ok((StatusCode::FOUND, about).into_response())
 }

@@ -8,6 +8,7 @@ use super::browser::{Answer, Browser};
 use super::finding::{Finding, Kind, Severity, Symptom};
 use crate::admin::protocol::Failure;
 use crate::admin::uploads::{CONTENT, Slot};
+use crate::blob::Bucket;
 use crate::config::{Config, UploadPlace};
 use crate::dns::Dns;
 
@@ -58,16 +59,44 @@ const NO_PAGES: Kind = Kind {
     remedy: "aws s3api put-bucket-cors --bucket {bucket} --cors-configuration '{rules}'",
 };
 
+const VERSIONED: Kind = Kind {
+    id: "bucket-keeps-versions",
+    severity: Severity::Warning,
+    symptom: Symptom::Web,
+    what: "the bucket {bucket} has versioning enabled, and no lifecycle rule that expires old versions is visible",
+    effect: "their deleted files, including those of removed accounts, stay in the bucket for ever",
+    remedy: "add a lifecycle rule with NoncurrentVersionExpiration to {bucket}, or suspend versioning",
+};
+
 /// The rules that a bucket needs: a browser that is sent there does not say from which page.
 const RULES: &str = r#"{"CORSRules": [{"AllowedOrigins": ["*"], "AllowedMethods": ["GET", "PUT"], "AllowedHeaders": ["*"]}]}"#;
 
 /// Every kind of this area.
-pub const KINDS: &[&Kind] = &[&NOT_SERVED, &NO_BUCKET, &WRONG_KEY, &REFUSED, &NO_PAGES];
+pub const KINDS: &[&Kind] = &[
+    &NOT_SERVED,
+    &NO_BUCKET,
+    &WRONG_KEY,
+    &REFUSED,
+    &NO_PAGES,
+    &VERSIONED,
+];
 
 /// What a bucket says where the key is not the right one, or may not do enough.
 const KEY_ERRORS: [&str; 3] = ["SignatureDoesNotMatch", "AccessDenied", "Forbidden"];
 /// All say this of an access key that nobody has, each below another code.
 const NO_SUCH_KEY: &str = "access key id";
+
+/// Warns of a bucket that keeps deleted files. Other checks report a bucket that does not answer.
+pub async fn check_versioning(config: &Config) -> Option<Finding> {
+    let UploadPlace::Bucket(name, settings) = config.upload_place()? else {
+        return None;
+    };
+    let keeps = Bucket::new(name, settings)
+        .keeps_deleted_files()
+        .await
+        .ok()?;
+    keeps.then(|| VERSIONED.found(&[("bucket", &name)]))
+}
 
 /// Why the server gives no address for a file.
 pub fn not_served(config: &Config, failure: &Failure) -> Finding {
