@@ -133,7 +133,8 @@ pub async fn accept(
     let accept = start.into_stream_with(config, |connection| {
         connection.set_buffer_limit(Some(WRITE_BUFFER_BYTES));
     });
-    let stream = Box::new(accept.await?);
+    let mut stream = Box::new(accept.await?);
+    stream.get_mut().0.forbid_renegotiation();
     let bindings = bindings(&stream, certificate.end_point.clone());
     let facts = facts(context, &stream, name);
     Ok((stream, facts, bindings))

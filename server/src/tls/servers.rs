@@ -19,6 +19,7 @@ use super::certificate::{covers, dns_names};
 use super::client_identity::{service_names, xmpp_addresses};
 use super::config::{ALPN_SERVER, add_authorities};
 use super::handshake::{WRITE_BUFFER_BYTES, refuse, suite};
+use super::socket::TlsSocket;
 use super::{Error, HandshakeError, TlsContext, ascii};
 use crate::config::{Config, TlsVersion};
 use crate::https::public_authorities;
@@ -32,7 +33,7 @@ const SERVICE: &str = "_xmpp-server.";
 #[derive(Debug)]
 pub struct ServerTls<T> {
     /// Bytes both ways.
-    pub stream: TlsStream<T>,
+    pub stream: TlsStream<TlsSocket<T>>,
     /// What the other side showed.
     pub shown: Shown,
     /// Negotiated version.
@@ -42,7 +43,8 @@ pub struct ServerTls<T> {
 }
 
 impl<T> ServerTls<T> {
-    fn new(stream: TlsStream<T>) -> Self {
+    fn new(mut stream: TlsStream<TlsSocket<T>>) -> Self {
+        stream.get_mut().0.forbid_renegotiation();
         let connection: &CommonState = stream.get_ref().1;
         let chain = connection.peer_certificates().unwrap_or_default();
         let chain = chain.iter().map(|one| one.clone().into_owned()).collect();
@@ -69,7 +71,7 @@ impl TlsContext {
         direct: bool,
     ) -> Result<ServerTls<T>, HandshakeError> {
         let certificates = self.current();
-        let start = LazyConfigAcceptor::new(Acceptor::default(), socket).await?;
+        let start = LazyConfigAcceptor::new(Acceptor::default(), TlsSocket::from(socket)).await?;
         let name = start
             .client_hello()
             .server_name()
@@ -121,7 +123,9 @@ impl TlsContext {
         };
         let protocols = direct.then(|| ALPN_SERVER.to_vec());
         let connector = connector.with_alpn(protocols.into_iter().collect());
-        let stream = connector.connect_with(name, socket, limit).await?;
+        let stream = connector
+            .connect_with(name, TlsSocket::from(socket), limit)
+            .await?;
         Ok(ServerTls::new(stream.into()))
     }
 }
