@@ -15,6 +15,7 @@ mod loss;
 mod models;
 mod operators;
 mod released;
+mod removal;
 mod routes;
 mod start;
 mod tidy;

@@ -85,6 +85,34 @@ async fn one_port_sorts_what_connects() -> Result<()> {
 }
 
 #[tokio::test]
+async fn the_paths_of_other_servers_work_too() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let body = format!("{BODY} sid='nobody' rid='1'/>");
+    let length = body.len();
+    let bosh = format!("POST /http-bind HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}");
+    let said = says(&server, &[], &bosh, "").await?;
+    assert!(said.contains("condition='item-not-found'"), "{said}");
+    let upgrade = "GET /xmpp-websocket HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+        Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: xmpp\r\n\r\n";
+    let said = says(&server, &[], upgrade, "\r\n\r\n").await?;
+    assert!(said.starts_with("HTTP/1.1 101"), "{said}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_public_name_is_in_urls_and_has_a_certificate() -> Result<()> {
+    let mut server = Server::start(Kind::Eider, "public_name = 'xmpp.eider.example'")?;
+    "xmpp.eider.example".clone_into(&mut server.domain);
+    let link = format!("wss://xmpp.eider.example:{}/ws", server.web_port);
+    for name in ["localhost", "xmpp.eider.example"] {
+        let request = format!("GET /.well-known/host-meta HTTP/1.0\r\nHost: {name}\r\n\r\n");
+        let said = says(&server, &[], &request, "").await?;
+        assert!(said.contains(&link), "{said}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_proxy_tells_whose_request_it_is() -> Result<()> {
     let port = free_port()?;
     let listener = |networks: &str| {
@@ -115,6 +143,18 @@ async fn a_proxy_tells_whose_request_it_is() -> Result<()> {
         status("Forwarded: for=198.51.100.7, for=127.0.0.3").await?,
         "403"
     );
+    let forged = "X-Forwarded-For: 198.51.100.7\r\nForwarded: for=192.0.2.7";
+    assert_eq!(status(forged).await?, "403");
+    let warns = || -> Result<bool> {
+        let findings = server.told(&["check", "--no-dns"])?;
+        Ok(findings.iter().any(|one| one["id"] == "proxy-header-unset"))
+    };
+    assert!(warns()?);
+    let named = "tls = 'none'\nhttp_proxy_header = 'Forwarded'";
+    server.change_config(&listener("'127.0.0.0/8'").replace("tls = 'none'", named))?;
+    server.command(&["reload".to_owned()], "").await?;
+    assert_eq!(status(forged).await?, "200");
+    assert!(!warns()?);
     server.change_config(&listener(""))?;
     server.command(&["reload".to_owned()], "").await?;
     assert_eq!(

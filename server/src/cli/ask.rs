@@ -11,11 +11,13 @@ use serde_json::Value;
 use tokio::sync::mpsc;
 
 use super::Global;
-use super::output::Progress;
+use super::locate::{announce_if_new, require_database};
+use super::output::{self, Progress};
 use crate::admin::commands::{Commands, ConfigSource, not_running};
 use crate::admin::protocol::{Failure, FailureKind, Reply, Request};
 use crate::admin::pubsub::PubsubRequest;
 use crate::admin::rooms::RoomRequest;
+use crate::admin::sessions::SILENT_MEMBERS;
 use crate::admin::socket::Asking;
 use crate::lifecycle::DataDirectory;
 use crate::server::recovery;
@@ -26,10 +28,14 @@ use crate::server::recovery;
 /// Why it was not done.
 pub async fn ask<T: DeserializeOwned>(global: &Global, request: Request) -> Result<T, Failure> {
     let mut progress = Progress::new(global);
-    let result = ask_with(global, request, |reply| {
-        if let Reply::Progress { what, done } = reply {
-            progress.show(&what, done);
+    let result = ask_with(global, request, |reply| match reply {
+        Reply::Progress { what, done } if what == SILENT_MEMBERS => {
+            output::warn(format_args!(
+                "the list of sessions is incomplete; {what}: {done}"
+            ));
         }
+        Reply::Progress { what, done } => progress.show(&what, done),
+        _ => {}
     });
     let value = result.await;
     progress.end();
@@ -97,16 +103,17 @@ fn needs_only_the_database(request: &Request) -> bool {
     )
 }
 
-/// Whether whoever serves the accounts has to know of it.
-fn writes_accounts(request: &Request) -> bool {
+/// Whether it changes nothing that a running member caches. Listing these and not the writes makes a new request safe by default.
+fn only_reads(request: &Request) -> bool {
     matches!(
         request,
-        Request::UserAdd { .. }
-            | Request::UserPasswd { .. }
-            | Request::UserRemove { .. }
-            | Request::UserEnable { .. }
-            | Request::Room(RoomRequest::Create { .. } | RoomRequest::Destroy { .. })
-            | Request::Pubsub(PubsubRequest::Delete { .. })
+        Request::UserShow { .. }
+            | Request::UserList { .. }
+            | Request::Room(RoomRequest::List { .. } | RoomRequest::Show { .. })
+            | Request::Pubsub(PubsubRequest::List { .. } | PubsubRequest::Show { .. })
+            | Request::ReportList { .. }
+            | Request::Database
+            | Request::Backup { .. }
     )
 }
 
@@ -119,8 +126,12 @@ async fn offline(
         return Err(not_running());
     }
     let config = global.load()?;
+    match request {
+        Request::UserAdd { .. } => announce_if_new(&config).await?,
+        _ => require_database(&config).await?,
+    }
     let _directory = own_data_directory(&config.data_directory).await?;
-    if writes_accounts(&request) {
+    if !only_reads(&request) {
         recovery::alone(&config).await?;
     }
     let storage = eider_storage::open(&config.storage_config()).await?;

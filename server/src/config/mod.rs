@@ -12,6 +12,7 @@ pub mod components;
 pub mod federation;
 pub mod first_account;
 pub mod hosts;
+mod ignored;
 pub mod keepalive;
 mod layers;
 pub mod limits;
@@ -58,12 +59,13 @@ pub use hosts::{
     ArchiveDefault, ArchiveForce, Contact, Feature, Host, NodeMakers, PubsubService, RoomCreators,
     RoomDefaults, RoomService, ban_list,
 };
+pub use ignored::Ignored;
 pub use keepalive::{Keepalive, ProbeKind};
 pub use layers::secret_keys;
 pub use limits::Limits;
 pub use listeners::{
     Accepting, C2sListener, ComponentListener, HealthListener, HttpListener, Listener, Listeners,
-    PlainListener, S2sListener, TlsMode, WebListener, WebTls,
+    PlainListener, ProxyHeader, S2sListener, TlsMode, WebListener, WebTls,
 };
 pub use load::{Error, Problem, Sources};
 pub use logging::{Level, LogFormat, Logging};
@@ -76,7 +78,7 @@ pub use storage::{Engine, Standby, Storage};
 pub use stream_management::StreamManagement;
 pub use tls::{Tls, TlsVersion};
 pub use traffic::{COMPONENTS, OverRate, SERVERS, Traffic, TrafficAssignment, TrafficClass};
-pub use uploads::{Bucket, UploadPlace, Uploads};
+pub use uploads::{Addressing, Bucket, UploadPlace, Uploads};
 pub use web::Web;
 
 /// Where parts read the configuration that is valid now: `borrow().clone()` gives the [`Arc`].
@@ -89,6 +91,10 @@ section! {
         pub data_directory: PathBuf = PathBuf::from("eider-data"),
         /// Threads that serve clients; 0 takes one per core.
         pub worker_threads: u32 = 0,
+        /// The DNS name of this server, if the hosts' own names lead elsewhere: for example `xmpp.example.org` if `example.org` is
+        /// a website. It is used in WebSocket, BOSH and upload URLs and as the target of suggested SRV records, and is added to
+        /// the first host's certificate. Unset: each host's own name.
+        pub public_name: Option<String> = None,
         /// The domains that are served. Naming any replaces the default.
         pub hosts: Vec<Host> = vec![Host::named("localhost")],
         /// The account with which a new service begins.

@@ -9,8 +9,10 @@ impl Config {
     pub(super) fn spell(&mut self) {
         for host in &mut self.hosts {
             domain(&mut host.name);
+            host.anonymous_domains.iter_mut().for_each(domain);
             host.admins.iter_mut().for_each(account);
         }
+        self.public_name.iter_mut().for_each(domain);
         self.tls.default_host.iter_mut().for_each(domain);
         for rule in &mut self.access.rules {
             rule.accounts.iter_mut().for_each(account);

@@ -18,6 +18,7 @@ pub(super) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
         place,
     };
     hosts(config, &mut found);
+    names(config, &mut found);
     listeners(config, &mut found);
     login(config, &mut found);
     limits(config, &mut found);
@@ -148,8 +149,17 @@ fn hosts<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
             }
         }
     }
+}
+
+/// Options outside `hosts` that name a domain.
+fn names<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     if let Some(name) = &config.tls.default_host {
         found.known_hosts("tls.default_host", std::slice::from_ref(name), config);
+    }
+    if let Some(name) = &config.public_name
+        && eider_xmpp::jid::prepare_domain(name).is_err()
+    {
+        found.add("public_name", name, spelling::domain_fault(name));
     }
 }
 
@@ -506,10 +516,13 @@ fn cluster<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         let what = "must be an address by which the other members reach this one, as 10.0.0.5";
         found.add("cluster.address", &cluster.address, what);
     }
-    let listens = match own {
-        // Members on one machine have an address each.
-        Some(Ok(own)) if own.is_loopback() => vec![own],
-        _ => vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()],
+    if cluster.listen_address.is_some() && cluster.listen_ip().is_none() {
+        let what = "must be an IP address of this machine, for example 10.0.0.5";
+        found.add("cluster.listen_address", &cluster.listen_address, what);
+    }
+    let listens = match cluster.bind_ip(own.and_then(Result::ok)) {
+        Some(one) => vec![one],
+        None => vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()],
     };
     let listens = listens.into_iter();
     let listens: Vec<_> = listens

@@ -16,6 +16,15 @@ const INVALID: Kind = Kind {
     remedy: "eider config check (all options: eider config example)",
 };
 
+const IGNORED: Kind = Kind {
+    id: "setting-ignored",
+    severity: Severity::Warning,
+    symptom: Symptom::Start,
+    what: "{key} has no effect, because {reason}",
+    effect: "nothing, but the server does not work as the configuration suggests",
+    remedy: "add the missing setting or remove {key}, then: eider config check",
+};
+
 const FILE_READABLE: Kind = Kind {
     id: "configuration-file-readable",
     severity: Severity::Warning,
@@ -79,9 +88,20 @@ const OPEN_REGISTRATION: Kind = Kind {
     remedy: "add [[access.rules]] with actions = [\"register\"], or set registration = false; then: eider reload",
 };
 
+const PROXY_HEADER_UNSET: Kind = Kind {
+    id: "proxy-header-unset",
+    severity: Severity::Warning,
+    symptom: Symptom::Authentication,
+    what: "the web listener on port {port} trusts HTTP proxies, but http_proxy_header is not set",
+    effect: "can choose their own address, and escape bans and login limits, unless the proxy sets X-Forwarded-For",
+    remedy: "set http_proxy_header = \"X-Forwarded-For\" under [[listeners.web]] (or \"Forwarded\", if the proxy sets that one), \
+             then: eider reload",
+};
+
 /// Every kind of this area.
 pub const KINDS: &[&Kind] = &[
     &INVALID,
+    &IGNORED,
     &FILE_READABLE,
     &DIRECTORY_MISSING,
     &DIRECTORY_UNUSABLE,
@@ -89,6 +109,7 @@ pub const KINDS: &[&Kind] = &[
     &NO_ADMINISTRATOR,
     &NEW_MECHANISMS_ONLY,
     &OPEN_REGISTRATION,
+    &PROXY_HEADER_UNSET,
 ];
 
 /// A configuration that cannot be used.
@@ -104,6 +125,9 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(file.and_then(|file| readable(config, file)));
     findings.extend(directory(&config.data_directory));
+    for ignored in config.ignored() {
+        findings.push(IGNORED.found(&[("key", &ignored.key), ("reason", &ignored.reason)]));
+    }
     if config.hosts.iter().all(|h| h.name == "localhost") {
         findings.push(ONLY_LOCALHOST.found(&[]));
     }
@@ -118,6 +142,11 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
             .any(|r| r.actions.contains(&crate::config::Action::Register));
         if host.registration && !limited {
             findings.push(OPEN_REGISTRATION.found(&[("host", &host.name)]));
+        }
+    }
+    for listener in &config.listeners.web {
+        if !listener.http_proxy_networks.is_empty() && listener.http_proxy_header.is_none() {
+            findings.push(PROXY_HEADER_UNSET.found(&[("port", &listener.port)]));
         }
     }
     let login = &config.login;
