@@ -36,7 +36,9 @@ pub fn named(text: &str, config: &Config) -> Result<Account, Failure> {
 fn parse_any(text: &str) -> Option<Account> {
     let jid = eider_xmpp::jid::BareJid::parse(text).ok()?;
     Some(Account {
-        localpart: jid.localpart()?.to_owned(),
+        localpart: eider_xmpp::jid::prepare_localpart(jid.localpart()?)
+            .ok()?
+            .into(),
         host: jid.domain().to_owned(),
     })
 }

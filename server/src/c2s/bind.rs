@@ -9,7 +9,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError, StreamCondition, StreamError};
 use eider_xmpp::framing::Frame;
-use eider_xmpp::jid::{BareJid, FullJid};
+use eider_xmpp::jid::{BareJid, FullJid, prepare_resource};
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{IqType, Kind, Received, Stanza, error_reply, iq_result};
 use futures_util::FutureExt as _;
@@ -379,9 +379,11 @@ impl Binding {
             .filter(|resource| !resource.is_empty());
         let account = self.identity.account.clone();
         let mut full = match &wished {
-            Some(resource) => account.with_resource(resource).map_err(|_| {
-                StanzaError::new(StanzaCondition::BadRequest).kind(ErrorType::Modify)
-            })?,
+            Some(resource) => prepare_resource(resource)
+                .and_then(|resource| account.with_resource(&resource))
+                .map_err(|_| {
+                    StanzaError::new(StanzaCondition::BadRequest).kind(ErrorType::Modify)
+                })?,
             None => made_resource(&account),
         };
         let config = self.parts.config.borrow().clone();

@@ -1,6 +1,6 @@
 //! The account with which a new service begins.
 
-use eider_xmpp::jid::BareJid;
+use eider_xmpp::jid::{BareJid, prepare_localpart};
 
 use super::Config;
 use super::schema::section;
@@ -22,7 +22,10 @@ pub(super) fn faults(config: &Config) -> Option<(&'static str, String, &'static 
     let first = &config.first_account;
     let address = first.address.clone().unwrap_or_default();
     let jid = BareJid::parse(&address).ok();
-    let host = jid.as_ref().filter(|jid| jid.localpart().is_some());
+    let is_name = |localpart: &str| prepare_localpart(localpart).is_ok();
+    let host = jid
+        .as_ref()
+        .filter(|jid| jid.localpart().is_some_and(is_name));
     let what = match (&first.address, host) {
         _ if first.address.is_some() != first.password.is_some() => {
             "and first_account.password belong together: set both or none"

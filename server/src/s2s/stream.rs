@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
+use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::stanza::{Received, Stanza, error_reply};
+use eider_xmpp::stanza::{Received, Stanza, error_reply, malformed_reply};
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
@@ -334,19 +335,9 @@ impl Stream {
             return Ok(());
         }
         let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
-            return Err(StreamCondition::ImproperAddressing.into());
+            return self.on_malformed(&stanza);
         };
-        {
-            let proven = self.handle.proven.lock();
-            let mut its = proven.iter().filter(|one| one.theirs == from.domain());
-            if its.clone().next().is_none() {
-                return Err(StreamCondition::InvalidFrom.into());
-            }
-            // They have not asked to speak to this domain of ours.
-            if !its.any(|one| one.ours == to.domain()) {
-                return Err(StreamCondition::HostUnknown.into());
-            }
-        }
+        self.check_domains(from, to)?;
         (self.last_used, self.sends_from) = (now, None);
         let lists = &self.shared.ban_lists;
         if self.shared.answers.take(&stanza) {
@@ -367,6 +358,36 @@ impl Stream {
             }
             self.intake.lanes.skip();
         }
+        Ok(())
+    }
+
+    /// Fails unless the sender's domain has been authenticated for the recipient's.
+    fn check_domains(&self, from: &Jid, to: &Jid) -> Result<(), StreamCondition> {
+        let proven = self.handle.proven.lock();
+        let mut its = proven.iter().filter(|one| one.theirs == from.domain());
+        if its.clone().next().is_none() {
+            return Err(StreamCondition::InvalidFrom);
+        }
+        match its.any(|one| one.ours == to.domain()) {
+            true => Ok(()),
+            false => Err(StreamCondition::HostUnknown),
+        }
+    }
+
+    /// Any user of the remote server can cause a malformed address, so it costs the stanza and not the stream. A missing address
+    /// is the server's own fault.
+    fn on_malformed(&mut self, stanza: &Stanza) -> Result<(), End> {
+        if !(self.is_proven() && (stanza.bad_from() || stanza.bad_to())) {
+            return Err(StreamCondition::ImproperAddressing.into());
+        }
+        tracing::debug!(?stanza, "refused a stanza with a malformed address");
+        if let Some((from, to)) = stanza.nearest_addresses()
+            && self.check_domains(&from, &to).is_ok()
+            && let Some(reply) = malformed_reply(stanza)
+        {
+            let _ = self.shared.way.send(Outbound::fleeting(reply));
+        }
+        self.intake.lanes.skip();
         Ok(())
     }
 

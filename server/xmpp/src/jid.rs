@@ -1,4 +1,7 @@
 //! RFC 7622: XMPP addresses
+//!
+//! Parsing also accepts addresses that only RFC 6122 allows, because other servers and gateways use them. Names that this server
+//! gives out (hosts, accounts, resources, rooms) must pass the `prepare_*` functions, which follow RFC 7622 alone.
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -6,6 +9,7 @@ use std::hash::{Hash, Hasher};
 use std::str::FromStr;
 use std::sync::Arc;
 
+mod legacy;
 mod prepare;
 
 pub use prepare::{prepare_domain, prepare_localpart, prepare_resource};
@@ -103,6 +107,13 @@ impl Jid {
         prepare::parse(input).map(Jid)
     }
 
+    /// Parses as much of an address as is valid: all of it, else its bare JID, else its domain.
+    pub fn parse_nearest(input: &str) -> Option<Jid> {
+        let bare = input.split_once('/').map_or(input, |(bare, _)| bare);
+        let mut candidates = [input, bare, split(input).1].into_iter();
+        candidates.find_map(|text| Jid::parse(text).ok())
+    }
+
     /// The localpart, where there is one.
     pub fn localpart(&self) -> Option<&str> {
         self.0.localpart()
@@ -155,9 +166,11 @@ impl Jid {
 }
 
 impl BareJid {
-    /// Prepares and joins the parts.
+    /// Prepares the parts by RFC 7622 alone, and joins them.
     pub fn new(localpart: Option<&str>, domain: &str) -> Result<BareJid, JidError> {
-        prepare::join(localpart, domain, None).map(BareJid)
+        let localpart = localpart.map(prepare_localpart).transpose()?;
+        let domain = prepare_domain(domain)?;
+        Ok(BareJid(prepare::join(localpart.as_deref(), &domain, None)))
     }
 
     /// Parses an address that must have no resource.
@@ -180,9 +193,9 @@ impl BareJid {
         self.0.bare()
     }
 
-    /// Prepares `resource` and appends it.
+    /// Prepares `resource` as parsing does, and appends it.
     pub fn with_resource(&self, resource: &str) -> Result<FullJid, JidError> {
-        let resource = prepare_resource(resource)?;
+        let resource = legacy::resource(resource)?;
         let bare = self.as_str();
         let mut text = String::with_capacity(bare.len() + 1 + resource.len());
         text.push_str(bare);

@@ -20,7 +20,7 @@ mod index;
 mod reply;
 mod rewrite;
 
-pub use reply::{error_reply, iq_result};
+pub use reply::{error_reply, iq_result, malformed_reply};
 pub use rewrite::{Fragment, Rewrite};
 
 /// RFC 6120 §8.2: the three kinds of stanzas.

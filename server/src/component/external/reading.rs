@@ -2,7 +2,7 @@
 
 use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
 use eider_xmpp::jid::Jid;
-use eider_xmpp::stanza::{IqType, Kind, Received, Stanza, error_reply};
+use eider_xmpp::stanza::{IqType, Kind, Received, Stanza, error_reply, malformed_reply};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep_until};
 
@@ -89,6 +89,15 @@ impl<'a> Reading<'a> {
     /// XEP-0114 §3: both addresses are there, and the sender is the component's.
     fn on_stanza(&mut self, stanza: Stanza) -> Result<(), End> {
         let is_its = |from: &Jid| self.component.names().any(|name| name == from.domain());
+        if stanza.bad_from() {
+            // Anybody on the gateway's network can cause this by choosing a name.
+            tracing::debug!(?stanza, "refused a stanza with a malformed sender");
+            let reply = malformed_reply(&stanza).filter(|reply| reply.to().is_some_and(is_its));
+            if let Some(reply) = reply {
+                let _ = self.shared.send(Outbound::fleeting(reply));
+            }
+            return Ok(());
+        }
         let Some(from) = stanza.from().filter(|from| is_its(from)) else {
             let text = "a component speaks for its own domain alone";
             return Err(StreamError::with_text(StreamCondition::InvalidFrom, text).into());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use eider_storage::{ArchiveFilter, Direction, PageRequest, RoomFound, RoomGone, RoomOccupant};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
-use eider_xmpp::jid::{FullJid, Jid};
+use eider_xmpp::jid::{FullJid, Jid, prepare_localpart};
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::Role;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
@@ -268,6 +268,9 @@ impl Task {
         let nick = ask.stanza.to().and_then(Jid::resource);
         let text = match (self.jid.localpart(), nick.and_then(nick::key)) {
             (None, _) => "the name of the room is missing",
+            (Some(name), _) if prepare_localpart(name).is_err() => {
+                "the name of the room has characters that are not allowed"
+            }
             (_, None) => "the nick is missing, or nobody sees it",
             _ => "",
         };

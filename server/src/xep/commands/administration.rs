@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use eider_storage::Storage;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
-use eider_xmpp::jid::Jid;
+use eider_xmpp::jid::{Jid, prepare_localpart};
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
 
@@ -168,7 +168,7 @@ fn named(request: &Request, text: &str) -> Result<(Jid, Account), Outcome> {
     let jid = Jid::parse(text.trim()).ok();
     let of_host = |jid: Jid| {
         let account = Account {
-            localpart: jid.localpart()?.to_owned(),
+            localpart: prepare_localpart(jid.localpart()?).ok()?.into(),
             host: jid.domain().to_owned(),
         };
         (jid.domain() == request.to.domain()).then_some((jid, account))

@@ -8,7 +8,7 @@ use precis_core::{IdentifierClass, StringClass};
 use precis_profiles::{OpaqueString, UsernameCaseMapped};
 use smallvec::SmallVec;
 
-use super::{JidError, MAX_BYTES, MAX_PART_BYTES, NO_LOCALPART, Repr, split};
+use super::{JidError, MAX_BYTES, MAX_PART_BYTES, NO_LOCALPART, Repr, legacy, split};
 
 /// Longest name in the form that DNS carries, without the final dot (RFC 1035 §2.3.4).
 const MAX_DOMAIN_ASCII_BYTES: usize = 253;
@@ -26,34 +26,31 @@ pub(super) fn parse(input: &str) -> Result<Repr, JidError> {
         return Err(JidError::TooLong);
     }
     let (localpart, domain, resource) = split(input);
-    join(localpart, domain, resource)
+    let localpart = localpart.map(legacy::localpart).transpose()?;
+    let domain = any_domain(domain)?;
+    let resource = resource.map(legacy::resource).transpose()?;
+    Ok(join(localpart.as_deref(), &domain, resource.as_deref()))
 }
 
-pub(super) fn join(
-    localpart: Option<&str>,
-    domain: &str,
-    resource: Option<&str>,
-) -> Result<Repr, JidError> {
-    let localpart = localpart.map(prepare_localpart).transpose()?;
-    let domain = prepare_domain(domain)?;
-    let resource = resource.map(prepare_resource).transpose()?;
+/// Joins parts that are prepared.
+pub(super) fn join(localpart: Option<&str>, domain: &str, resource: Option<&str>) -> Repr {
     let mut text: SmallVec<[u8; 128]> = SmallVec::new();
-    if let Some(localpart) = &localpart {
+    if let Some(localpart) = localpart {
         text.extend_from_slice(localpart.as_bytes());
         text.push(b'@');
     }
     text.extend_from_slice(domain.as_bytes());
     let bare = text.len();
-    if let Some(resource) = &resource {
+    if let Some(resource) = resource {
         text.push(b'/');
         text.extend_from_slice(resource.as_bytes());
     }
     let text = std::str::from_utf8(&text).expect("joined from strings");
-    Ok(Repr {
+    Repr {
         text: text.into(),
         local: localpart.map_or(NO_LOCALPART, |part| offset(part.len())),
         bare: offset(bare),
-    })
+    }
 }
 
 /// The common case: ASCII that preparation would not change. `None` means "look closer".
@@ -169,6 +166,19 @@ pub fn prepare_localpart(part: &str) -> Result<Cow<'_, str>, JidError> {
 /// RFC 7622 §3.2: an IP literal or a domain name, with U-labels in lower case and without the
 /// final dot.
 pub fn prepare_domain(part: &str) -> Result<Cow<'_, str>, JidError> {
+    let name = any_domain(part)?;
+    // UTS 46 lets symbols pass that RFC 5892 does not allow in U-labels; what PRECIS allows in
+    // identifiers is what is allowed there.
+    let is_allowed =
+        |label: &str| label.is_ascii() || IdentifierClass::default().allows(label).is_ok();
+    match name.split('.').all(is_allowed) {
+        true => Ok(name),
+        false => Err(JidError::Domain),
+    }
+}
+
+/// The same with the symbols that IDNA2003, and therefore RFC 6122, allows in labels.
+fn any_domain(part: &str) -> Result<Cow<'_, str>, JidError> {
     let part = part.strip_suffix('.').unwrap_or(part);
     if domain_is_prepared(part.as_bytes()) {
         return Ok(Cow::Borrowed(part));
@@ -198,7 +208,7 @@ pub fn prepare_domain(part: &str) -> Result<Cow<'_, str>, JidError> {
     bounded(Cow::Owned(name), JidError::EmptyDomain)
 }
 
-/// IDNA2008: maps, checks and gives back U-labels.
+/// UTS 46: maps, checks and gives back U-labels.
 fn idn(part: &str) -> Result<String, JidError> {
     use idna::uts46::{AsciiDenyList, DnsLength, Hyphens, Uts46};
     let rules = Uts46::new();
@@ -216,12 +226,6 @@ fn idn(part: &str) -> Result<String, JidError> {
         Hyphens::CheckFirstLast,
     );
     checked.map_err(|_| JidError::Domain)?;
-    // UTS 46 lets symbols pass that RFC 5892 does not allow in U-labels; what PRECIS allows in
-    // identifiers is what is allowed there.
-    let labels = IdentifierClass::default();
-    let allowed = name
-        .split('.')
-        .all(|label| label.is_ascii() || labels.allows(label).is_ok());
     // Mapping may produce an address or a separator of what looks like a name, and an A-label may
     // hide another.
     let numeric = name.contains('.') && name.bytes().all(|b| b.is_ascii_digit() || b == b'.');
@@ -231,7 +235,7 @@ fn idn(part: &str) -> Result<String, JidError> {
         Hyphens::CheckFirstLast,
         DnsLength::Verify,
     );
-    if !allowed || numeric || !again.is_ok_and(|again| again == ascii) {
+    if numeric || !again.is_ok_and(|again| again == ascii) {
         return Err(JidError::Domain);
     }
     Ok(name.into_owned())

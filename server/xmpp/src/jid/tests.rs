@@ -104,10 +104,7 @@ fn illegal_examples() {
     for (input, error) in [
         ("\"juliet\"@example.com", JidError::Localpart),
         ("foo bar@example.com", JidError::Localpart),
-        ("juliet@example.com/ foo", JidError::Resource),
         ("@example.com/", JidError::EmptyLocalpart),
-        ("henry\u{2163}@example.com", JidError::Localpart),
-        ("\u{265a}@example.com", JidError::Localpart),
         ("juliet@", JidError::EmptyDomain),
         ("/foobar", JidError::EmptyDomain),
         ("", JidError::EmptyDomain),
@@ -119,6 +116,49 @@ fn illegal_examples() {
         ("a@.", JidError::EmptyDomain),
     ] {
         assert_eq!(Jid::parse(input).unwrap_err(), error, "{input}");
+    }
+}
+
+#[test]
+fn addresses_of_rfc_6122_parse_unchanged_but_are_not_given_out() {
+    for resource in [
+        " foo",
+        "Bert\u{b7}B",
+        "\u{645}\u{62d}\u{640}\u{645}\u{62f}",
+        "John\u{30fb}Doe",
+        "\u{110f}\u{110f}",
+        "Bob \u{2764}\u{fe0f}",
+        "\u{1f923}\u{1d2c}",
+        "\u{1f468}\u{200d}\u{1f4bb}",
+    ] {
+        let jid = FullJid::parse(&format!("room@example.com/{resource}")).unwrap();
+        assert_eq!(jid.resource(), resource);
+        assert_eq!(jid.bare().with_resource(resource), Ok(jid));
+        assert_eq!(prepare_resource(resource), Err(JidError::Resource));
+    }
+    for localpart in ["\u{265a}", "#a\u{b7}b%irc", "henry\u{2173}"] {
+        let parsed = parts(&format!("{}@example.com", localpart.to_uppercase()));
+        assert_eq!(parsed.0.as_deref(), Some(localpart));
+        assert!(BareJid::new(Some(localpart), "example.com").is_err());
+    }
+    for domain in ["\u{2665}.example", "xn--g6h.example"] {
+        assert_eq!(parts(domain).1, "\u{2665}.example");
+        assert_eq!(prepare_domain(domain), Err(JidError::Domain));
+    }
+}
+
+#[test]
+fn the_nearest_valid_address() {
+    for (input, nearest) in [
+        ("a@example.com/b", Some("a@example.com/b")),
+        ("a@example.com/\u{f8ff}", Some("a@example.com")),
+        ("a@example.com/\u{202e}b", Some("a@example.com")),
+        ("a@example.com/\u{feff}", Some("a@example.com")),
+        ("a\u{a0}b@example.com/c", Some("example.com")),
+        ("a@b@example.com", None),
+    ] {
+        let found = Jid::parse_nearest(input);
+        assert_eq!(found.as_ref().map(Jid::as_str), nearest, "{input:?}");
     }
 }
 
@@ -187,9 +227,6 @@ fn bad_domains() {
         "a@example.com:5222",
         "a@xn--\u{fc}.example",
         "a@xn--a.example",
-        "a@\u{2665}.example",
-        "a@xn--g6h.example",
-        "a@b\u{a9}.example",
         "a@\u{ff11}\u{ff12}\u{ff17}.0.0.1",
         "a@ex\u{200b}ample.com\u{0}",
         long_label.as_str(),

@@ -1,8 +1,11 @@
 //! RFC 6120 §8.2.3 and §8.3.1: answers to stanzas
 
-use super::{Fragment, IqType, Kind, Slot, Stanza};
+use std::borrow::Cow;
+
+use super::{Fragment, IqType, Kind, MessageType, Slot, Stanza};
 use crate::element::Element;
-use crate::error::StanzaError;
+use crate::error::{StanzaCondition, StanzaError};
+use crate::jid::Jid;
 use crate::ns;
 
 /// The result of an iq get or set, addressed back, with an optional payload.
@@ -40,6 +43,35 @@ pub fn error_reply(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
         .with_attr("type", "error")
         .with_child(error.to_element());
     Some(Stanza::from_element(&reply))
+}
+
+/// The error for a stanza with a malformed address, between the nearest valid addresses.
+///
+/// A room removes an occupant who answers with an error, and any other occupant can cause such a stanza by choosing a nickname. So
+/// presence and group chat messages are not answered, and a malformed sender is not told `jid-malformed`, on which rooms act.
+pub fn malformed_reply(stanza: &Stanza) -> Option<Stanza> {
+    if stanza.kind() == Kind::Presence || stanza.message_type() == MessageType::Groupchat {
+        return None;
+    }
+    let error = match stanza.bad_from() {
+        true => StanzaError::new(StanzaCondition::BadRequest).text("the sender is not a valid JID"),
+        false => StanzaError::new(StanzaCondition::JidMalformed),
+    };
+    let (from, to) = stanza.nearest_addresses()?;
+    error_reply(&stanza.addressed(&from, &to), &error)
+}
+
+impl Stanza {
+    /// `from` as it was written, valid or not.
+    pub fn written_from(&self) -> Option<Cow<'_, str>> {
+        self.value(Slot::From)
+    }
+
+    /// `from` and `to`, as far as they are valid: see [`Jid::parse_nearest`].
+    pub fn nearest_addresses(&self) -> Option<(Jid, Jid)> {
+        let nearest = |slot| Jid::parse_nearest(&self.value(slot)?);
+        nearest(Slot::From).zip(nearest(Slot::To))
+    }
 }
 
 fn answer(stanza: &Stanza) -> Element {
