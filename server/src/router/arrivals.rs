@@ -7,7 +7,7 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::{offline, privilege};
 use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza, error_reply};
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use smallvec::smallvec;
 
 use super::privileged::wraps_message;
@@ -150,13 +150,20 @@ impl Router {
             return;
         }
         let config = self.config.borrow().clone();
-        if matches!(Destination::of(&config, to), Destination::Elsewhere) {
+        let destination = Destination::of(&config, to);
+        if matches!(destination, Destination::Elsewhere) {
             let has_component = |jid: &Jid| config.component(jid.domain()).is_some();
             // Nobody sends through this server to a third one.
             if has_component(from) || has_component(to) {
                 self.pass_on(stanza).await;
             }
             return;
+        }
+        // A chat message that does not fit is read from storage later.
+        if matches!(destination, Destination::Account(_))
+            && stanza.message_type() != MessageType::Chat
+        {
+            self.pace(to, &stanza).await;
         }
         if stanza.kind() == Kind::Iq && to.is_domain() && request_kind(&stanza).is_none() {
             // Any home may have asked in the name of a host or a service.
@@ -183,6 +190,28 @@ impl Router {
             return;
         }
         self.take(&visitor, &stanza, turn).await;
+    }
+
+    /// Waits until the connected clients at this address have room for a stanza.
+    pub(super) async fn pace(&self, to: &Jid, stanza: &Stanza) {
+        let bytes = stanza.as_bytes().len();
+        let is_behind = |session: &&Arc<SessionHandle>| {
+            (to.is_bare() || session.full == *to)
+                && session.has_stream()
+                && session.mailbox.needs_pacing(bytes)
+        };
+        let behind: Vec<_> = self.sessions.with(to.bare_str(), |entry| {
+            let sessions = entry.map(|entry| entry.sessions.as_slice());
+            sessions
+                .unwrap_or_default()
+                .iter()
+                .filter(is_behind)
+                .cloned()
+                .collect()
+        });
+        if !behind.is_empty() {
+            join_all(behind.iter().map(|session| session.mailbox.pace(bytes))).await;
+        }
     }
 
     /// Counts what somebody sends to an account that does not know him, for its user to read.

@@ -135,6 +135,8 @@ impl Router {
         let from = from.filter(|from| from.domain() == to.domain());
         let heard = Arc::<Heard>::default();
         let acting = self.acting(&from.ok_or_else(forbidden)?, &heard).await?;
+        // Its clients get a carbon copy.
+        self.pace(&acting.full, message).await;
         self.take(&acting, message, Turn::Now).await;
         let refused = heard.0.lock().take();
         let error = refused.and_then(|refused| refused.child("error", ns::CLIENT));

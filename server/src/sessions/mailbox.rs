@@ -3,6 +3,8 @@
 //! A plain lock around a deque beats a channel here: the session drains all that
 //! has gathered in one go, so that many stanzas share one write.
 
+mod pacing;
+
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -206,6 +208,7 @@ struct Inner {
     left: bool,
     missed: Missed,
     gone: Option<Box<Gone>>,
+    delay: Option<Box<pacing::Delay>>,
     /// Somebody waits for room.
     awaited: bool,
 }
@@ -327,6 +330,7 @@ impl Mailbox {
             left: false,
             missed: Missed::default(),
             gone: None,
+            delay: None,
             awaited: false,
         };
         Mailbox {

@@ -165,3 +165,30 @@ async fn who_waits_for_room_goes_on_when_the_client_has_taken_half() {
     take(&mailbox, 0);
     waiting.await.expect("no panic");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_does_not_read_delays_a_burst_once() {
+    let mailbox = Mailbox::new(LIMIT_BYTES);
+    assert!(!mailbox.needs_pacing(2 * LIMIT_BYTES), "one always fits");
+    take(&mailbox, LIMIT_BYTES);
+    assert!(mailbox.needs_pacing(1));
+    mailbox.pace(1).await;
+    assert!(!mailbox.needs_pacing(1));
+    tokio::time::advance(std::time::Duration::from_secs(120)).await;
+    assert!(mailbox.needs_pacing(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_client_delays_bursts_for_a_limited_time() {
+    let mailbox = Mailbox::new(LIMIT_BYTES);
+    for _ in 0..10 {
+        take(&mailbox, LIMIT_BYTES);
+        assert!(mailbox.needs_pacing(1));
+        tokio::join!(mailbox.pace(1), async {
+            tokio::time::sleep(std::time::Duration::from_secs(3)).await;
+            take(&mailbox, 0);
+        });
+    }
+    take(&mailbox, LIMIT_BYTES);
+    assert!(!mailbox.needs_pacing(1));
+}

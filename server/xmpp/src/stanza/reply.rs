@@ -1,7 +1,5 @@
 //! RFC 6120 §8.2.3 and §8.3.1: answers to stanzas
 
-use std::borrow::Cow;
-
 use super::{Fragment, IqType, Kind, MessageType, Slot, Stanza};
 use crate::element::Element;
 use crate::error::{StanzaCondition, StanzaError};
@@ -62,11 +60,6 @@ pub fn malformed_reply(stanza: &Stanza) -> Option<Stanza> {
 }
 
 impl Stanza {
-    /// `from` as it was written, valid or not.
-    pub fn written_from(&self) -> Option<Cow<'_, str>> {
-        self.value(Slot::From)
-    }
-
     /// `from` and `to`, as far as they are valid: see [`Jid::parse_nearest`].
     pub fn nearest_addresses(&self) -> Option<(Jid, Jid)> {
         let nearest = |slot| Jid::parse_nearest(&self.value(slot)?);
