@@ -141,5 +141,6 @@ fn waiting(kept: OutboxKept) -> Option<Waiting> {
             kept: Some(kept.seq),
         },
         since: since.unwrap_or_else(Instant::now),
+        breaks: 0,
     })
 }

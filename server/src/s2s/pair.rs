@@ -13,17 +13,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::failure::{Cause, Failure};
 use super::handle::StreamHandle;
-use super::queue::{Bound, Queue, Waiting};
+use super::queue::{BREAKS_MAX, Bound, Queue, SUSPECTS, Waiting};
 use super::{Shared, outbox, outgoing};
 use crate::sessions::elsewhere::Outbound;
 use crate::sessions::mailbox::Refused;
 
 /// A pair without a stream and without work is forgotten after this time.
 const LINGER: Duration = Duration::from_secs(60);
-/// Streams that the other server has ended with an error at one and the same message before its sender gets it back: the others behind it wait no longer.
-const TRIES_OF_ONE: u32 = 3;
-/// Messages that go one at a time after such an end: it shows which of them the other server refuses.
-const SUSPECTS: usize = 200;
 
 /// What a stream was good for.
 pub enum Outcome {
@@ -207,8 +203,8 @@ impl Pair {
                 continue;
             }
             failures += 1;
-            let gives_up_first = breaks == TRIES_OF_ONE;
-            breaks %= TRIES_OF_ONE;
+            let gives_up_first = breaks == BREAKS_MAX;
+            breaks %= BREAKS_MAX;
             self.state.lock().gives_back = true;
             Box::pin(self.give_up(&shared, &failure, gives_up_first)).await;
             self.state.lock().gives_back = false;

@@ -16,6 +16,11 @@ use crate::sessions::mailbox::{Refused, STANZA_OVERHEAD_BYTES};
 /// Stanzas that an empty queue keeps room for.
 const IDLE_ROOM: usize = 64;
 
+/// Streams that may end at the same stanza before its sender gets it back, so that those behind it wait no longer.
+pub const BREAKS_MAX: u32 = 3;
+/// Stanzas that are sent one at a time after such an end, to find the cause among them.
+pub const SUSPECTS: usize = 200;
+
 /// How much may wait.
 #[derive(Debug, Clone, Copy)]
 pub struct Bound {
@@ -44,6 +49,8 @@ impl Bound {
 pub struct Waiting {
     pub outbound: Outbound,
     pub since: Instant,
+    /// Connections of a component that broke before it was confirmed.
+    pub breaks: u32,
 }
 
 impl Waiting {
@@ -118,6 +125,7 @@ impl Queue {
                 inner.waiting.push_back(Waiting {
                     outbound,
                     since: Instant::now(),
+                    breaks: 0,
                 });
             }
         }
@@ -175,6 +183,12 @@ impl Queue {
             inner.waiting.shrink_to(IDLE_ROOM);
         }
         taken
+    }
+
+    /// Whether the next stanza may have broken a connection.
+    pub fn next_is_suspect(&self) -> bool {
+        let inner = self.inner.lock();
+        inner.waiting.front().is_some_and(|next| next.breaks > 0)
     }
 
     /// Of the next so many that wait, each is confirmed before another is taken.

@@ -79,8 +79,8 @@ async fn acts(run: &mut Run<'_>, who: &str, action: &[&str], step: &Step) -> Res
             let features = String::from_utf8(run.fill(&step.body)?)?;
             elsewhere::takes_header(run.client(who)?, &features).await
         }
-        ["answers", "pings"] => {
-            run.client(who)?.answers_pings = true;
+        [how @ ("answers" | "ignores"), "pings"] => {
+            run.client(who)?.answers_pings = *how == "answers";
             Ok(())
         }
         ["opens"] => run.client(who)?.open().await,

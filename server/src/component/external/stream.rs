@@ -8,7 +8,7 @@ use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use aws_lc_rs::rand::SystemRandom;
 use eider_xmpp::element::Element;
-use eider_xmpp::error::{StreamCondition, StreamError};
+use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
 use eider_xmpp::jid::prepare_domain;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::attribute;
@@ -20,6 +20,8 @@ use super::writing::Writing;
 use crate::access::ConnectionPermit;
 use crate::config::{Config, ExternalComponent, Secret};
 use crate::s2s::channel::{Channel, End};
+use crate::s2s::outbox::give_back;
+use crate::s2s::queue::BREAKS_MAX;
 use crate::stream::{Bytes, limits_after_login, limits_before_login, random};
 
 /// A component may take so long to confirm what it has when the server stops.
@@ -184,8 +186,19 @@ async fn run(
         }
     };
     tracing::info!(%peer, name, "a component has left: {end}");
-    gateway.leave(&place, writing.unconfirmed());
+    let causes = writing.leave(&end);
     reading.intake.handle_all().await;
+    for cause in &causes {
+        let stanza = &cause.outbound.stanza;
+        tracing::warn!(
+            name,
+            ?stanza,
+            "the component's connection broke {BREAKS_MAX} times at this stanza; it is returned to its sender"
+        );
+    }
+    let error = StanzaError::new(StanzaCondition::InternalServerError)
+        .text("the component lost its connection each time it received this stanza");
+    give_back(&*shared.parts.arrivals, &shared.cleared, causes, &error).await;
     end
 }
 

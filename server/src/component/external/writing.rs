@@ -11,11 +11,12 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::Shared;
-use super::gateway::{Gateway, Place, Written};
+use super::gateway::{Gateway, Line, Place, Written};
 use super::trusted::{announcements, presence_for};
 use crate::config::Config;
 use crate::s2s::channel::{End, WRITE_HIGH_BYTES, Writer};
 use crate::s2s::outbox::RETRY;
+use crate::s2s::queue::{BREAKS_MAX, SUSPECTS, Waiting};
 use crate::stream::random;
 
 /// What the component was asked.
@@ -158,9 +159,23 @@ impl<'a> Writing<'a> {
         }
     }
 
-    /// What was written and not confirmed.
-    pub fn unconfirmed(self) -> impl DoubleEndedIterator<Item = Written> {
-        self.unconfirmed.into_iter()
+    /// Gives up the connection's place. Returns the stanzas that have broken too many connections, for their senders.
+    pub fn leave(mut self, end: &End) -> Vec<Waiting> {
+        if matches!(end, End::Closed) {
+            // RFC 6120 §4.4: an entity that closes its stream still handles what is on its way.
+            self.confirm(self.written);
+        }
+        for written in self.unconfirmed.iter_mut().take(SUSPECTS) {
+            written.waiting.breaks += 1;
+        }
+        // A suspect is written alone, so there is one at most.
+        let is_cause = |written: &mut Written| written.waiting.breaks >= BREAKS_MAX;
+        let cause = self.unconfirmed.pop_front_if(is_cause);
+        if let Some(cause) = &cause {
+            self.gateway.confirm(cause);
+        }
+        self.gateway.leave(self.place, self.unconfirmed.into_iter());
+        cause.into_iter().map(|cause| cause.waiting).collect()
     }
 
     /// Writes all that waits.
@@ -171,7 +186,9 @@ impl<'a> Writing<'a> {
     ) -> Result<(), End> {
         loop {
             self.fill(config, writer).await;
-            let is_more = writer.waiting() >= WRITE_HIGH_BYTES;
+            // A component that answers no pings is not waited for after a suspect.
+            let is_more = writer.waiting() >= WRITE_HIGH_BYTES
+                || (self.answers == Some(false) && self.awaits_suspect());
             self.ask(writer);
             let silence = seconds(config.federation.ping_seconds);
             if writer.waiting() == 0 && self.last_written.elapsed() >= silence {
@@ -201,17 +218,47 @@ impl<'a> Writing<'a> {
         let Some(component) = config.component(self.name) else {
             return;
         };
-        for line in self.gateway.lines_of(component, self.place) {
+        if self.awaits_suspect() {
+            return;
+        }
+        let lines = self.gateway.lines_of(component, self.place);
+        if let Some(line) = lines.iter().find(|line| line.queue.next_is_suspect()) {
+            // Alone, so that another break has one cause; and only to a component that has shown that it runs.
+            if self.unconfirmed.is_empty() && (self.asked.is_none() || self.answers == Some(false))
+            {
+                self.write_next(line, writer);
+            }
+            return;
+        }
+        for line in lines {
             self.shared.read_outbox(config, component, &line).await;
             while writer.waiting() < WRITE_HIGH_BYTES
-                && let Some(waiting) = line.take(self.place.key())
-            {
-                writer.send(waiting.outbound.stanza.as_bytes());
-                self.written += 1;
-                let line = line.clone();
-                self.unconfirmed.push_back(Written { line, waiting });
-            }
+                && !line.queue.next_is_suspect()
+                && self.write_next(&line, writer)
+            {}
         }
+    }
+
+    /// False if the line has nothing for this connection now.
+    fn write_next<T: AsyncRead + AsyncWrite + Unpin>(
+        &mut self,
+        line: &Arc<Line>,
+        writer: &mut Writer<T>,
+    ) -> bool {
+        let Some(waiting) = line.take(self.place.key()) else {
+            return false;
+        };
+        writer.send(waiting.outbound.stanza.as_bytes());
+        self.written += 1;
+        let line = line.clone();
+        self.unconfirmed.push_back(Written { line, waiting });
+        true
+    }
+
+    /// Whether a stanza that may have broken an earlier connection is written and not confirmed.
+    fn awaits_suspect(&self) -> bool {
+        let first = self.unconfirmed.front();
+        first.is_some_and(|first| first.waiting.breaks > 0)
     }
 
     /// Components acknowledge nothing. But whoever answers a request has read all before it.
@@ -221,7 +268,7 @@ impl<'a> Writing<'a> {
             return;
         };
         let mut unconfirmed = self.unconfirmed.iter();
-        if !unconfirmed.any(|one| one.waiting.outbound.kept.is_some()) {
+        if !self.awaits_suspect() && !unconfirmed.any(|one| one.waiting.outbound.kept.is_some()) {
             // Nothing among it is missed if it is lost.
             return self.confirm(self.written);
         }
