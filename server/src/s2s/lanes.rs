@@ -1,10 +1,14 @@
-//! Order among what one server sends: each sender's stanzas one after the other, and nobody waits for somebody else's
-//! slow request
+//! RFC 6120 §10.1: the order of what one stream brings
+//!
+//! A stanza waits for earlier ones of the same sender, and for earlier ones that concern the same account or room. Unrelated
+//! stanzas are handled concurrently, so that they share commits and nobody waits for somebody else's slow request.
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
 use eider_xmpp::jid::{BareJid, Jid};
-use eider_xmpp::stanza::Stanza;
+use eider_xmpp::payload::privilege;
+use eider_xmpp::stanza::{IqType, Kind, Stanza};
 use foldhash::fast::RandomState;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
@@ -16,17 +20,19 @@ use crate::tasks::to_its_end;
 /// Handles a stanza.
 pub type Handle = dyn Fn(Stanza) -> BoxFuture<'static, ()> + Send + Sync;
 
-/// A stanza with its number.
-type Numbered = (u64, Stanza);
+/// The lanes of a stanza: its sender's, and that of the account or room that it concerns.
+type Keys = [Option<BareJid>; 2];
 
-/// What was handled: whose lane goes on, its number, and what it cost.
-type Handled = (BareJid, u64, usize);
+/// A stanza that was handled: its lanes, its number and its cost.
+type Handled = (Keys, u64, usize);
 
-/// See the module's documentation.
+/// The stanzas of one stream that are not handled yet.
 pub struct Lanes {
     handle: Box<Handle>,
-    /// What waits behind the stanza of the same sender that is under way.
-    waiting: HashMap<BareJid, VecDeque<Numbered>, RandomState>,
+    /// For each busy lane, the numbers behind its first stanza.
+    lanes: HashMap<BareJid, VecDeque<u64>, RandomState>,
+    /// Stanzas that have not begun, each with the number of lanes in which it is not the first.
+    waiting: HashMap<u64, (Stanza, Keys, u8), RandomState>,
     under_way: FuturesUnordered<BoxFuture<'static, Handled>>,
     /// Handled, though something before them is not.
     ahead: BTreeSet<u64>,
@@ -42,6 +48,7 @@ impl Lanes {
     pub fn new(handle: Box<Handle>) -> Lanes {
         Lanes {
             handle,
+            lanes: HashMap::default(),
             waiting: HashMap::default(),
             under_way: FuturesUnordered::new(),
             ahead: BTreeSet::new(),
@@ -58,12 +65,20 @@ impl Lanes {
         };
         self.last += 1;
         self.bytes += cost(&stanza);
-        match self.waiting.get_mut(&sender) {
-            Some(lane) => lane.push_back((self.last, stanza)),
-            None => {
-                self.waiting.insert(sender.clone(), VecDeque::new());
-                self.begin(sender, (self.last, stanza));
+        let concerned = concerned(&stanza).filter(|concerned| *concerned != sender);
+        let (keys, mut behind) = ([Some(sender), concerned], 0);
+        for key in keys.iter().flatten() {
+            match self.lanes.entry(key.clone()) {
+                Entry::Vacant(free) => drop(free.insert(VecDeque::new())),
+                Entry::Occupied(mut busy) => {
+                    busy.get_mut().push_back(self.last);
+                    behind += 1;
+                }
             }
+        }
+        match behind {
+            0 => self.begin(keys, self.last, stanza),
+            _ => drop(self.waiting.insert(self.last, (stanza, keys, behind))),
         }
     }
 
@@ -74,30 +89,44 @@ impl Lanes {
     }
 
     /// Each has a task of its own: what others wait for, as a roster, is not kept by who waits for this server's socket.
-    fn begin(&mut self, sender: BareJid, (number, stanza): Numbered) {
+    fn begin(&mut self, keys: Keys, number: u64, stanza: Stanza) {
         let (cost, handled) = (cost(&stanza), to_its_end((self.handle)(stanza)));
         self.under_way.push(Box::pin(async move {
             handled.await;
-            (sender, number, cost)
+            (keys, number, cost)
         }));
     }
 
     /// Goes on until one more is handled; never done where nothing is under way.
     pub async fn next(&mut self) {
-        let Some((sender, number, cost)) = self.under_way.next().await else {
+        let Some((keys, number, cost)) = self.under_way.next().await else {
             return std::future::pending().await;
         };
         self.bytes -= cost;
         self.done(number);
-        let next = self.waiting.get_mut(&sender).and_then(VecDeque::pop_front);
-        match next {
-            Some(next) => self.begin(sender, next),
-            None => drop(self.waiting.remove(&sender)),
+        for key in keys.iter().flatten() {
+            match self.lanes.get_mut(key).and_then(VecDeque::pop_front) {
+                Some(next) => self.advance(next),
+                None => drop(self.lanes.remove(key)),
+            }
+        }
+    }
+
+    /// A stanza has become the first in one of its lanes.
+    fn advance(&mut self, number: u64) {
+        if let Entry::Occupied(mut waiting) = self.waiting.entry(number) {
+            let (_, _, behind) = waiting.get_mut();
+            *behind -= 1;
+            if *behind == 0 {
+                let (stanza, keys, _) = waiting.remove();
+                self.begin(keys, number, stanza);
+            }
         }
     }
 
     /// Begins nothing more, and waits for what is under way.
     pub async fn end(&mut self) {
+        self.lanes.clear();
         self.waiting.clear();
         while self.under_way.next().await.is_some() {}
     }
@@ -130,6 +159,18 @@ impl Lanes {
     }
 }
 
+/// The account or room that a stanza goes to, or that a component sends it for (XEP-0356). Requests that only read have none. Nor
+/// have answers, because an earlier stanza may be waiting for them.
+fn concerned(stanza: &Stanza) -> Option<BareJid> {
+    let to = stanza.to()?;
+    match stanza.kind() {
+        Kind::Iq if stanza.iq_type() != Ok(IqType::Set) => None,
+        _ if to.localpart().is_some() => Some(to.bare()),
+        Kind::Message => privilege::message(stanza)?.from().map(Jid::bare),
+        Kind::Iq | Kind::Presence => None,
+    }
+}
+
 fn cost(stanza: &Stanza) -> usize {
     stanza.as_bytes().len() + STANZA_OVERHEAD_BYTES
 }
@@ -144,13 +185,13 @@ mod tests {
 
     use super::*;
 
-    fn stanza(from: &str, id: &str) -> Stanza {
-        let xml = format!("<message id='{id}' from='{from}' to='a@h'/>");
+    fn stanza(from: &str, to: &str, id: &str) -> Stanza {
+        let xml = format!("<message id='{id}' from='{from}' to='{to}'/>");
         Stanza::parse_stored(Bytes::from(xml)).expect("well-formed")
     }
 
     #[tokio::test]
-    async fn a_slow_request_holds_up_its_sender_alone() {
+    async fn a_slow_stanza_holds_up_its_sender_and_its_recipient_alone() {
         let (slow, seen) = (Arc::new(Notify::new()), Arc::new(Mutex::new(Vec::new())));
         let handle = {
             let (slow, seen) = (slow.clone(), seen.clone());
@@ -166,8 +207,13 @@ mod tests {
             }
         };
         let mut lanes = Lanes::new(Box::new(handle));
-        for (from, id) in [("a@x/1", "1"), ("a@x/2", "2"), ("b@x/1", "3")] {
-            lanes.push(stanza(from, id));
+        for (from, to, id) in [
+            ("a@x/1", "a@h", "1"),
+            ("a@x/2", "b@h", "2"),
+            ("b@x/1", "c@h", "3"),
+            ("c@x/1", "b@h", "4"),
+        ] {
+            lanes.push(stanza(from, to, id));
         }
         lanes.skip();
         lanes.next().await;
@@ -176,10 +222,11 @@ mod tests {
         lanes.next().await;
         assert_eq!(lanes.handled(), 1);
         lanes.next().await;
+        lanes.next().await;
         assert_eq!(
             (seen.lock().join(" "), lanes.handled()),
-            ("3 1 2".into(), 4)
+            ("3 1 2 4".into(), 5)
         );
-        assert!(lanes.busy() == 0 && lanes.bytes() == 0);
+        assert!(lanes.busy() == 0 && lanes.bytes() == 0 && lanes.lanes.is_empty());
     }
 }
