@@ -164,6 +164,9 @@ impl<'a> Writing<'a> {
         if matches!(end, End::Closed) {
             // RFC 6120 §4.4: an entity that closes its stream still handles what is on its way.
             self.confirm(self.written);
+        } else if self.place.asked.lock().is_none() {
+            // The answer came together with the end.
+            self.confirm_asked();
         }
         for written in self.unconfirmed.iter_mut().take(SUSPECTS) {
             written.waiting.breaks += 1;
@@ -223,6 +226,7 @@ impl<'a> Writing<'a> {
         }
         let lines = self.gateway.lines_of(component, self.place);
         if let Some(line) = lines.iter().find(|line| line.queue.next_is_suspect()) {
+            self.ask(writer);
             // Alone, so that another break has one cause; and only to a component that has shown that it runs.
             if self.unconfirmed.is_empty() && (self.asked.is_none() || self.answers == Some(false))
             {
