@@ -6,8 +6,8 @@ use eider_xmpp::jid::Jid;
 
 use crate::config::{Balancing, ExternalComponent};
 
-/// Shares where any number of connections serves.
-const SHARES: u32 = 16;
+/// Shares where any number of connections serves. Up to six connections get exactly the same number.
+const SHARES: u32 = 60;
 
 /// How many shares there are.
 pub fn shares(component: &ExternalComponent) -> u32 {
@@ -58,20 +58,63 @@ pub struct Candidate {
     pub is_local: bool,
 }
 
-/// The connection that has a share; `None`: the share waits.
-pub fn chosen(component: &ExternalComponent, share: u32, all: &[Candidate]) -> Option<u64> {
-    if component.instances() > 0 {
-        let its = all.iter().find(|one| one.number == share);
-        return its.map(|one| one.key);
+/// Which connection has each share.
+#[derive(Default)]
+pub struct Assignment {
+    /// The connections among which `owners` is divided.
+    among: Vec<u64>,
+    owners: Vec<Option<u64>>,
+}
+
+impl Assignment {
+    /// For each share the connection that has it now; `None`: the share waits.
+    pub fn owners(&mut self, component: &ExternalComponent, all: &[Candidate]) -> &[Option<u64>] {
+        if component.instances() > 0 {
+            let owner = |share| {
+                all.iter()
+                    .find(|one| one.number == share)
+                    .map(|one| one.key)
+            };
+            self.among.clear();
+            self.owners.clear();
+            self.owners.extend((0..component.instances()).map(owner));
+            return &self.owners;
+        }
+        let local_only =
+            component.balancing() == Balancing::Local && all.iter().any(|one| one.is_local);
+        let fitting = all.iter().filter(|one| one.is_local || !local_only);
+        let fitting: Vec<u64> = fitting.map(|one| one.key).collect();
+        if fitting != self.among || fitting.is_empty() {
+            self.among = fitting;
+            self.divide();
+        }
+        &self.owners
     }
-    let prefers_local = component.balancing() == Balancing::Local;
-    let is_any_local = all.iter().any(|one| one.is_local);
-    let fitting = all
-        .iter()
-        .filter(|one| one.is_local || !(prefers_local && is_any_local));
-    // Whoever comes or goes changes nothing between the others.
-    let first = fitting.max_by_key(|one| hash([&one.key.to_be_bytes(), &share.to_be_bytes()]));
-    first.map(|one| one.key)
+
+    /// Gives all connections the same number of shares, or one more, and moves as few shares as that takes.
+    fn divide(&mut self) {
+        let (among, owners) = (&self.among, &mut self.owners);
+        owners.resize(SHARES as usize, None);
+        let count = |owners: &[Option<u64>], key: u64| {
+            owners.iter().filter(|owner| **owner == Some(key)).count()
+        };
+        // Those that have most keep the remainder.
+        let mut keys = among.clone();
+        keys.sort_by_key(|key| std::cmp::Reverse(count(owners, *key)));
+        let quota = |at: usize| (SHARES as usize + keys.len() - 1 - at) / keys.len();
+        let mut open: Vec<usize> = (0..keys.len()).map(quota).collect();
+        for owner in owners.iter_mut() {
+            match keys.iter().position(|key| Some(*key) == *owner) {
+                Some(at) if open[at] > 0 => open[at] -= 1,
+                _ => *owner = None,
+            }
+        }
+        let takers = keys.iter().zip(open);
+        let mut takers = takers.flat_map(|(key, open)| std::iter::repeat_n(*key, open));
+        for owner in owners.iter_mut().filter(|owner| owner.is_none()) {
+            *owner = takers.next();
+        }
+    }
 }
 
 /// The number that a new connection gets, and whom it replaces. `heard`: when each of `all` said something for the last time.
@@ -94,8 +137,6 @@ pub fn place<T: Ord>(
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::*;
 
     fn component(balancing: Balancing, instances: u32) -> ExternalComponent {
@@ -113,6 +154,10 @@ mod tests {
             is_local: key % 2 == 0,
         };
         keys.into_iter().map(candidate).collect()
+    }
+
+    fn chosen(component: &ExternalComponent, share: u32, all: &[Candidate]) -> Option<u64> {
+        Assignment::default().owners(component, all)[share as usize]
     }
 
     fn jid(text: &str) -> Jid {
@@ -168,16 +213,16 @@ mod tests {
     #[test]
     fn others_take_over_unless_the_number_is_fixed() {
         let any = component(Balancing::Random, 0);
-        let with = |all: &[Candidate], share| chosen(&any, share, all);
         let (all, fewer) = (candidates(1..=3), candidates([1, 3]));
-        for share in 0..shares(&any) {
-            match with(&all, share) {
-                Some(2) => assert!(with(&fewer, share).is_some()),
-                same => assert_eq!(with(&fewer, share), same, "only what the second had moves"),
+        let mut assignment = Assignment::default();
+        let before = assignment.owners(&any, &all).to_vec();
+        for (before, now) in before.iter().zip(assignment.owners(&any, &fewer)) {
+            match before {
+                Some(2) => assert!(matches!(now, Some(1 | 3))),
+                same => assert_eq!(now, same, "only what the second had moves"),
             }
         }
-        let served: BTreeSet<_> = (0..shares(&any)).map(|share| with(&all, share)).collect();
-        assert_eq!(served.len(), 3, "all serve");
+        assert_eq!(assignment.owners(&any, &[]), [None; SHARES as usize]);
         let local = component(Balancing::Local, 0);
         for share in 0..shares(&local) {
             assert_eq!(chosen(&local, share, &all), Some(2), "the only one here");
@@ -186,6 +231,21 @@ mod tests {
         let fixed = component(Balancing::Random, 4);
         assert_eq!(chosen(&fixed, 3, &fewer), Some(3));
         assert_eq!(chosen(&fixed, 2, &fewer), None, "it waits");
+    }
+
+    #[test]
+    fn shares_are_divided_evenly() {
+        let any = component(Balancing::Random, 0);
+        let mut assignment = Assignment::default();
+        for connections in (1..=20).chain((1..20).rev()) {
+            let owners = assignment.owners(&any, &candidates(0..connections));
+            for key in 0..connections {
+                let its = owners.iter().filter(|owner| **owner == Some(key)).count() as u64;
+                let even = u64::from(SHARES) / connections;
+                assert!(its == even || its == even + 1, "{its} with {connections}");
+            }
+            assert!(owners.iter().all(Option::is_some));
+        }
     }
 
     #[test]

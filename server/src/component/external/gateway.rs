@@ -1,19 +1,21 @@
 //! One component: which connections speak for it now, and what waits for them
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
+use std::hash::BuildHasher as _;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use eider_xmpp::error::StreamError;
+use eider_xmpp::stanza::{IqType, Kind, Stanza};
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::balance::{self, Candidate};
+use super::balance::{self, Assignment, Candidate};
 use crate::config::ExternalComponent;
 use crate::s2s::queue::{Bound, Queue, Waiting};
 use crate::sessions::elsewhere::Outbound;
@@ -23,6 +25,17 @@ use crate::sessions::mailbox::Refused;
 pub const RETURN: Duration = Duration::from_secs(10);
 /// Pairs of domains and shares that something waits for.
 const LINES_MAX: usize = 10_000;
+/// Unanswered requests of a component for which the asking connection is remembered.
+const REQUESTS_MAX: usize = 4_096;
+
+/// Which connection gets the stanzas of a line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Route {
+    /// The one that has this share.
+    Share(u32),
+    /// The one with this key: these are answers to its requests.
+    Connection(u64),
+}
 
 /// What goes from one domain here to one of the component's, as far as it is in one share.
 pub struct Line {
@@ -30,7 +43,7 @@ pub struct Line {
     pub from: String,
     /// The component's.
     pub to: String,
-    share: u32,
+    route: Route,
     /// What waits.
     pub queue: Queue,
     /// The connection that has stanzas of it which are not confirmed, and how many.
@@ -107,7 +120,10 @@ impl Place {
 /// Who speaks for a component.
 struct Inner {
     places: Vec<Arc<Place>>,
-    lines: HashMap<(String, String, u32), Arc<Line>, RandomState>,
+    lines: HashMap<(String, String, Route), Arc<Line>, RandomState>,
+    assignment: Assignment,
+    /// Unanswered requests, oldest first: a hash of addresses and id, and the connection that asked.
+    requests: VecDeque<(u64, u64)>,
     next_key: u64,
     /// When the last connection ended.
     left: Instant,
@@ -126,6 +142,8 @@ impl Gateway {
             inner: Mutex::new(Inner {
                 places: Vec::new(),
                 lines: HashMap::default(),
+                assignment: Assignment::default(),
+                requests: VecDeque::new(),
                 next_key: 1,
                 left: Instant::now(),
             }),
@@ -153,17 +171,42 @@ impl Gateway {
         if is_away && outbound.kept.is_none() {
             return Err(Refused::Closed);
         }
-        let line = inner.line((from, to, share), &self.all_bytes)?;
+        let owner = inner.owners(component)[share as usize];
+        let (route, connection) = match inner.asker(&outbound.stanza) {
+            Some(asker) if Some(asker) != owner => (Route::Connection(asker), Some(asker)),
+            _ => (Route::Share(share), owner),
+        };
+        let line = inner.line((from, to, route), &self.all_bytes)?;
         line.queue.push(outbound, bound)?;
-        inner.wake(component, share);
+        if let Some(place) = inner
+            .places
+            .iter()
+            .find(|one| Some(one.key()) == connection)
+        {
+            place.news.notify_one();
+        }
         Ok(())
+    }
+
+    /// If a stanza is a request, remembers that its answer is for this connection: no other one knows its id.
+    pub fn note_request(&self, place: &Place, stanza: &Stanza) {
+        if stanza.kind() != Kind::Iq || !matches!(stanza.iq_type(), Ok(IqType::Get | IqType::Set)) {
+            return;
+        }
+        let mut inner = self.inner.lock();
+        let request = (stanza.from(), stanza.to(), stanza.id());
+        let request = inner.lines.hasher().hash_one(request);
+        if inner.requests.len() >= REQUESTS_MAX {
+            inner.requests.pop_front();
+        }
+        inner.requests.push_back((request, place.key()));
     }
 
     /// There may be something in the outbox from an earlier run.
     pub fn read_outbox(&self, component: &ExternalComponent, from: &str, to: &str) {
         let mut inner = self.inner.lock();
         for share in 0..balance::shares(component) {
-            let key = (from.to_owned(), to.to_owned(), share);
+            let key = (from.to_owned(), to.to_owned(), Route::Share(share));
             if let Ok(line) = inner.line(key, &self.all_bytes) {
                 line.queue.read_outbox();
             }
@@ -216,6 +259,7 @@ impl Gateway {
         }
         let before = inner.places.len();
         inner.places.retain(|other| other.key() != place.key());
+        inner.requests.retain(|(_, asker)| *asker != place.key());
         if inner.places.len() < before {
             inner.left = Instant::now();
         }
@@ -249,12 +293,19 @@ impl Gateway {
         component: &ExternalComponent,
         wanted: impl Fn(Option<u64>) -> bool,
     ) -> Vec<Arc<Line>> {
-        let inner = self.inner.lock();
-        let candidates = inner.candidates();
+        let mut inner = self.inner.lock();
+        let owners = inner.owners(component).to_vec();
+        let owner = |route| match route {
+            // A reload may have lowered the number of shares.
+            Route::Share(share) => owners[share as usize % owners.len()],
+            Route::Connection(key) => inner
+                .places
+                .iter()
+                .map(|one| one.key())
+                .find(|one| *one == key),
+        };
         let lines = inner.lines.values();
-        let lines = lines.filter(|line| {
-            line.queue.has_work() && wanted(balance::chosen(component, line.share, &candidates))
-        });
+        let lines = lines.filter(|line| line.queue.has_work() && wanted(owner(line.route)));
         lines.cloned().collect()
     }
 
@@ -281,25 +332,27 @@ impl Line {
     pub fn has(&self, component: &ExternalComponent, waiting: &Waiting) -> bool {
         let stanza = &waiting.outbound.stanza;
         let ends = stanza.from().zip(stanza.to());
-        ends.is_some_and(|(from, to)| balance::share(component, from, to) == self.share)
+        ends.is_some_and(|(from, to)| {
+            Route::Share(balance::share(component, from, to)) == self.route
+        })
     }
 }
 
 impl Inner {
     fn line(
         &mut self,
-        key: (String, String, u32),
+        key: (String, String, Route),
         all_bytes: &Arc<AtomicUsize>,
     ) -> Result<&Arc<Line>, Refused> {
         if self.lines.len() >= LINES_MAX && !self.lines.contains_key(&key) {
             return Err(Refused::Full);
         }
-        let (from, to, share) = key.clone();
+        let (from, to, route) = key.clone();
         Ok(self.lines.entry(key).or_insert_with(|| {
             Arc::new(Line {
                 from,
                 to,
-                share,
+                route,
                 queue: Queue::new(all_bytes.clone()),
                 held: Mutex::default(),
             })
@@ -310,12 +363,22 @@ impl Inner {
         self.places.iter().map(|place| place.candidate).collect()
     }
 
-    fn wake(&self, component: &ExternalComponent, share: u32) {
-        let chosen = balance::chosen(component, share, &self.candidates());
-        let place = self.places.iter().find(|place| Some(place.key()) == chosen);
-        if let Some(place) = place {
-            place.news.notify_one();
+    fn owners(&mut self, component: &ExternalComponent) -> &[Option<u64>] {
+        let candidates = self.candidates();
+        self.assignment.owners(component, &candidates)
+    }
+
+    /// If a stanza answers a request, the connection that asked.
+    fn asker(&mut self, stanza: &Stanza) -> Option<u64> {
+        if stanza.kind() != Kind::Iq
+            || !matches!(stanza.iq_type(), Ok(IqType::Result | IqType::Error))
+        {
+            return None;
         }
+        let request = (stanza.to(), stanza.from(), stanza.id());
+        let request = self.lines.hasher().hash_one(request);
+        let at = self.requests.iter().position(|(one, _)| *one == request)?;
+        self.requests.remove(at).map(|(_, asker)| asker)
     }
 
     fn wake_all(&self) {

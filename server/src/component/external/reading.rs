@@ -7,7 +7,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep_until};
 
 use super::Shared;
-use super::gateway::Place;
+use super::gateway::{Gateway, Place};
 use crate::config::{COMPONENTS, Config, ExternalComponent};
 use crate::s2s::channel::{End, Reader};
 use crate::s2s::intake::Intake;
@@ -18,16 +18,23 @@ pub struct Reading<'a> {
     shared: &'a Shared,
     /// As the configuration has it now.
     component: ExternalComponent,
+    gateway: &'a Gateway,
     place: &'a Place,
     /// What was read and is not handled yet.
     pub intake: Intake,
 }
 
 impl<'a> Reading<'a> {
-    pub fn new(shared: &'a Shared, component: &ExternalComponent, place: &'a Place) -> Reading<'a> {
+    pub fn new(
+        shared: &'a Shared,
+        component: &ExternalComponent,
+        gateway: &'a Gateway,
+        place: &'a Place,
+    ) -> Reading<'a> {
         Reading {
             shared,
             component: component.clone(),
+            gateway,
             place,
             intake: Intake::new(shared.parts.arrivals.clone()),
         }
@@ -105,6 +112,9 @@ impl<'a> Reading<'a> {
         if stanza.to().is_none() {
             self.refuse(from, &stanza);
         } else if !self.answers_question(&stanza) {
+            if self.component.instances() != 1 {
+                self.gateway.note_request(self.place, &stanza);
+            }
             self.intake.lanes.push(stanza);
         }
         Ok(())

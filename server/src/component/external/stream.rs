@@ -161,7 +161,7 @@ async fn run(
     let replaced = StreamError::with_text(StreamCondition::Conflict, text);
     let place = gateway.enter(component, from, replaced);
     tracing::info!(%peer, name, "a component is connected");
-    let mut reading = Reading::new(shared, component, &place);
+    let mut reading = Reading::new(shared, component, &gateway, &place);
     let mut writing = Writing::new(shared, name, &gateway, &place);
     let (reader, writer) = (&mut channel.reader, &mut channel.writer);
     let end = tokio::select! {
