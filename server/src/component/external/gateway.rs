@@ -91,7 +91,9 @@ pub struct Place {
     pub news: Notify,
     /// The id of the request by which it is asked what it has.
     pub asked: Mutex<Option<String>>,
-    /// That is answered.
+    /// It has sent its first stanza.
+    pub spoke: Notify,
+    /// The request is answered.
     pub answered: Notify,
     ended: CancellationToken,
     why: Mutex<Option<StreamError>>,
@@ -124,6 +126,8 @@ struct Inner {
     assignment: Assignment,
     /// Unanswered requests, oldest first: a hash of addresses and id, and the connection that asked.
     requests: VecDeque<(u64, u64)>,
+    /// Whether one of the connections has answered a ping.
+    answers_pings: bool,
     next_key: u64,
     /// When the last connection ended.
     left: Instant,
@@ -144,6 +148,7 @@ impl Gateway {
                 lines: HashMap::default(),
                 assignment: Assignment::default(),
                 requests: VecDeque::new(),
+                answers_pings: false,
                 next_key: 1,
                 left: Instant::now(),
             }),
@@ -240,6 +245,7 @@ impl Gateway {
             heard: Mutex::new(Instant::now()),
             news: Notify::new(),
             asked: Mutex::default(),
+            spoke: Notify::new(),
             answered: Notify::new(),
             ended: CancellationToken::new(),
             why: Mutex::default(),
@@ -259,6 +265,7 @@ impl Gateway {
         }
         let before = inner.places.len();
         inner.places.retain(|other| other.key() != place.key());
+        inner.answers_pings &= !inner.places.is_empty();
         inner.requests.retain(|(_, asker)| *asker != place.key());
         if inner.places.len() < before {
             inner.left = Instant::now();
@@ -319,6 +326,16 @@ impl Gateway {
         let mut inner = self.inner.lock();
         inner.lines.retain(|_, line| !line.queue.close_if_idle());
         inner.lines.is_empty() && inner.places.is_empty()
+    }
+
+    /// A connection has answered a ping: while the component stays connected, one that does not is hung.
+    pub fn note_pong(&self) {
+        self.inner.lock().answers_pings = true;
+    }
+
+    /// See [`Gateway::note_pong`].
+    pub fn answers_pings(&self) -> bool {
+        self.inner.lock().answers_pings
     }
 
     /// The connections there are.

@@ -20,6 +20,7 @@ pub struct Reading<'a> {
     component: ExternalComponent,
     gateway: &'a Gateway,
     place: &'a Place,
+    has_spoken: bool,
     /// What was read and is not handled yet.
     pub intake: Intake,
 }
@@ -36,6 +37,7 @@ impl<'a> Reading<'a> {
             component: component.clone(),
             gateway,
             place,
+            has_spoken: false,
             intake: Intake::new(shared.parts.arrivals.clone()),
         }
     }
@@ -88,6 +90,9 @@ impl<'a> Reading<'a> {
             return Err(StreamCondition::UnsupportedStanzaType.into());
         };
         self.on_stanza(stanza)?;
+        if !std::mem::replace(&mut self.has_spoken, true) {
+            self.place.spoke.notify_one();
+        }
         let now = Instant::now();
         *self.place.heard.lock() = now;
         self.intake.charge(bytes, now, &self.shared.parts.metrics)

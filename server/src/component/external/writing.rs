@@ -19,12 +19,8 @@ use crate::s2s::outbox::RETRY;
 use crate::s2s::queue::{BREAKS_MAX, SUSPECTS, Waiting};
 use crate::stream::random;
 
-/// What the component was asked.
-struct Asked {
-    /// How many stanzas had been written.
-    written: u64,
-    since: Instant,
-}
+/// How long stanzas wait for the first sign that a new connection is ready.
+const READY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// See the module's documentation.
 pub struct Writing<'a> {
@@ -35,10 +31,11 @@ pub struct Writing<'a> {
     /// Written and not confirmed, in order.
     unconfirmed: VecDeque<Written>,
     written: u64,
-    asked: Option<Asked>,
+    /// While a ping is unanswered: how many stanzas were written before it.
+    asked: Option<u64>,
     /// Whether it answers requests. Unset: it has not been asked yet.
     answers: Option<bool>,
-    last_written: Instant,
+    last_pinged: Instant,
     /// The configuration by which the component was told what it may do.
     announced: Option<Arc<Config>>,
 }
@@ -59,7 +56,7 @@ impl<'a> Writing<'a> {
             written: 0,
             asked: None,
             answers: None,
-            last_written: Instant::now(),
+            last_pinged: Instant::now(),
             announced: None,
         }
     }
@@ -81,7 +78,9 @@ impl<'a> Writing<'a> {
                 () = self.place.news.notified() => {}
                 Ok(()) = changes.changed() => {}
                 () = self.place.answered.notified() => {
-                    self.answers = Some(true);
+                    if self.answers.replace(true) != Some(true) {
+                        self.gateway.note_pong();
+                    }
                     self.confirm_asked();
                 }
                 () = sleep_until(wake_at) => {
@@ -101,9 +100,10 @@ impl<'a> Writing<'a> {
         let config = self.shared.parts.config.borrow().clone();
         self.announce(&config, writer);
         // Whether it answers has to be known before its silence can say that it is dead.
-        if let Some(host) = config.hosts.first() {
-            self.ping(writer, &host.name, self.name);
-        }
+        self.probe(&config, writer);
+        writer.flush().await?;
+        // Some libraries (xmpp.js) fail on a stanza that they read together with the handshake.
+        let _ = timeout(READY_TIMEOUT, self.place.spoke.notified()).await;
         let component = config.component(self.name);
         let Some(component) = component.filter(|one| one.privileges.presence) else {
             return Ok(());
@@ -193,13 +193,11 @@ impl<'a> Writing<'a> {
             let is_more = writer.waiting() >= WRITE_HIGH_BYTES
                 || (self.answers == Some(false) && self.awaits_suspect());
             self.ask(writer);
-            let silence = seconds(config.federation.ping_seconds);
-            if writer.waiting() == 0 && self.last_written.elapsed() >= silence {
-                // A connection that is gone shows when something is written.
-                writer.send(b" ");
+            let interval = seconds(config.federation.ping_seconds);
+            if self.asked.is_none() && self.last_pinged.elapsed() >= interval {
+                self.probe(config, writer);
             }
             if writer.waiting() > 0 {
-                self.last_written = Instant::now();
                 let patience = seconds(config.federation.answer_seconds);
                 let written = timeout(patience, writer.flush()).await;
                 written.unwrap_or_else(|_| Err(too_slow("nothing was read for too long")))?;
@@ -280,6 +278,16 @@ impl<'a> Writing<'a> {
         self.ping(writer, &line.from, &line.to);
     }
 
+    /// Checks that the component still runs. A socket that accepts bytes does not show that.
+    fn probe<T: AsyncRead + AsyncWrite + Unpin>(
+        &mut self,
+        config: &Config,
+        writer: &mut Writer<T>,
+    ) {
+        let from = config.hosts.first().map_or(self.name, |host| &host.name);
+        self.ping(writer, from, self.name);
+    }
+
     fn ping<T: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
         writer: &mut Writer<T>,
@@ -290,21 +298,21 @@ impl<'a> Writing<'a> {
         let ping = ping::request(&id, from, to);
         writer.send(ping.as_bytes());
         *self.place.asked.lock() = Some(id);
-        self.asked = Some(Asked {
-            written: self.written,
-            since: Instant::now(),
-        });
+        self.asked = Some(self.written);
+        self.last_pinged = Instant::now();
     }
 
     /// The component has had its time to answer.
     fn look_at_patience(&mut self, config: &Config) -> Result<(), End> {
         let patience = seconds(config.federation.answer_seconds);
-        let since = self.asked.as_ref().map(|asked| asked.since);
-        if since.is_none_or(|since| since.elapsed() < patience) {
+        let is_answered = self.place.asked.lock().is_none();
+        if is_answered || self.last_pinged.elapsed() < patience {
             return Ok(());
         }
-        if self.answers == Some(true) {
-            return Err(too_slow("a request was not answered for too long"));
+        if self.answers == Some(true) || self.gateway.answers_pings() {
+            return Err(too_slow(
+                "a ping was not answered within federation.answer_seconds",
+            ));
         }
         // It may be one that answers none: then it counts that all was written.
         self.answers = Some(false);
@@ -315,7 +323,7 @@ impl<'a> Writing<'a> {
 
     fn confirm_asked(&mut self) {
         if let Some(asked) = self.asked.take() {
-            self.confirm(asked.written);
+            self.confirm(asked);
         }
     }
 
@@ -333,10 +341,11 @@ impl<'a> Writing<'a> {
 
     fn wake_at(&self, config: &Config) -> Instant {
         let now = Instant::now();
-        let mut wake_at = self.last_written + seconds(config.federation.ping_seconds);
-        if let Some(asked) = &self.asked {
-            wake_at = wake_at.min(asked.since + seconds(config.federation.answer_seconds));
-        }
+        let mut wake_at = self.last_pinged
+            + seconds(match self.asked {
+                Some(_) => config.federation.answer_seconds,
+                None => config.federation.ping_seconds,
+            });
         if self.has_stored(config) {
             wake_at = wake_at.min(now + RETRY);
         }
