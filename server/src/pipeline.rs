@@ -364,7 +364,11 @@ impl Pipeline {
 fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
     let sender_host = out.config.host(out.from.domain());
     let sender_host = sender_host.filter(|_| out.ends != Ends::Recipient);
-    let copies = Copies::of(stanza);
+    let is_copy = || stanza.has("sent", ns::CARBONS) || stanza.has("received", ns::CARBONS);
+    let copies = match out.from.is_bare() && is_copy() {
+        true => Copies::default(),
+        false => Copies::of(stanza),
+    };
     Copies {
         sent: copies.sent && sender_host.is_some_and(|host| host.has(Feature::Carbons)),
         received: copies.received && host.has(Feature::Carbons),
@@ -457,6 +461,11 @@ impl Outgoing<'_> {
         matches!(sender, Destination::Elsewhere)
     }
 
+    /// Whether a host or an account itself sends, and not a client: only the server and privileged components (XEP-0356) can.
+    fn is_by_server(&self) -> bool {
+        self.from.is_bare() && self.config.host(self.from.domain()).is_some()
+    }
+
     /// What only its owner may assert: stanza-ids by either account here, carbons, delays by a host of ours.
     fn forged(&self, child: &Child<'_>) -> bool {
         match (child.ns.as_ref(), child.name) {
@@ -467,9 +476,12 @@ impl Outgoing<'_> {
                     (is_senders && !self.is_from_elsewhere()) || by.as_str() == self.to.bare_str()
                 })
             }),
-            (ns::CARBONS, "sent" | "received") => true,
+            (ns::CARBONS, "sent" | "received") => !self.is_by_server(),
             // §7.9 of XEP-0045: what was said between accounts may be told to a room.
-            _ => forged_delay(self.config, child) && !(self.is_to_room && is_by_account(child)),
+            _ => {
+                forged_delay(self.config, child)
+                    && !(self.is_by_server() || (self.is_to_room && is_by_account(child)))
+            }
         }
     }
 }

@@ -74,7 +74,8 @@ impl Router {
         tokio::spawn(async move {
             let reply = within_time(answered).await;
             match reply.and_then(|reply| delegation::answer(&request, &reply)) {
-                Some(payload) => answer(&from, Some(iq_result(&stanza, payload))),
+                Some(Ok(payload)) => answer(&from, Some(iq_result(&stanza, payload))),
+                Some(Err(error)) => refuse(&from, &stanza, &error),
                 None => refuse(&from, &stanza, &unavailable),
             }
         });

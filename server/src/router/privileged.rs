@@ -100,6 +100,17 @@ impl Router {
                     return false;
                 }
             }
+            // §7.1: the server sent the presence that this answers, so the user must not hear of it.
+            (Kind::Presence, Destination::Account(_)) if stanza.is_error() => {
+                let from = stanza.from().filter(|from| **from == *component.name);
+                let Some(from) = from.filter(|_| component.privileges.presence) else {
+                    return false;
+                };
+                let account = to.bare();
+                // `may_see` needs the contacts in memory.
+                let _ = self.presence.contacts(&account).await;
+                return self.presence.may_see(&account, &from.bare()) != Some(true);
+            }
             _ => return false,
         };
         if let Err(error) = done {

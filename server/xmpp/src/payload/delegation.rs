@@ -1,6 +1,7 @@
 //! XEP-0355: Namespace Delegation
 
 use crate::element::Element;
+use crate::error::StanzaError;
 use crate::ns;
 use crate::payload::forwarding;
 use crate::stanza::{IqType, Stanza};
@@ -24,19 +25,28 @@ pub fn forward(request: &Stanza) -> Element {
     Element::new("delegation", ns::DELEGATION).with_child(forwarded)
 }
 
-/// §4.3: the payload of the answer to `request`, if `reply` has one to just that; `None` else.
-pub fn answer(request: &Stanza, reply: &Stanza) -> Option<Option<Element>> {
+/// §4.3: the payload or the error with which `reply` answers `request`; `None` if it holds no answer to just that request.
+///
+/// An error in place of the wrapper is the entity's own failure. A wrapped error is its answer, such as `item-not-found`.
+pub fn answer(request: &Stanza, reply: &Stanza) -> Option<Result<Option<Element>, StanzaError>> {
     let delegation = reply.child("delegation", ns::DELEGATION)?;
     let forwarded = delegation.child("forwarded", ns::FORWARD)?;
     let (iq, _) = forwarding::read(forwarded)?;
     let is_between = |name, jid: Option<&str>| iq.attr(name).is_none() || iq.attr(name) == jid;
     let is_its = reply.iq_type() == Ok(IqType::Result)
         && iq.name() == "iq"
-        && iq.attr("type") == Some("result")
         && iq.attr("id") == request.id().as_deref()
         && iq.attr("to") == request.from().map(|from| from.as_str())
         && is_between("from", request.to().map(|to| to.as_str()));
-    is_its.then(|| iq.first_child().cloned())
+    match iq.attr("type").filter(|_| is_its)? {
+        "result" => Some(Ok(iq.first_child().cloned())),
+        "error" => Some(Err(StanzaError {
+            // It would name the entity.
+            by: None,
+            ..StanzaError::from_element(iq.child("error", ns::CLIENT)?)
+        })),
+        _ => None,
+    }
 }
 
 #[cfg(test)]
@@ -63,7 +73,11 @@ mod tests {
         };
         let iq = "<iq xmlns='jabber:client' type='result' id='1' from='a@b' to='a@b/c'><query xmlns='x'/></iq>";
         let payload = answer(&request, &reply(iq)).expect("its answer");
-        assert!(payload.is_some_and(|payload| payload.is("query", "x")));
+        assert!(
+            payload
+                .expect("a result")
+                .is_some_and(|payload| payload.is("query", "x"))
+        );
         let without_from = iq.replace(" from='a@b'", "");
         assert!(answer(&request, &reply(&without_from)).is_some());
         for (is, other) in [
