@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use eider_xmpp::jid::prepare_domain;
+use eider_xmpp::jid::{BareJid, prepare_domain};
 use eider_xmpp::ns;
 use serde_json::Value;
 
@@ -41,6 +41,11 @@ section! {
         pub balancing: Option<Balancing> = None,
         /// The traffic class of its connections. Unset: "component".
         pub class: Option<String> = None,
+        /// Lets it upload files in its own name, as slidge does for login QR codes. The value is an existing account, for example
+        /// `gateway@example.org`: the files belong to that account and count against its upload limits. Unset: it cannot.
+        pub upload_account: Option<String> = None,
+        /// Whether its addresses may create rooms on its `hosts`.
+        pub create_rooms: bool = false,
         /// What it may do for accounts (XEP-0356). Only for whom you trust as you do this server.
         pub privileges: Privileges = Privileges::default(),
         /// Requests of accounts that it answers in the place of this server (XEP-0355).
@@ -245,6 +250,18 @@ pub(super) fn faults(config: &Config) -> Vec<Fault> {
                 fault(key, namespace.as_str().into(), what.to_owned());
             }
         }
+        let is_account = |text: &&String| {
+            let jid = BareJid::parse(text);
+            jid.is_ok_and(|jid| jid.localpart().is_some() && config.host(jid.domain()).is_some())
+        };
+        if let Some(text) = component
+            .upload_account
+            .as_ref()
+            .filter(|text| !is_account(text))
+        {
+            let what = "must be an account on one of the hosts, for example gateway@example.org";
+            fault("upload_account", text.as_str().into(), what.to_owned());
+        }
         let known = |name: &String| classes.iter().any(|class| class.name == *name);
         if let Some(class) = component.class.as_ref().filter(|name| !known(name)) {
             let names: Vec<_> = classes.iter().map(|one| one.name.as_str()).collect();
@@ -300,7 +317,7 @@ mod tests {
     #[test]
     fn names_what_is_wrong() {
         let wrong = "[[components]]\nname = 'irc.a.example'\n\
-                     [[components]]\nname = 'a.example'\nsecret = 's'\nclass = 'fast'\n\
+                     [[components]]\nname = 'a.example'\nsecret = 's'\nclass = 'fast'\nupload_account = 'x@c.example'\n\
                      [[components]]\nname = 'conference.a.example'\nsecret = 's'\nfurther_names = ['irc.a.example', 'a b']\n\
                      hosts = ['c.example']";
         let mut found = config(wrong).expect_err("much");
@@ -309,6 +326,7 @@ mod tests {
             "components.0.secret",
             "components.1.class",
             "components.1.name",
+            "components.1.upload_account",
             "components.2.further_names",
             "components.2.further_names",
             "components.2.hosts",

@@ -13,12 +13,14 @@ use parking_lot::Mutex;
 
 use super::asks::within_time;
 use super::{Router, Turn};
+use crate::component::external::permissions::{log_refusal, permits};
 use crate::config::{Config, ExternalComponent};
 use crate::destination::Destination;
 use crate::errors::storage_error;
 use crate::sessions::SessionHandle;
 use crate::sessions::elsewhere::{Elsewhere, Outbound};
 use crate::sessions::mailbox::Refused;
+use crate::spec::Component;
 use crate::xep::request_kind;
 
 /// What somebody for whom a component acts is told at once: the component waits for it.
@@ -64,10 +66,11 @@ impl Router {
         let Some(to) = stanza.to() else {
             return false;
         };
+        let its_host = (component, to.domain());
         let done = match (stanza.kind(), Destination::of(config, to)) {
             _ if wraps_message(config, stanza) => {
-                let is_allowed =
-                    component.privileges.messages && config.trusts(component, to.domain());
+                let granted = (component.privileges.messages, "privileges.messages");
+                let is_allowed = permits(config, its_host, granted, "send messages for accounts");
                 match privilege::message(stanza).filter(|_| is_allowed) {
                     Some(message) => self.message_for(to, &message).await,
                     None => Err(forbidden()),
@@ -81,24 +84,36 @@ impl Router {
                 else {
                     return false;
                 };
-                let is_trusted = config.trusts(component, to.domain());
                 if payload.is("privileged_iq", ns::PRIVILEGE) {
                     let request = privilege::request(&payload);
                     let request = request.filter(|iq| {
-                        is_trusted && request_kind(iq) == Some(set) && may_ask(component, iq, to)
+                        request_kind(iq) == Some(set) && may_ask(config, component, iq, to)
                     });
                     match request {
                         Some(request) => self.request_for(&to.bare(), stanza, &request).await,
                         None => Err(forbidden()),
                     }
                 } else if payload.is("query", ns::ROSTER)
-                    && is_trusted
-                    && component.privileges.roster.allows(set)
+                    && permits(
+                        config,
+                        its_host,
+                        (component.privileges.roster.allows(set), "privileges.roster"),
+                        if set {
+                            "change rosters"
+                        } else {
+                            "read rosters"
+                        },
+                    )
                 {
                     self.roster_for(&to.bare(), stanza, payload).await
                 } else {
                     return false;
                 }
+            }
+            (Kind::Iq, Destination::Component(Component::Upload, host))
+                if request_kind(stanza).is_some() && stanza.has("request", ns::UPLOAD) =>
+            {
+                self.upload_for(component, &host.name, stanza).await
             }
             // §7.1: the server sent the presence that this answers, so the user must not hear of it.
             (Kind::Presence, Destination::Account(_)) if stanza.is_error() => {
@@ -152,6 +167,36 @@ impl Router {
         let refused = heard.0.lock().take();
         let error = refused.and_then(|refused| refused.child("error", ns::CLIENT));
         error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)))
+    }
+
+    /// A request for an upload slot in the component's own name. Every file needs an owner, which is its `upload_account`.
+    async fn upload_for(
+        &self,
+        component: &ExternalComponent,
+        host: &str,
+        request: &Stanza,
+    ) -> Result<(), StanzaError> {
+        let refused = |what: String| {
+            log_refusal(component, "upload_account", &what);
+            forbidden()
+        };
+        let account = component.upload_account.as_deref();
+        let account = account.and_then(|account| BareJid::parse(account).ok());
+        let account = account.filter(|account| account.domain() == host);
+        let account = account.ok_or_else(|| refused(format!("upload files on {host}")))?;
+        let heard = Arc::<Heard>::default();
+        let acting = self.acting(&account, &heard).await;
+        let acting = acting.map_err(|error| match error.condition {
+            StanzaCondition::Forbidden => {
+                refused(format!("upload files as {account}, which does not exist"))
+            }
+            _ => error,
+        })?;
+        self.take(&acting, request, Turn::Now).await;
+        let reply = heard.0.lock().take();
+        let reply = reply.ok_or_else(|| StanzaError::new(StanzaCondition::InternalServerError))?;
+        self.outside.tell(reply);
+        Ok(())
     }
 
     /// §4.3: the roster is asked as if its account did.
@@ -228,12 +273,16 @@ impl Router {
 }
 
 /// §6.3: whether the component may make this request in the name of the account `to`.
-fn may_ask(component: &ExternalComponent, request: &Stanza, to: &Jid) -> bool {
+fn may_ask(config: &Config, component: &ExternalComponent, request: &Stanza, to: &Jid) -> bool {
     let Some(payload) = request.children().next() else {
         return false;
     };
     let set = request_kind(request) == Some(true);
     let mut allowed = component.privileges.requests.iter();
     let is_by_account = !request.bad_from() && request.from().is_none_or(|from| from == to);
-    is_by_account && allowed.any(|one| one.namespace == payload.ns && one.allow.allows(set))
+    let is_granted = allowed.any(|one| one.namespace == payload.ns && one.allow.allows(set));
+    let kind = if set { "set" } else { "get" };
+    let what = format!("send {kind} requests in {:?} for accounts", payload.ns);
+    let granted = (is_granted, "privileges.requests");
+    is_by_account && permits(config, (component, to.domain()), granted, &what)
 }

@@ -8,6 +8,7 @@ mod balance;
 mod connecting;
 mod gateway;
 mod operators;
+pub mod permissions;
 mod reading;
 mod stream;
 mod trusted;

@@ -111,7 +111,10 @@ impl<'a> Reading<'a> {
             return Ok(());
         }
         let Some(from) = stanza.from().filter(|from| is_its(from)) else {
-            let text = "a component speaks for its own domain alone";
+            let text = match stanza.from() {
+                Some(from) => format!("{} is not a domain of this component", from.domain()),
+                None => "a stanza has no sender: the from attribute is missing".to_owned(),
+            };
             return Err(StreamError::with_text(StreamCondition::InvalidFrom, text).into());
         };
         if stanza.to().is_none() {

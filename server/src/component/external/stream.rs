@@ -26,6 +26,8 @@ use crate::stream::{Bytes, limits_after_login, limits_before_login, random};
 
 /// A component may take so long to confirm what it has when the server stops.
 const LAST_WORDS: Duration = Duration::from_secs(2);
+/// The log shows this much of a name that nobody has checked.
+const NAME_CHARS_MAX: usize = 253;
 
 /// A connection that a component has made.
 pub struct Accepted {
@@ -68,7 +70,8 @@ pub async fn serve(shared: Arc<Shared>, accepted: Accepted) {
         Ok(Err(error)) => return tracing::info!(%peer, "a component came no further: {error}"),
         Err(_) => return,
     };
-    let beginning = timeout_at(deadline, begin(&config, &mut channel));
+    let mut name = String::new();
+    let beginning = timeout_at(deadline, begin(&config, &mut channel, &mut name));
     let begun = match shared.stop.run_until_cancelled(beginning).await {
         Some(Ok(begun)) => begun,
         Some(Err(_)) => Err(StreamCondition::ConnectionTimeout.into()),
@@ -80,7 +83,7 @@ pub async fn serve(shared: Arc<Shared>, accepted: Accepted) {
             serve_as(&shared, &component, channel, (peer, permit.is_some())).await;
         }
         Err(end) => {
-            tracing::warn!(%peer, "a component was not let in: {end}");
+            tracing::warn!(%peer, name, "a component was not let in: {end}{}", advice(&end));
             channel
                 .writer
                 .close_after(&end, &shared.parts.metrics)
@@ -103,11 +106,43 @@ pub async fn serve_as(
         .await;
 }
 
-/// Header and handshake: who it is.
-async fn begin(config: &Config, channel: &mut ComponentChannel) -> Result<ExternalComponent, End> {
+/// What the operator can change if the server has ended a component's stream. It is for the log alone.
+fn advice(end: &End) -> &'static str {
+    let End::Wrong(error) = end else { return "" };
+    match error.condition {
+        StreamCondition::HostUnknown => {
+            "; add a [[components]] section with this name, or run `eider component add`"
+        }
+        StreamCondition::NotAuthorized => {
+            "; the component's password must equal secret in its [[components]] section, or the one given to `eider component add`"
+        }
+        StreamCondition::InvalidNamespace => {
+            "; listeners.component accepts only XEP-0114 components"
+        }
+        StreamCondition::InvalidFrom => {
+            "; list each additional domain under further_names in its [[components]] section"
+        }
+        StreamCondition::Conflict => {
+            "; to run several connections, set instances in its [[components]] section"
+        }
+        StreamCondition::PolicyViolation if error.limit == Some("traffic") => {
+            "; set class in its [[components]] section to a traffic class that allows more"
+        }
+        StreamCondition::PolicyViolation => "; see [limits]",
+        _ => "",
+    }
+}
+
+/// Header and handshake: who it is. `asked_for` receives the name in the header.
+async fn begin(
+    config: &Config,
+    channel: &mut ComponentChannel,
+    asked_for: &mut String,
+) -> Result<ExternalComponent, End> {
     let header = channel.reader.any_header().await?;
     let id = random::token::<16>(&SystemRandom::new());
     let to = header.to.as_deref().unwrap_or_default();
+    asked_for.extend(to.chars().take(NAME_CHARS_MAX));
     // Without a version: then there are no features, and no other login than this one.
     let open = format!(
         "<?xml version='1.0'?><stream:stream xmlns:stream='{}' xmlns='{}'{}{}>",
@@ -185,7 +220,10 @@ async fn run(
             last.unwrap_or_else(|_| StreamCondition::SystemShutdown.into())
         }
     };
-    tracing::info!(%peer, name, "a component has left: {end}");
+    match advice(&end) {
+        "" => tracing::info!(%peer, name, "a component has left: {end}"),
+        advice => tracing::warn!(%peer, name, "a component has left: {end}{advice}"),
+    }
     let causes = writing.leave(&end);
     reading.intake.handle_all().await;
     for cause in &causes {

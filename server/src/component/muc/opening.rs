@@ -20,6 +20,7 @@ use super::presence::not_inside;
 use super::room::{Ask, Effect, Effects, Event, Room};
 use super::task::{Known, Task};
 use crate::clock;
+use crate::component::external::permissions::may_create_rooms;
 use crate::errors::storage_error;
 use crate::fault::{self, Point};
 use crate::sessions::SessionHandle;
@@ -277,7 +278,10 @@ impl Task {
         if !text.is_empty() {
             return Err(StanzaError::new(StanzaCondition::JidMalformed).text(text));
         }
-        if ask.from.account.is_none() {
+        let (domain, service) = (ask.from.bare.domain(), self.jid.domain());
+        if ask.from.account.is_none()
+            && !may_create_rooms(&self.shared.config.borrow(), domain, service)
+        {
             let text = "only accounts make rooms";
             return Err(StanzaError::new(StanzaCondition::NotAllowed).text(text));
         }
