@@ -36,6 +36,7 @@ pub async fn step(run: &mut Run<'_>, step: &Step) -> Result<()> {
             let query = String::from_utf8(run.fill(&step.body)?)?;
             database::wait_for_row(run.servers[0], &query).await
         }
+        ["the", "server", "has", "logged"] => logged(run, step).await,
         ["the", "server", "has", "refused", "by", limit] => refused(run, limit).await,
         ["eider", arguments @ ..] => command(run, arguments, &step.body).await,
         [who, "is", "asked", "by", other] => checks::asked(run, who, other, true).await,
@@ -428,6 +429,22 @@ async fn friends(run: &mut Run<'_>, a: &str, b: &str) -> Result<()> {
     }
     for mut client in pair {
         client.close().await?;
+    }
+    Ok(())
+}
+
+/// Waits until one line in the log of a server contains every line of the block.
+async fn logged(run: &Run<'_>, step: &Step) -> Result<()> {
+    let wanted = String::from_utf8(run.fill(&step.body)?)?;
+    let fits = |line: &str| wanted.lines().all(|part| line.contains(part));
+    let began = std::time::Instant::now();
+    while !run
+        .servers
+        .iter()
+        .any(|server| server.log_of_run().lines().any(fits))
+    {
+        ensure!(began.elapsed() < PATIENCE, "no such line in the log");
+        tokio::time::sleep(Duration::from_millis(10)).await;
     }
     Ok(())
 }
