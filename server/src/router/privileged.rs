@@ -66,11 +66,11 @@ impl Router {
         let Some(to) = stanza.to() else {
             return false;
         };
-        let its_host = (component, to.domain());
         let done = match (stanza.kind(), Destination::of(config, to)) {
             _ if wraps_message(config, stanza) => {
+                let what = "send messages for accounts";
                 let granted = (component.privileges.messages, "privileges.messages");
-                let is_allowed = permits(config, its_host, granted, "send messages for accounts");
+                let is_allowed = permits(config, (component, to.domain()), granted, what);
                 match privilege::message(stanza).filter(|_| is_allowed) {
                     Some(message) => self.message_for(to, &message).await,
                     None => Err(forbidden()),
@@ -94,16 +94,7 @@ impl Router {
                         None => Err(forbidden()),
                     }
                 } else if payload.is("query", ns::ROSTER)
-                    && permits(
-                        config,
-                        its_host,
-                        (component.privileges.roster.allows(set), "privileges.roster"),
-                        if set {
-                            "change rosters"
-                        } else {
-                            "read rosters"
-                        },
-                    )
+                    && may_use_roster(config, component, to, set)
                 {
                     self.roster_for(&to.bare(), stanza, payload).await
                 } else {
@@ -115,16 +106,8 @@ impl Router {
             {
                 self.upload_for(component, &host.name, stanza).await
             }
-            // §7.1: the server sent the presence that this answers, so the user must not hear of it.
             (Kind::Presence, Destination::Account(_)) if stanza.is_error() => {
-                let from = stanza.from().filter(|from| **from == *component.name);
-                let Some(from) = from.filter(|_| component.privileges.presence) else {
-                    return false;
-                };
-                let account = to.bare();
-                // `may_see` needs the contacts in memory.
-                let _ = self.presence.contacts(&account).await;
-                return self.presence.may_see(&account, &from.bare()) != Some(true);
+                return self.answers_forwarded_presence(component, stanza, to).await;
             }
             _ => return false,
         };
@@ -135,6 +118,24 @@ impl Router {
             }
         }
         true
+    }
+
+    /// §7.1: whether an error is about presence that this server forwarded. The user did not address the component, and must not
+    /// hear of it.
+    async fn answers_forwarded_presence(
+        &self,
+        component: &ExternalComponent,
+        error: &Stanza,
+        to: &Jid,
+    ) -> bool {
+        let from = error.from().filter(|from| from.as_str() == component.name);
+        let Some(from) = from.filter(|_| component.privileges.presence) else {
+            return false;
+        };
+        let account = to.bare();
+        // `may_see` needs the contacts in memory.
+        let _ = self.presence.contacts(&account).await;
+        self.presence.may_see(&account, &from.bare()) != Some(true)
     }
 
     /// Somebody who acts for an account, or for a host.
@@ -270,6 +271,17 @@ impl Router {
         tokio::spawn(answering);
         Ok(())
     }
+}
+
+/// §4.3: whether the component may read, or change, the roster of the account `to`.
+fn may_use_roster(config: &Config, component: &ExternalComponent, to: &Jid, set: bool) -> bool {
+    let granted = (component.privileges.roster.allows(set), "privileges.roster");
+    let what = if set {
+        "change rosters"
+    } else {
+        "read rosters"
+    };
+    permits(config, (component, to.domain()), granted, what)
 }
 
 /// §6.3: whether the component may make this request in the name of the account `to`.
