@@ -2,12 +2,12 @@
 
 use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
 use eider_xmpp::jid::Jid;
-use eider_xmpp::stanza::{IqType, Kind, Received, Stanza, error_reply};
+use eider_xmpp::stanza::{IqType, Kind, Received, Stanza, error_reply, malformed_reply};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep_until};
 
 use super::Shared;
-use super::gateway::Place;
+use super::gateway::{Gateway, Place};
 use crate::config::{COMPONENTS, Config, ExternalComponent};
 use crate::s2s::channel::{End, Reader};
 use crate::s2s::intake::Intake;
@@ -18,17 +18,26 @@ pub struct Reading<'a> {
     shared: &'a Shared,
     /// As the configuration has it now.
     component: ExternalComponent,
+    gateway: &'a Gateway,
     place: &'a Place,
+    has_spoken: bool,
     /// What was read and is not handled yet.
     pub intake: Intake,
 }
 
 impl<'a> Reading<'a> {
-    pub fn new(shared: &'a Shared, component: &ExternalComponent, place: &'a Place) -> Reading<'a> {
+    pub fn new(
+        shared: &'a Shared,
+        component: &ExternalComponent,
+        gateway: &'a Gateway,
+        place: &'a Place,
+    ) -> Reading<'a> {
         Reading {
             shared,
             component: component.clone(),
+            gateway,
             place,
+            has_spoken: false,
             intake: Intake::new(shared.parts.arrivals.clone()),
         }
     }
@@ -81,6 +90,9 @@ impl<'a> Reading<'a> {
             return Err(StreamCondition::UnsupportedStanzaType.into());
         };
         self.on_stanza(stanza)?;
+        if !std::mem::replace(&mut self.has_spoken, true) {
+            self.place.spoke.notify_one();
+        }
         let now = Instant::now();
         *self.place.heard.lock() = now;
         self.intake.charge(bytes, now, &self.shared.parts.metrics)
@@ -89,13 +101,28 @@ impl<'a> Reading<'a> {
     /// XEP-0114 §3: both addresses are there, and the sender is the component's.
     fn on_stanza(&mut self, stanza: Stanza) -> Result<(), End> {
         let is_its = |from: &Jid| self.component.names().any(|name| name == from.domain());
+        if stanza.bad_from() {
+            // Anybody on the gateway's network can cause this by choosing a name.
+            tracing::debug!(?stanza, "refused a stanza with a malformed sender");
+            let reply = malformed_reply(&stanza).filter(|reply| reply.to().is_some_and(is_its));
+            if let Some(reply) = reply {
+                let _ = self.shared.send(Outbound::fleeting(reply));
+            }
+            return Ok(());
+        }
         let Some(from) = stanza.from().filter(|from| is_its(from)) else {
-            let text = "a component speaks for its own domain alone";
+            let text = match stanza.from() {
+                Some(from) => format!("{} is not a domain of this component", from.domain()),
+                None => "a stanza has no sender: the from attribute is missing".to_owned(),
+            };
             return Err(StreamError::with_text(StreamCondition::InvalidFrom, text).into());
         };
         if stanza.to().is_none() {
             self.refuse(from, &stanza);
         } else if !self.answers_question(&stanza) {
+            if self.component.instances() != 1 {
+                self.gateway.note_request(self.place, &stanza);
+            }
             self.intake.lanes.push(stanza);
         }
         Ok(())

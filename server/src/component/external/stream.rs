@@ -8,7 +8,7 @@ use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use aws_lc_rs::rand::SystemRandom;
 use eider_xmpp::element::Element;
-use eider_xmpp::error::{StreamCondition, StreamError};
+use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
 use eider_xmpp::jid::prepare_domain;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::attribute;
@@ -20,10 +20,14 @@ use super::writing::Writing;
 use crate::access::ConnectionPermit;
 use crate::config::{Config, ExternalComponent, Secret};
 use crate::s2s::channel::{Channel, End};
+use crate::s2s::outbox::give_back;
+use crate::s2s::queue::BREAKS_MAX;
 use crate::stream::{Bytes, limits_after_login, limits_before_login, random};
 
 /// A component may take so long to confirm what it has when the server stops.
 const LAST_WORDS: Duration = Duration::from_secs(2);
+/// The log shows this much of a name that nobody has checked.
+const NAME_CHARS_MAX: usize = 253;
 
 /// A connection that a component has made.
 pub struct Accepted {
@@ -66,7 +70,8 @@ pub async fn serve(shared: Arc<Shared>, accepted: Accepted) {
         Ok(Err(error)) => return tracing::info!(%peer, "a component came no further: {error}"),
         Err(_) => return,
     };
-    let beginning = timeout_at(deadline, begin(&config, &mut channel));
+    let mut name = String::new();
+    let beginning = timeout_at(deadline, begin(&config, &mut channel, &mut name));
     let begun = match shared.stop.run_until_cancelled(beginning).await {
         Some(Ok(begun)) => begun,
         Some(Err(_)) => Err(StreamCondition::ConnectionTimeout.into()),
@@ -78,7 +83,7 @@ pub async fn serve(shared: Arc<Shared>, accepted: Accepted) {
             serve_as(&shared, &component, channel, (peer, permit.is_some())).await;
         }
         Err(end) => {
-            tracing::warn!(%peer, "a component was not let in: {end}");
+            tracing::warn!(%peer, name, "a component was not let in: {end}{}", advice(&end));
             channel
                 .writer
                 .close_after(&end, &shared.parts.metrics)
@@ -101,11 +106,43 @@ pub async fn serve_as(
         .await;
 }
 
-/// Header and handshake: who it is.
-async fn begin(config: &Config, channel: &mut ComponentChannel) -> Result<ExternalComponent, End> {
+/// What the operator can change if the server has ended a component's stream. It is for the log alone.
+fn advice(end: &End) -> &'static str {
+    let End::Wrong(error) = end else { return "" };
+    match error.condition {
+        StreamCondition::HostUnknown => {
+            "; add a [[components]] section with this name, or run `eider component add`"
+        }
+        StreamCondition::NotAuthorized => {
+            "; the component's password must equal secret in its [[components]] section, or the one given to `eider component add`"
+        }
+        StreamCondition::InvalidNamespace => {
+            "; listeners.component accepts only XEP-0114 components"
+        }
+        StreamCondition::InvalidFrom => {
+            "; list each additional domain under further_names in its [[components]] section"
+        }
+        StreamCondition::Conflict => {
+            "; to run several connections, set instances in its [[components]] section"
+        }
+        StreamCondition::PolicyViolation if error.limit == Some("traffic") => {
+            "; set class in its [[components]] section to a traffic class that allows more"
+        }
+        StreamCondition::PolicyViolation => "; see [limits]",
+        _ => "",
+    }
+}
+
+/// Header and handshake: who it is. `asked_for` receives the name in the header.
+async fn begin(
+    config: &Config,
+    channel: &mut ComponentChannel,
+    asked_for: &mut String,
+) -> Result<ExternalComponent, End> {
     let header = channel.reader.any_header().await?;
     let id = random::token::<16>(&SystemRandom::new());
     let to = header.to.as_deref().unwrap_or_default();
+    asked_for.extend(to.chars().take(NAME_CHARS_MAX));
     // Without a version: then there are no features, and no other login than this one.
     let open = format!(
         "<?xml version='1.0'?><stream:stream xmlns:stream='{}' xmlns='{}'{}{}>",
@@ -159,7 +196,7 @@ async fn run(
     let replaced = StreamError::with_text(StreamCondition::Conflict, text);
     let place = gateway.enter(component, from, replaced);
     tracing::info!(%peer, name, "a component is connected");
-    let mut reading = Reading::new(shared, component, &place);
+    let mut reading = Reading::new(shared, component, &gateway, &place);
     let mut writing = Writing::new(shared, name, &gateway, &place);
     let (reader, writer) = (&mut channel.reader, &mut channel.writer);
     let end = tokio::select! {
@@ -183,9 +220,23 @@ async fn run(
             last.unwrap_or_else(|_| StreamCondition::SystemShutdown.into())
         }
     };
-    tracing::info!(%peer, name, "a component has left: {end}");
-    gateway.leave(&place, writing.unconfirmed());
+    match advice(&end) {
+        "" => tracing::info!(%peer, name, "a component has left: {end}"),
+        advice => tracing::warn!(%peer, name, "a component has left: {end}{advice}"),
+    }
+    let causes = writing.leave(&end);
     reading.intake.handle_all().await;
+    for cause in &causes {
+        let stanza = &cause.outbound.stanza;
+        tracing::warn!(
+            name,
+            ?stanza,
+            "the component's connection broke {BREAKS_MAX} times at this stanza; it is returned to its sender"
+        );
+    }
+    let error = StanzaError::new(StanzaCondition::InternalServerError)
+        .text("the component lost its connection each time it received this stanza");
+    give_back(&*shared.parts.arrivals, &shared.cleared, causes, &error).await;
     end
 }
 

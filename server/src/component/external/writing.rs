@@ -11,19 +11,16 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::Shared;
-use super::gateway::{Gateway, Place, Written};
+use super::gateway::{Gateway, Line, Place, Written};
 use super::trusted::{announcements, presence_for};
 use crate::config::Config;
 use crate::s2s::channel::{End, WRITE_HIGH_BYTES, Writer};
 use crate::s2s::outbox::RETRY;
+use crate::s2s::queue::{BREAKS_MAX, SUSPECTS, Waiting};
 use crate::stream::random;
 
-/// What the component was asked.
-struct Asked {
-    /// How many stanzas had been written.
-    written: u64,
-    since: Instant,
-}
+/// How long stanzas wait for the first sign that a new connection is ready.
+const READY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// See the module's documentation.
 pub struct Writing<'a> {
@@ -34,10 +31,11 @@ pub struct Writing<'a> {
     /// Written and not confirmed, in order.
     unconfirmed: VecDeque<Written>,
     written: u64,
-    asked: Option<Asked>,
+    /// While a ping is unanswered: how many stanzas were written before it.
+    asked: Option<u64>,
     /// Whether it answers requests. Unset: it has not been asked yet.
     answers: Option<bool>,
-    last_written: Instant,
+    last_pinged: Instant,
     /// The configuration by which the component was told what it may do.
     announced: Option<Arc<Config>>,
 }
@@ -58,7 +56,7 @@ impl<'a> Writing<'a> {
             written: 0,
             asked: None,
             answers: None,
-            last_written: Instant::now(),
+            last_pinged: Instant::now(),
             announced: None,
         }
     }
@@ -80,7 +78,9 @@ impl<'a> Writing<'a> {
                 () = self.place.news.notified() => {}
                 Ok(()) = changes.changed() => {}
                 () = self.place.answered.notified() => {
-                    self.answers = Some(true);
+                    if self.answers.replace(true) != Some(true) {
+                        self.gateway.note_pong();
+                    }
                     self.confirm_asked();
                 }
                 () = sleep_until(wake_at) => {
@@ -100,9 +100,10 @@ impl<'a> Writing<'a> {
         let config = self.shared.parts.config.borrow().clone();
         self.announce(&config, writer);
         // Whether it answers has to be known before its silence can say that it is dead.
-        if let Some(host) = config.hosts.first() {
-            self.ping(writer, &host.name, self.name);
-        }
+        self.probe(&config, writer);
+        writer.flush().await?;
+        // Some libraries (xmpp.js) fail on a stanza that they read together with the handshake.
+        let _ = timeout(READY_TIMEOUT, self.place.spoke.notified()).await;
         let component = config.component(self.name);
         let Some(component) = component.filter(|one| one.privileges.presence) else {
             return Ok(());
@@ -158,9 +159,26 @@ impl<'a> Writing<'a> {
         }
     }
 
-    /// What was written and not confirmed.
-    pub fn unconfirmed(self) -> impl DoubleEndedIterator<Item = Written> {
-        self.unconfirmed.into_iter()
+    /// Gives up the connection's place. Returns the stanzas that have broken too many connections, for their senders.
+    pub fn leave(mut self, end: &End) -> Vec<Waiting> {
+        if matches!(end, End::Closed) {
+            // RFC 6120 §4.4: an entity that closes its stream still handles what is on its way.
+            self.confirm(self.written);
+        } else if self.place.asked.lock().is_none() {
+            // The answer came together with the end.
+            self.confirm_asked();
+        }
+        for written in self.unconfirmed.iter_mut().take(SUSPECTS) {
+            written.waiting.breaks += 1;
+        }
+        // A suspect is written alone, so there is one at most.
+        let is_cause = |written: &mut Written| written.waiting.breaks >= BREAKS_MAX;
+        let cause = self.unconfirmed.pop_front_if(is_cause);
+        if let Some(cause) = &cause {
+            self.gateway.confirm(cause);
+        }
+        self.gateway.leave(self.place, self.unconfirmed.into_iter());
+        cause.into_iter().map(|cause| cause.waiting).collect()
     }
 
     /// Writes all that waits.
@@ -171,15 +189,15 @@ impl<'a> Writing<'a> {
     ) -> Result<(), End> {
         loop {
             self.fill(config, writer).await;
-            let is_more = writer.waiting() >= WRITE_HIGH_BYTES;
+            // A component that answers no pings is not waited for after a suspect.
+            let is_more = writer.waiting() >= WRITE_HIGH_BYTES
+                || (self.answers == Some(false) && self.awaits_suspect());
             self.ask(writer);
-            let silence = seconds(config.federation.ping_seconds);
-            if writer.waiting() == 0 && self.last_written.elapsed() >= silence {
-                // A connection that is gone shows when something is written.
-                writer.send(b" ");
+            let interval = seconds(config.federation.ping_seconds);
+            if self.asked.is_none() && self.last_pinged.elapsed() >= interval {
+                self.probe(config, writer);
             }
             if writer.waiting() > 0 {
-                self.last_written = Instant::now();
                 let patience = seconds(config.federation.answer_seconds);
                 let written = timeout(patience, writer.flush()).await;
                 written.unwrap_or_else(|_| Err(too_slow("nothing was read for too long")))?;
@@ -201,17 +219,48 @@ impl<'a> Writing<'a> {
         let Some(component) = config.component(self.name) else {
             return;
         };
-        for line in self.gateway.lines_of(component, self.place) {
+        if self.awaits_suspect() {
+            return;
+        }
+        let lines = self.gateway.lines_of(component, self.place);
+        if let Some(line) = lines.iter().find(|line| line.queue.next_is_suspect()) {
+            self.ask(writer);
+            // Alone, so that another break has one cause; and only to a component that has shown that it runs.
+            if self.unconfirmed.is_empty() && (self.asked.is_none() || self.answers == Some(false))
+            {
+                self.write_next(line, writer);
+            }
+            return;
+        }
+        for line in lines {
             self.shared.read_outbox(config, component, &line).await;
             while writer.waiting() < WRITE_HIGH_BYTES
-                && let Some(waiting) = line.take(self.place.key())
-            {
-                writer.send(waiting.outbound.stanza.as_bytes());
-                self.written += 1;
-                let line = line.clone();
-                self.unconfirmed.push_back(Written { line, waiting });
-            }
+                && !line.queue.next_is_suspect()
+                && self.write_next(&line, writer)
+            {}
         }
+    }
+
+    /// False if the line has nothing for this connection now.
+    fn write_next<T: AsyncRead + AsyncWrite + Unpin>(
+        &mut self,
+        line: &Arc<Line>,
+        writer: &mut Writer<T>,
+    ) -> bool {
+        let Some(waiting) = line.take(self.place.key()) else {
+            return false;
+        };
+        writer.send(waiting.outbound.stanza.as_bytes());
+        self.written += 1;
+        let line = line.clone();
+        self.unconfirmed.push_back(Written { line, waiting });
+        true
+    }
+
+    /// Whether a stanza that may have broken an earlier connection is written and not confirmed.
+    fn awaits_suspect(&self) -> bool {
+        let first = self.unconfirmed.front();
+        first.is_some_and(|first| first.waiting.breaks > 0)
     }
 
     /// Components acknowledge nothing. But whoever answers a request has read all before it.
@@ -221,12 +270,22 @@ impl<'a> Writing<'a> {
             return;
         };
         let mut unconfirmed = self.unconfirmed.iter();
-        if !unconfirmed.any(|one| one.waiting.outbound.kept.is_some()) {
+        if !self.awaits_suspect() && !unconfirmed.any(|one| one.waiting.outbound.kept.is_some()) {
             // Nothing among it is missed if it is lost.
             return self.confirm(self.written);
         }
         let line = first.line.clone();
         self.ping(writer, &line.from, &line.to);
+    }
+
+    /// Checks that the component still runs. A socket that accepts bytes does not show that.
+    fn probe<T: AsyncRead + AsyncWrite + Unpin>(
+        &mut self,
+        config: &Config,
+        writer: &mut Writer<T>,
+    ) {
+        let from = config.hosts.first().map_or(self.name, |host| &host.name);
+        self.ping(writer, from, self.name);
     }
 
     fn ping<T: AsyncRead + AsyncWrite + Unpin>(
@@ -239,21 +298,21 @@ impl<'a> Writing<'a> {
         let ping = ping::request(&id, from, to);
         writer.send(ping.as_bytes());
         *self.place.asked.lock() = Some(id);
-        self.asked = Some(Asked {
-            written: self.written,
-            since: Instant::now(),
-        });
+        self.asked = Some(self.written);
+        self.last_pinged = Instant::now();
     }
 
     /// The component has had its time to answer.
     fn look_at_patience(&mut self, config: &Config) -> Result<(), End> {
         let patience = seconds(config.federation.answer_seconds);
-        let since = self.asked.as_ref().map(|asked| asked.since);
-        if since.is_none_or(|since| since.elapsed() < patience) {
+        let is_answered = self.place.asked.lock().is_none();
+        if is_answered || self.last_pinged.elapsed() < patience {
             return Ok(());
         }
-        if self.answers == Some(true) {
-            return Err(too_slow("a request was not answered for too long"));
+        if self.answers == Some(true) || self.gateway.answers_pings() {
+            return Err(too_slow(
+                "a ping was not answered within federation.answer_seconds",
+            ));
         }
         // It may be one that answers none: then it counts that all was written.
         self.answers = Some(false);
@@ -264,7 +323,7 @@ impl<'a> Writing<'a> {
 
     fn confirm_asked(&mut self) {
         if let Some(asked) = self.asked.take() {
-            self.confirm(asked.written);
+            self.confirm(asked);
         }
     }
 
@@ -282,10 +341,11 @@ impl<'a> Writing<'a> {
 
     fn wake_at(&self, config: &Config) -> Instant {
         let now = Instant::now();
-        let mut wake_at = self.last_written + seconds(config.federation.ping_seconds);
-        if let Some(asked) = &self.asked {
-            wake_at = wake_at.min(asked.since + seconds(config.federation.answer_seconds));
-        }
+        let mut wake_at = self.last_pinged
+            + seconds(match self.asked {
+                Some(_) => config.federation.answer_seconds,
+                None => config.federation.ping_seconds,
+            });
         if self.has_stored(config) {
             wake_at = wake_at.min(now + RETRY);
         }

@@ -7,7 +7,7 @@ use eider_storage::{
     ArchiveFilter, Direction, PageRequest, RoomFound, RoomGone, RoomOccupant, Storage,
 };
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
-use eider_xmpp::jid::{FullJid, Jid};
+use eider_xmpp::jid::{FullJid, Jid, prepare_localpart};
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::Role;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
@@ -24,6 +24,7 @@ use super::reservation;
 use super::room::{Ask, Effect, Effects, Event, Room};
 use super::task::{Known, Task};
 use crate::clock;
+use crate::component::external::permissions::may_create_rooms;
 use crate::errors::storage_error;
 use crate::fault::{self, Point};
 use crate::sessions::SessionHandle;
@@ -300,6 +301,9 @@ impl Task {
         let nick = ask.stanza.to().and_then(Jid::resource);
         let text = match (self.jid.localpart(), nick.and_then(nick::key)) {
             (None, _) => "the name of the room is missing",
+            (Some(name), _) if prepare_localpart(name).is_err() => {
+                "the name of the room has characters that are not allowed"
+            }
             (_, None) => "the nick is missing, or nobody sees it",
             _ => "",
         };
@@ -307,10 +311,11 @@ impl Task {
             return Err(StanzaError::new(StanzaCondition::JidMalformed).text(text));
         }
         let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
-        if !self
+        let is_creator = self
             .shared
-            .with_host(service, |host| may_create(host, &ask.from))
-        {
+            .with_host(service, |host| may_create(host, &ask.from));
+        let domain = ask.from.bare.domain();
+        if !is_creator && !may_create_rooms(&self.shared.config.borrow(), domain, service) {
             let text = "this room does not exist, and you may not create rooms here (option rooms.creators)";
             return Err(StanzaError::new(StanzaCondition::NotAllowed).text(text));
         }
