@@ -6,6 +6,14 @@ use unicode_security::confusable_detection::skeleton;
 /// Looks like a space and is none for Unicode.
 const BLANK: char = '\u{2800}';
 
+/// Unicode's default ignorable code points. Emoji sequences contain some, and RFC 6122 allows most of them in a nick.
+fn is_invisible(c: char) -> bool {
+    matches!(c,
+        '\u{AD}' | '\u{34F}' | '\u{61C}' | '\u{115F}'..='\u{1160}' | '\u{17B4}'..='\u{17B5}' | '\u{180B}'..='\u{180F}'
+        | '\u{200B}'..='\u{200F}' | '\u{202A}'..='\u{202E}' | '\u{2060}'..='\u{206F}' | '\u{FE00}'..='\u{FE0F}' | '\u{FEFF}'
+        | '\u{FFF0}'..='\u{FFF8}' | '\u{1BCA0}'..='\u{1BCA3}' | '\u{1D173}'..='\u{1D17A}' | '\u{E0000}'..='\u{E0FFF}')
+}
+
 /// Maps look-alike texts to the same text. ASCII stands for itself: Unicode's table would equate "Arnie" and "Amie".
 pub fn fold(text: &str) -> String {
     let mut folded = String::with_capacity(text.len());
@@ -16,9 +24,7 @@ pub fn fold(text: &str) -> String {
                     folded.push(' ');
                 }
             }
-            // Zero-width characters and variation selectors, which emoji sequences contain.
-            '\u{200B}'..='\u{200F}' | '\u{2060}' | '\u{FE00}'..='\u{FE0F}' => {}
-            _ if c.is_control() => {}
+            _ if c.is_control() || is_invisible(c) => {}
             _ if c.is_ascii() => folded.push(c),
             _ => folded.extend(skeleton(c.encode_utf8(&mut [0; 4])).flat_map(char::to_lowercase)),
         }
@@ -45,6 +51,7 @@ mod tests {
             ("paypal", "p\u{430}ypal"),
             ("third witch", "third \u{2003}witch"),
             ("admin", "\u{430}dmin"),
+            ("admin", "ad\u{AD}min\u{3164}"),
             ("\u{2764}", "\u{2764}\u{FE0F}"),
         ] {
             assert_eq!(key(one), key(other), "{one} {other}");
