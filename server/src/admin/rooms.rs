@@ -1,7 +1,7 @@
 //! Group chats as administrators name them and see them.
 
 use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomsListed, Storage};
-use eider_xmpp::jid::BareJid;
+use eider_xmpp::jid::{BareJid, prepare_localpart};
 use serde::{Deserialize, Serialize};
 
 use super::accounts::date;
@@ -93,9 +93,10 @@ pub fn named(text: &str, config: &Config) -> Result<BareJid, Failure> {
         .first()
         .map_or("conference.example.org", String::as_str);
     let hint = format!("write it as coven@{example}");
-    let jid = BareJid::parse(text)
-        .ok()
-        .filter(|jid| jid.localpart().is_some());
+    let jid = BareJid::parse(text).ok().filter(|jid| {
+        jid.localpart()
+            .is_some_and(|name| prepare_localpart(name).is_ok())
+    });
     let jid = jid.ok_or_else(|| {
         let what = format!("\"{text}\" is no room");
         Failure::new(FailureKind::Usage, what).hint(hint.clone())
