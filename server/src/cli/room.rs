@@ -41,8 +41,8 @@ pub enum Room {
         /// Makes an account an admin
         #[arg(long, value_name = "ACCOUNT")]
         admin: Vec<String>,
-        /// Makes an account a member
-        #[arg(long, value_name = "ACCOUNT")]
+        /// Makes an account, or all users of a domain, a member
+        #[arg(long, value_name = "JID")]
         member: Vec<String>,
         /// Takes an account off every list
         #[arg(long, value_name = "ACCOUNT")]
@@ -51,7 +51,7 @@ pub enum Room {
         #[arg(long, value_name = "JID")]
         outcast: Vec<String>,
     },
-    /// Ends a room, with all that was said there; its name stays free for nobody for 30 days
+    /// Deletes a room and its archive; the name of a persistent room is reserved for 30 days
     Destroy {
         /// The room
         room: String,
