@@ -158,10 +158,11 @@ impl Bucket {
     /// # Errors
     /// Where nothing can be signed.
     pub async fn address_to_put(&self, id: &str, size: u64) -> io::Result<String> {
-        let put = self.client.put_object().bucket(&self.name);
-        let put = put.key(self.arrival_key(id)).content_length(length(size));
-        let wanted = Duration::from_secs(UPLOAD_SLOT_SECONDS);
-        let signed = self.sign(wanted, |valid| put.clone().presigned(valid));
+        let signed = self.sign(Duration::from_secs(UPLOAD_SLOT_SECONDS), |valid| {
+            let put = self.client.put_object().bucket(&self.name);
+            let put = put.key(self.arrival_key(id)).content_length(length(size));
+            put.presigned(valid)
+        });
         Ok(signed.await?.0)
     }
 
