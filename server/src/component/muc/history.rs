@@ -23,6 +23,9 @@ struct Said {
     rows: u64,
 }
 
+/// Limits what a room without an archive stores when it gets only markers and reactions.
+const ROWS_PER_MESSAGE_MAX: u64 = 100;
+
 /// The latest messages of a room.
 #[derive(Default)]
 pub struct History {
@@ -61,7 +64,7 @@ impl History {
     pub fn push(&mut self, stanza: &Stanza, room: &BareJid, at: Timestamp, max: usize) {
         if !belongs(stanza) {
             if let Some(newest) = self.said.back_mut() {
-                newest.rows += 1;
+                newest.rows = (newest.rows + 1).min(ROWS_PER_MESSAGE_MAX);
             }
         } else if max > 0 {
             let stanza = delayed(stanza, room, at);
