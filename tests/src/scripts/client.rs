@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use rustls::pki_types::ServerName;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -19,6 +19,7 @@ pub const SASL: &str = "urn:ietf:params:xml:ns:xmpp-sasl";
 pub const BIND: &str = "urn:ietf:params:xml:ns:xmpp-bind";
 pub const TLS: &str = "urn:ietf:params:xml:ns:xmpp-tls";
 pub const SM: &str = "urn:xmpp:sm:3";
+const MUC_USER: &str = "http://jabber.org/protocol/muc#user";
 
 /// How long anything expected may take. Far above what it does take, for machines that are busy.
 pub const PATIENCE: Duration = Duration::from_secs(15);
@@ -77,6 +78,8 @@ pub struct Client {
     pub stream_id: String,
     /// Whether it answers pings of the server by itself, as external components do.
     pub answers_pings: bool,
+    /// The rooms of its own host that it is in.
+    rooms: BTreeSet<String>,
 }
 
 /// How a client reaches the server.
@@ -170,6 +173,7 @@ impl Client {
             own_domain: None,
             stream_id: String::new(),
             answers_pings: false,
+            rooms: BTreeSet::new(),
         }
     }
 
@@ -277,6 +281,7 @@ impl Client {
                         self.log.push(format!("< {}", shorten(&node.to_string())));
                         self.count(&node).await?;
                         self.note_bound(&node);
+                        self.note_room(&node);
                         Received::Node(node)
                     }
                 });
@@ -304,6 +309,24 @@ impl Client {
         if let Some(jid) = bind.and_then(|bind| bind.child("jid", BIND)) {
             self.jid = jid.text();
             self.bound = true;
+        }
+    }
+
+    /// A room sends its occupants presence, which is unavailable with status 110 when they leave.
+    fn note_room(&mut self, node: &Node) {
+        let x = node
+            .child("x", MUC_USER)
+            .filter(|_| node.name == "presence");
+        let from = node.attr("from").and_then(|from| from.split_once('/'));
+        let Some((x, (room, _))) = x.zip(from) else {
+            return;
+        };
+        let is_own = x.to_string().contains("code='110'");
+        if is_own && room.ends_with(&format!("@conference.{}", self.domain)) {
+            match node.attr("type") {
+                None => self.rooms.insert(room.to_owned()),
+                Some(_) => self.rooms.remove(room),
+            };
         }
     }
 
@@ -430,14 +453,30 @@ impl Client {
         if !self.bound {
             return Ok(());
         }
+        self.round_trip(&self.jid.clone()).await
+    }
+
+    async fn round_trip(&mut self, to: &str) -> Result<()> {
         let ping = format!(
             "<iq type='get' id='barrier' to='{}'><ping xmlns='urn:xmpp:ping'/></iq>",
-            xml::escape(&self.jid)
+            xml::escape(to)
         );
         self.send(ping.as_bytes()).await?;
-        // As it is; or, where the session has no room for it, its error.
+        // The ping itself, a result or an error.
         self.until(|node| node.name == "iq" && node.attr("id") == Some("barrier"))
             .await?;
+        Ok(())
+    }
+
+    /// Waits for everything that its rooms have sent. A room can answer one occupant before it has notified the others, and it
+    /// can be on another member, so only a round trip through the room shows that nothing is under way.
+    pub async fn room_barrier(&mut self) -> Result<()> {
+        if !self.bound {
+            return Ok(());
+        }
+        for room in self.rooms.clone() {
+            self.round_trip(&room).await?;
+        }
         Ok(())
     }
 

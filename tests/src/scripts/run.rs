@@ -119,12 +119,13 @@ impl<'a> Run<'a> {
     /// Everyone who is logged in has got what was on its way.
     pub async fn barrier(&mut self) -> Result<()> {
         // What one client's stanza causes may itself cause something: hence twice.
-        for _ in 0..2 {
+        for is_last in [false, true] {
             for (name, client) in &mut self.clients {
-                client
-                    .barrier()
-                    .await
-                    .with_context(|| format!("{name} at the barrier"))?;
+                let context = || format!("{name} at the barrier");
+                if is_last {
+                    client.room_barrier().await.with_context(context)?;
+                }
+                client.barrier().await.with_context(context)?;
             }
         }
         Ok(())
