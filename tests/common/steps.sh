@@ -40,7 +40,7 @@ attempt() {
     if lacks "$name"; then
         # Without the Rust tests a run would say nothing, so they are never skipped.
         [ -z "$STRICT" ] || { echo "FAILED: $name cannot run ($LACKING)" && return 1; }
-        [[ $name == build || $name == cargo ]] || { echo "skipped: $name ($LACKING)" && return $SKIPPED; }
+        [[ $name == build || $name == cargo || $name == scripts ]] || { echo "skipped: $name ($LACKING)" && return $SKIPPED; }
     fi
     "step_$name" "$@"
 }
