@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::doors::State;
+use super::gates::Waiting;
 use super::protocol::Encode as _;
 use super::reply::Reply;
 use super::{Peer, Peers, Shared, parcel};
@@ -51,7 +52,7 @@ impl Peers {
         let lost: Vec<_> = dead.iter().flat_map(|run| gates.dead(*run)).collect();
         for (slot, parcel) in first.unwrap_or_default() {
             let (from, parcel) = (shared.slot_of_author(&parcel.route()), parcel.encode());
-            gates.hold((from, slot), parcel, true, Box::new(drop));
+            gates.hold((from, slot), parcel, Waiting::First, Box::new(drop));
             shared.doors.of(slot).is_busy.store(true, Ordering::SeqCst);
         }
         self.set(opened, State::Open);

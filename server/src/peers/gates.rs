@@ -17,11 +17,24 @@ use crate::slots::{NOBODY, Run, Slot, View};
 const HELD_MAX: Duration = Duration::from_secs(15);
 /// And for so long for its answer, once a home may have taken it.
 pub const SENT_MAX: Duration = Duration::from_secs(60);
+/// While the gates hold more than this, lasting parcels time out too, so that they leave room for messages.
+const LASTING_BYTES: usize = 16 * 1024 * 1024;
 /// Numbers below it go before all others of their slot.
 const ORDINARY: u64 = 1 << 62;
 
 /// Who waits for an answer.
 pub type Waiter = Box<dyn FnOnce(Reply) + Send>;
+
+/// How a parcel waits at its gate.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Waiting {
+    /// In order, until it times out.
+    Limited,
+    /// In order, without a timeout.
+    Lasting,
+    /// Ahead of the others, without a timeout.
+    First,
+}
 
 struct Pending {
     /// `None`: its gate does not wait for it.
@@ -32,6 +45,7 @@ struct Pending {
     /// Where it is; [`NOBODY`] while it is held.
     run: Run,
     is_repeated: bool,
+    waiting: Waiting,
     since: Instant,
     waiter: Waiter,
 }
@@ -69,11 +83,16 @@ pub struct Gates {
 impl Gates {
     fn keep(
         &mut self,
-        base: u64,
+        waiting: Waiting,
         [from, slot]: [Option<Slot>; 2],
         parcel: Bytes,
         waiter: Waiter,
     ) -> u64 {
+        let base = if waiting == Waiting::First {
+            0
+        } else {
+            ORDINARY
+        };
         self.last += 1;
         self.bytes += parcel.len();
         let pending = Pending {
@@ -82,6 +101,7 @@ impl Gates {
             parcel,
             run: NOBODY,
             is_repeated: false,
+            waiting,
             since: Instant::now(),
             waiter,
         };
@@ -89,22 +109,21 @@ impl Gates {
         base + self.last
     }
 
-    /// Takes a parcel from one slot for another; it goes with [`Gates::open`]. `is_first`: before those that are held.
+    /// Takes a parcel from one slot for another; it goes with [`Gates::open`].
     pub fn hold(
         &mut self,
         (from, slot): (Option<Slot>, Slot),
         parcel: Bytes,
-        is_first: bool,
+        waiting: Waiting,
         waiter: Waiter,
     ) {
-        let base = if is_first { 0 } else { ORDINARY };
-        let number = self.keep(base, [from, Some(slot)], parcel, waiter);
+        let number = self.keep(waiting, [from, Some(slot)], parcel, waiter);
         self.gates.entry(slot).or_default().held.insert(number);
     }
 
     /// The number by which a run answers a parcel that is for no slot.
     pub fn expect(&mut self, run: Run, waiter: Waiter) -> u64 {
-        let number = self.keep(ORDINARY, [None; 2], Bytes::new(), waiter);
+        let number = self.keep(Waiting::Limited, [None; 2], Bytes::new(), waiter);
         self.pending.entry(number).and_modify(|one| one.run = run);
         number
     }
@@ -212,6 +231,7 @@ impl Gates {
         let now = Instant::now();
         // Those that go first outlast all that they stand before.
         let is_late = |number: u64, one: &Pending| match one.run == NOBODY && !one.is_repeated {
+            _ if one.waiting != Waiting::Limited && self.bytes <= LASTING_BYTES => false,
             _ if number < ORDINARY => one.since + 2 * SENT_MAX < now,
             true => one.since + HELD_MAX < now,
             false => one.since + SENT_MAX < now,

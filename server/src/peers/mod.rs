@@ -50,7 +50,7 @@ use crate::spec::Component;
 use channel::Channel;
 use doors::{Doors, State};
 use frame::Frame;
-use gates::{Gates, Waiter, Ways};
+use gates::{Gates, Waiter, Waiting, Ways};
 use lanes::{Held, Lanes};
 use protocol::{Encode, Route};
 use receiving::{Ask, Reading, Rejections};
@@ -398,7 +398,11 @@ impl Peers {
             shared.metrics.refused("between_homes");
             return then(Reply::Failed);
         }
-        gates.hold((from, slot), parcel, false, then);
+        let waiting = match route.is_lasting {
+            true => Waiting::Lasting,
+            false => Waiting::Limited,
+        };
+        gates.hold((from, slot), parcel, waiting, then);
         gates.open(slot, &shared.view.borrow(), &**shared);
     }
 

@@ -108,18 +108,18 @@ protocol::messages! {
 
     /// Any other stanza of a session that is handled at the home of its addressee.
     3 => SessionStanza { who: Who, stanza: Stanza } -> (),
-        route: |m| Route::by_name(m.who.full.bare_str()).to(m.stanza.to());
+        route: |m| Route::by_name(m.who.full.bare_str()).to(m.stanza.to()).lasting_if_presence(&m.stanza);
 
     /// An error for a client whose stanza could not be delivered.
     4 => Bounce { error: Stanza } -> (), route: |m| Route::by(m.error.from()).without_author();
 
     /// A presence for the available clients of a contact.
     5 => Presence { to: BareJid, stanza: Stanza } -> (),
-        route: |m| Route { addressee: Some(m.to.as_str()), ..Route::by(m.stanza.from()) };
+        route: |m| Route { addressee: Some(m.to.as_str()), ..Route::by(m.stanza.from()).lasting() };
 
     /// A directed presence.
     6 => Directed { to: Jid, stanza: Stanza } -> (),
-        route: |m| Route::by(m.stanza.from()).to(Some(&m.to));
+        route: |m| Route::by(m.stanza.from()).to(Some(&m.to)).lasting();
 
     /// Shows the presence of a contact to a session.
     7 => Show {
@@ -127,7 +127,7 @@ protocol::messages! {
         contact: BareJid,
         /// Whether an unavailable presence is sent first: 0 never, 1 if the contact is offline, 2 always.
         before: u8,
-    } -> (), route: |m| Route { author: Some(m.viewer.full.bare_str()), ..Route::default() };
+    } -> (), route: |m| Route { author: Some(m.viewer.full.bare_str()), ..Route::default().lasting() };
 
     /// A stanza that manages a subscription. The reply is `None` if the recipient ignores it.
     8 => Subscription { stanza: Stanza } -> Json<Option<payload::Follows>>,
@@ -160,10 +160,11 @@ protocol::messages! {
     /// A session or its room has a new home. The session is the occupant `address`, and has received the room's archive up
     /// to `position`.
     13 => Back { who: Who, address: Jid, position: i64 } -> (),
-        route: |m| Route::by_name(m.who.full.bare_str());
+        route: |m| Route::by_name(m.who.full.bare_str()).lasting();
 
     /// A session has become inactive, or wants all traffic of a room again.
-    14 => Awake { who: Who, room: BareJid } -> (), route: |m| Route::by_name(m.who.full.bare_str());
+    14 => Awake { who: Who, room: BareJid } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str()).lasting();
 
     /// An administrator changes or destroys a room.
     15 => RoomOrder { room: BareJid, #[serde(with = "payload::json")] order: payload::Order } -> ();
@@ -178,7 +179,7 @@ protocol::messages! {
     /// A stanza from a remote server or a component.
     18 => Arrived { stanza: Stanza, doubt: Option<Doubt> } -> (), route: |m| Route {
         is_from_stream: true,
-        ..Route::by(m.stanza.from()).to(m.stanza.to()).without_author()
+        ..Route::by(m.stanza.from()).to(m.stanza.to()).without_author().lasting_if_presence(&m.stanza)
     };
 
     /// A stanza for a remote server or a component.
@@ -186,7 +187,7 @@ protocol::messages! {
         stanza: Stanza,
         /// It is stored in the outbox until it is delivered.
         is_kept: bool,
-    } -> (), route: |m| Route::by(m.stanza.from()).to(m.stanza.to());
+    } -> (), route: |m| Route::by(m.stanza.from()).to(m.stanza.to()).lasting_if_presence(&m.stanza);
 
     /// An error for an account whose message never reached a remote server. The reply is whether the account exists, or
     /// `None` if the database failed.
@@ -203,7 +204,7 @@ protocol::messages! {
     23 => Met { domain: String } -> ();
 
     /// A presence was not delivered.
-    24 => NotTold { from: Jid, to: Jid } -> ();
+    24 => NotTold { from: Jid, to: Jid } -> (), route: |_m| Route::default().lasting();
 
     /// The cached facts of an account are out of date.
     25 => FactsChanged { account: BareJid } -> ();
@@ -250,7 +251,7 @@ protocol::messages! {
     36 => Reopened { slots: Slots } -> ();
 
     /// A stanza from a room did not reach an occupant on a remote server or a component.
-    37 => Missed { room: BareJid, visitor: Jid } -> ();
+    37 => Missed { room: BareJid, visitor: Jid } -> (), route: |_m| Route::default().lasting();
 
     /// Answered once the queue to this domain is half empty.
     38 => HalfEmpty { domain: String } -> ();

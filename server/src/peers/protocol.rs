@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 use futures_util::future::BoxFuture;
 
 use super::receiving::{RawReceipt, Receipt, Source};
@@ -24,6 +26,8 @@ pub struct Route<'a> {
     pub addressee: Option<&'a str>,
     /// The message came from a remote server or a component. It uses a separate lane, which may wait for other members.
     pub is_from_stream: bool,
+    /// The message has no timeout, because nothing else would repair its loss.
+    pub is_lasting: bool,
 }
 
 impl<'a> Route<'a> {
@@ -44,6 +48,23 @@ impl<'a> Route<'a> {
     /// Sets the addressee to the bare JID of this address.
     pub fn to(mut self, addressee: Option<&'a Jid>) -> Route<'a> {
         self.addressee = addressee.map(Jid::bare_str);
+        self
+    }
+
+    /// Exempts the message from timeouts.
+    pub fn lasting(mut self) -> Route<'a> {
+        self.is_lasting = true;
+        self
+    }
+
+    /// Exempts the message from timeouts if its stanza is available or unavailable presence. A request to join a room times
+    /// out, because its session waits for the answer.
+    pub fn lasting_if_presence(mut self, stanza: &Stanza) -> Route<'a> {
+        self.is_lasting = stanza.kind() == Kind::Presence
+            && match stanza.presence_type() {
+                Ok(PresenceType::Available) => !stanza.has("x", ns::MUC),
+                kind => kind == Ok(PresenceType::Unavailable),
+            };
         self
     }
 

@@ -367,6 +367,30 @@ async fn who_ends_in_a_closed_slot_does_not_wait_for_its_presence() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn presence_outlasts_an_outage_in_which_requests_time_out() {
+    let (_world, [(peers, _), (other, slot)]) = two_homes().await;
+    other.close(&Slots::from([slot]), PATIENCE).await;
+    let stanza = presence(&peers, |_| true);
+    let request = peers.ask(slot, &subscription(stanza.clone()));
+    let to = stanza.from().expect("a sender").clone();
+    let mut reply = peers.ask(slot, &parcel::Directed { to, stanza }).reply;
+    assert!(request.get().await.is_none());
+    tokio::time::sleep(Duration::from_secs(600)).await;
+    assert!(reply.try_recv().is_err(), "the presence has timed out");
+    assert_eq!(
+        peers
+            .0
+            .as_ref()
+            .expect("a member")
+            .gates
+            .lock()
+            .untaken(u64::MAX)
+            .count(),
+        1
+    );
+}
+
 /// A message that only a newer version declares.
 struct Newer;
 
