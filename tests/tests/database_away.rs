@@ -9,6 +9,7 @@ use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{Kind, Server, free_port};
 use eider_tests::scripts::client::{Client, Received};
 use eider_tests::scripts::elsewhere;
+use eider_tests::scripts::xml::Node;
 
 /// Longer than anything here takes.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -94,6 +95,63 @@ async fn what_is_stored_already_and_sent_again_is_not_refused() -> Result<()> {
     ensure!(anna.queue.is_empty(), "{:?}", anna.queue);
     let stored = database.sql("eider", "SELECT count(*) FROM message")?;
     ensure!(stored.trim() == "1", "stored {stored} times");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn presence_from_an_outage_arrives_when_the_database_is_back() -> Result<()> {
+    let mut database = Postgres::start(&["fsync=off"])?;
+    let url = database.database("eider")?;
+    let storage = format!("[storage]\nengine = 'postgres'\ndsn = '{url}'");
+    let server = Server::start(Kind::Eider, &storage)?;
+    let users = ["anna", "bert", "carol", "dave"].map(str::to_owned);
+    server.add_accounts(&users, "pencil").await?;
+    let (mut bert, mut dave) = (login(&server, "bert").await?, login(&server, "dave").await?);
+    bert.send(b"<presence/>").await?;
+    // After a change of subscription, the roster is read from the database again.
+    let mut contact = async |user: &str| {
+        let mut client = login(&server, user).await?;
+        client
+            .send(b"<presence/><presence to='dave@localhost/phone'/>")
+            .await?;
+        client.barrier().await?;
+        let subscribe = format!("<presence to='{user}@localhost' type='subscribe'/>");
+        bert.send(subscribe.as_bytes()).await?;
+        client
+            .until(|node| node.attr("type") == Some("subscribe"))
+            .await?;
+        client
+            .send(b"<presence to='bert@localhost' type='subscribed'/>")
+            .await?;
+        bert.until(|node| node.attr("from") == Some(&client.jid))
+            .await?;
+        client.barrier().await?;
+        anyhow::Ok(client)
+    };
+    let (mut anna, mut carol) = (contact("anna").await?, contact("carol").await?);
+
+    database.kill();
+    anna.cut();
+    // Directed presence needs no roster, so this shows that the end of the session has been handled.
+    dave.until(|node| node.attr("type") == Some("unavailable"))
+        .await?;
+    carol
+        .send(b"<presence id='away'><show>away</show></presence>")
+        .await?;
+    let echo = carol.until(|node| node.attr("id") == Some("away")).await?;
+    ensure!(echo.attr("type").is_none(), "{echo}");
+    database.run()?;
+
+    let mut seen = Vec::new();
+    for _ in 0..2 {
+        let is_news = |node: &Node| {
+            node.attr("type") == Some("unavailable") || node.attr("id") == Some("away")
+        };
+        let presence = bert.until(is_news).await?;
+        seen.push(presence.attr("from").unwrap_or_default().to_owned());
+    }
+    seen.sort();
+    ensure!(seen == [anna.jid, carol.jid], "{seen:?}");
     Ok(())
 }
 

@@ -5,6 +5,7 @@
 
 mod apart;
 mod arrived;
+mod backlog;
 mod blocked;
 mod broadcast;
 mod directed;
@@ -39,6 +40,7 @@ use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::Component;
 
+use backlog::Backlog;
 use gaps::Gaps;
 use last_activity::LastActivities;
 use records::Records;
@@ -111,6 +113,7 @@ pub struct Presence {
     metrics: Arc<Metrics>,
     outside: Arc<Outside>,
     last_activities: LastActivities,
+    backlog: Backlog,
     gaps: Gaps,
     records: Records,
     watchers: OnceLock<Vec<Arc<dyn PresenceWatcher>>>,
@@ -151,6 +154,7 @@ impl Presence {
             storage,
             metrics,
             outside,
+            backlog: Backlog::default(),
             gaps: Gaps::default(),
             records: Records::default(),
             watchers: OnceLock::new(),
@@ -172,7 +176,11 @@ impl Presence {
 
     /// Keeps what people elsewhere see true, for as long as this is polled.
     pub async fn look_after(self: Arc<Self>) {
-        tokio::join!(self.write_records(), self.close_gaps());
+        tokio::join!(
+            self.write_records(),
+            self.close_gaps(),
+            self.retry_backlog()
+        );
     }
 
     /// Ends or changes a room where rooms are served here.
@@ -252,8 +260,11 @@ impl Presence {
         stanza: &Stanza,
     ) -> Result<(), StanzaError> {
         let priority = priority(stanza)?;
-        // Read before anything is said, so that a failure leaves nothing half done.
-        self.own(&from.bare).await.map_err(|e| storage_error(&e))?;
+        // Initial presence needs the roster at once. It is read first, so that a failure leaves nothing half done.
+        let before = match from.priority() {
+            None => self.own(&from.bare).await.map_err(|e| storage_error(&e))?,
+            Some(_) => Own::default(),
+        };
         let update = stanza.child("x", ns::VCARD_UPDATE);
         from.set_hides_avatar(vcard::parse_update(update.as_ref()) == vcard::Update::NoPhoto);
         let stamped = self.stamped(config, from, stanza).await;
@@ -264,10 +275,14 @@ impl Presence {
             initial
         });
         // Read again: who was approved meanwhile either finds the presence set or stands here.
-        let own = self.own(&from.bare).await.unwrap_or_default();
+        let own = self.own(&from.bare).await;
         self.to_own(from, &stamped);
-        self.broadcast(&own, &stamped, None).await;
+        match &own {
+            Ok(own) => self.broadcast(own, &stamped, None).await,
+            Err(_) => self.backlog.defer(from),
+        }
         if initial {
+            let own = own.unwrap_or(before);
             let mut seers = own.contacts.iter().filter(|contact| contact.state.from());
             // In a cluster every contact may outlive this home.
             if self.sessions.peers.is_member()
@@ -319,9 +334,11 @@ impl Presence {
                 is_news
             });
             if is_news {
-                let own = self.own(account).await.unwrap_or_default();
                 self.to_own(&session, &stamped);
-                self.broadcast(&own, &stamped, Some(&session)).await;
+                match self.own(account).await {
+                    Ok(own) => self.broadcast(&own, &stamped, Some(&session)).await,
+                    Err(_) => self.backlog.defer(&session),
+                }
             }
         }
     }
@@ -407,13 +424,11 @@ impl Presence {
 
     async fn tell_gone(&self, from: &Arc<SessionHandle>, stanza: &Stanza, was_shown: bool) {
         // Whatever the configuration says by now: who was shown its presence is to learn of the end.
-        let own = match self.stored(&from.bare).await {
-            Ok(own) => own,
-            Err(error) => {
-                tracing::warn!(jid = %from.full, %error, "contacts are not told of the end of a presence");
-                Own::default()
-            }
-        };
+        let own = self.stored(&from.bare).await;
+        if own.is_err() && was_shown {
+            self.backlog.defer(from);
+        }
+        let own = own.unwrap_or_default();
         if was_shown {
             self.to_own(from, stanza);
             self.broadcast(&own, stanza, None).await;

@@ -34,9 +34,8 @@ impl Presence {
     pub async fn tell_here(&self, to: &BareJid, stanza: &Stanza) {
         if let Some(from) = stanza.from()
             && !self.tell(to, from, stanza, None)
-            && self.facts.load(to).await.is_ok()
         {
-            self.tell(to, from, stanza, None);
+            self.load_and_tell(to, from, stanza, None).await;
         }
     }
 

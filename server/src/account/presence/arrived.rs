@@ -39,8 +39,8 @@ impl Presence {
             PresenceType::Unsubscribed => Request::Unsubscribed,
             PresenceType::Probe => {
                 let probed = self.probe(config, from, stanza, to, &Own::default()).await;
-                if let Err(error) = probed {
-                    tracing::warn!(%to, ?error, "a probe is not answered");
+                if probed.is_err() {
+                    self.defer_account(to.bare_str());
                 }
                 return Ok(());
             }

@@ -12,7 +12,7 @@ use super::{Own, Presence, push, refuses, show, unavailable_of};
 use crate::account::facts::Facts;
 use crate::peers::{Answer, handled, parcel};
 use crate::sessions::SessionHandle;
-use crate::sessions::mailbox::Missed;
+use crate::sessions::mailbox::{Delivery, Missed};
 
 /// What one presence may have under way to other homes: all accounts share the room for that.
 const APART_BYTES: usize = 256 * 1024;
@@ -105,12 +105,27 @@ impl Presence {
             }
         }
         for contact in unknown {
-            match self.facts.load(contact).await {
-                Ok(_) => drop(self.tell(contact, from, stanza, while_current)),
-                Err(error) => tracing::warn!(%error, "a contact is not told of a presence"),
-            }
+            self.load_and_tell(contact, from, stanza, while_current)
+                .await;
         }
         handled(told).await;
+    }
+
+    /// Reads the block list that [`Presence::tell`] needs. If that fails, the presence is delivered later.
+    pub(super) async fn load_and_tell(
+        &self,
+        to: &BareJid,
+        from: &Jid,
+        stanza: &Stanza,
+        while_current: Option<&SessionHandle>,
+    ) {
+        if self.facts.load(to).await.is_ok() && self.tell(to, from, stanza, while_current) {
+            return;
+        }
+        if while_current.is_none_or(|session| session.presence().as_ref() == Some(stanza)) {
+            let addressed = stanza.rewrite().to(to.clone()).build();
+            self.backlog.hold(to.clone(), Delivery::copy(addressed));
+        }
     }
 
     /// To every available resource of an account that does not block the sender. False where
@@ -128,6 +143,8 @@ impl Presence {
             let Some(known) = self.facts.cached(to.as_str()) else {
                 return Some(false);
             };
+            self.backlog
+                .release(to.as_str(), Some(entry), known.as_deref());
             if refuses(known.as_deref(), from) || !while_current.is_none_or(is_current) {
                 return Some(true);
             }
@@ -230,13 +247,7 @@ impl Presence {
             for jid in &gone.from {
                 show_gone(jid, &to);
             }
-            let own = match this.own(&to.bare).await {
-                Ok(own) => own,
-                Err(error) => {
-                    tracing::warn!(%error, "presence is not shown again");
-                    return;
-                }
-            };
+            let own = this.own_when_available(&to.bare).await;
             if to.priority().is_some() && gone.more > 0 {
                 show_gone(&to.bare.to_jid(), &to);
                 this.show_own(&to, |_| true);
@@ -272,7 +283,7 @@ impl Presence {
     ) {
         match self.own(contact).await {
             Ok(_) => drop(self.show(contact, viewer, own, before)),
-            Err(error) => tracing::warn!(%error, "the presence of a contact is not shown"),
+            Err(_) => self.defer_account(contact.as_str()),
         }
     }
 

@@ -11,15 +11,16 @@ use eider_xmpp::payload::blocking::blocked_error;
 use eider_xmpp::stanza::{PresenceType, Stanza};
 
 use super::{Own, Presence, refuses, show};
+use crate::account::facts::Facts;
 use crate::account::presence_rules::{Probe, ProbeAnswer};
 use crate::account::subscription::{Request, State};
 use crate::config::Config;
 use crate::destination::Destination;
 use crate::errors::storage_error;
 use crate::peers::{handled, parcel};
-use crate::sessions::SessionHandle;
 use crate::sessions::elsewhere::Outbound;
-use crate::sessions::mailbox::Delivery;
+use crate::sessions::mailbox::{Delivery, Origin};
+use crate::sessions::{Entry, SessionHandle};
 
 impl Presence {
     /// A presence with an address, other than those that manage subscriptions.
@@ -32,7 +33,14 @@ impl Presence {
         to: &Jid,
         destination: Destination<'_>,
     ) -> Result<(), StanzaError> {
-        let own = self.own(&from.bare).await.map_err(|e| storage_error(&e))?;
+        let own = match self.own(&from.bare).await {
+            Ok(own) => own,
+            // A client can always withdraw its presence, for example to leave a room.
+            Err(_) if kind == PresenceType::Unavailable && from.has_directed(to.bare_str()) => {
+                Own::default()
+            }
+            Err(error) => return Err(storage_error(&error)),
+        };
         if own.blocks(to) {
             return Err(blocked_error());
         }
@@ -111,35 +119,18 @@ impl Presence {
 
     /// The same at the home of the account.
     pub async fn deliver_here(&self, to: &Jid, stanza: &Stanza) {
-        let here = self.sessions.with(to.bare_str(), |entry| entry.is_some());
-        let Some(from) = stanza.from().filter(|_| here) else {
-            return;
-        };
-        let known = match self.facts.load(&to.bare()).await {
-            Ok(known) => known,
-            Err(error) => {
-                tracing::warn!(%error, "a directed presence is not delivered");
-                return;
-            }
-        };
-        if refuses(known.as_deref(), from) {
+        if self.sessions.with(to.bare_str(), |entry| entry.is_none()) {
             return;
         }
-        let kind = stanza.presence_type();
-        let stanza = stanza.rewrite().to(to.clone()).build();
+        let delivery = Delivery::direct(stanza.rewrite().to(to.clone()).build());
+        let Ok(known) = self.facts.load(&to.bare()).await else {
+            return self.backlog.hold(to.bare(), delivery);
+        };
         self.sessions.with(to.bare_str(), |entry| {
-            let sessions = entry.map(|entry| entry.sessions.as_slice());
-            for handle in sessions.unwrap_or_default() {
-                let gets = match to.resource() {
-                    Some(resource) => handle.full.resource() == Some(resource),
-                    None => kind != Ok(PresenceType::Error) && handle.priority().is_some(),
-                };
-                if gets {
-                    if kind == Ok(PresenceType::Unavailable) {
-                        handle.remove_directed(from);
-                    }
-                    let _ = handle.mailbox.push(Delivery::direct(stanza.clone()));
-                }
+            if let Some(entry) = entry {
+                self.backlog
+                    .release(to.bare_str(), Some(entry), known.as_deref());
+                enqueue(entry, known.as_deref(), &delivery);
             }
         });
     }
@@ -248,6 +239,26 @@ impl Presence {
             );
         }
         show(from, Stanza::from_element(&gone));
+    }
+}
+
+/// Puts a presence into the mailboxes of the sessions that it is addressed to, unless their account blocks the sender.
+pub(super) fn enqueue(entry: &Entry, facts: Option<&Facts>, delivery: &Delivery) {
+    let (stanza, kind) = (&delivery.stanza, delivery.stanza.presence_type());
+    let Some(from) = stanza.from().filter(|from| !refuses(facts, from)) else {
+        return;
+    };
+    for handle in &entry.sessions {
+        let gets = match stanza.to().and_then(Jid::resource) {
+            Some(resource) => handle.full.resource() == Some(resource),
+            None => kind != Ok(PresenceType::Error) && handle.priority().is_some(),
+        };
+        if gets {
+            if kind == Ok(PresenceType::Unavailable) && delivery.origin == Origin::Direct {
+                handle.remove_directed(from);
+            }
+            let _ = handle.mailbox.push(delivery.clone());
+        }
     }
 }
 

@@ -168,7 +168,7 @@ impl Presence {
                 tokio::task::yield_now().await;
             }
             let own = match session.priority() {
-                Some(_) => self.own(&session.bare).await.unwrap_or_default(),
+                Some(_) => self.own_when_available(&session.bare).await,
                 None => Default::default(),
             };
             let contacts = own.contacts.iter();
@@ -236,7 +236,7 @@ impl Presence {
 
     /// `probes`: whether the account asks for theirs too.
     async fn tell_contacts_again(&self, session: &SessionHandle, domain: &str, probes: bool) {
-        let own = self.own(&session.bare).await.unwrap_or_default();
+        let own = self.own_when_available(&session.bare).await;
         for contact in own.contacts.iter().filter(|one| one.jid.domain() == domain) {
             if own.blocks(&contact.jid.to_jid()) {
                 continue;
@@ -246,7 +246,7 @@ impl Presence {
                 self.outside.tell(probe(&session.bare, &contact.jid));
             }
             // Read anew: a subscription may have ended while this waited.
-            let contacts = self.contacts(&session.bare).await.unwrap_or_default();
+            let contacts = self.own_when_available(&session.bare).await.contacts;
             self.sessions.with(session.bare.as_str(), |_| {
                 let sees = contacts.state(contact.jid.as_str()).from();
                 if let Some(presence) = session.presence().filter(|_| sees) {

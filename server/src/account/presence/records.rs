@@ -47,7 +47,8 @@ impl Records {
         }
     }
 
-    fn change(&self, jid: Jid, account: AccountId) {
+    /// Schedules the record of a full JID to be written or removed.
+    pub(super) fn change(&self, jid: Jid, account: AccountId) {
         self.changed.lock().insert(jid, account);
         self.news.notify_one();
     }
@@ -139,11 +140,22 @@ impl Presence {
                 let mut readers = self.records.readers.subscribe();
                 let _ = readers.wait_for(|readers| *readers == 0).await;
                 let (mut kept, mut removed) = (Vec::new(), Vec::new());
+                let peers = &self.sessions.peers;
+                let slot = |jid: &Jid| peers.slot(jid.bare_str());
+                let slots = some.iter().map(|(jid, _)| slot(jid)).collect();
+                let unsent = peers.flush_slots(&slots, Duration::ZERO).await;
                 for (jid, account) in some.iter().filter(|(jid, _)| self.is_served(jid)) {
                     match self.record_of(jid, *account) {
                         (record, true) => kept.push(record),
+                        // A record stays until the unavailable presence has arrived: if this run dies, the next home sends it.
+                        _ if unsent.contains(&slot(jid)) || self.backlog.is_deferred(jid) => {
+                            self.records.change(jid.clone(), *account);
+                        }
                         (record, false) => removed.push(record),
                     }
+                }
+                if kept.is_empty() && removed.is_empty() {
+                    continue;
                 }
                 while let Err(error) = self.storage.session_records_set(&kept, &removed).await {
                     tracing::warn!(%error, "session records are written later");
@@ -155,7 +167,7 @@ impl Presence {
     }
 
     /// Else its next home looks after its record.
-    fn is_served(&self, session: &Jid) -> bool {
+    pub(super) fn is_served(&self, session: &Jid) -> bool {
         let peers = &self.sessions.peers;
         peers.serves(peers.slot(session.bare_str()))
     }

@@ -61,6 +61,17 @@ impl Task {
         self.known = Known::Unread(Some(inside));
     }
 
+    /// A client has left while the room cannot be loaded. An occupant without a presence is not admitted again, and the
+    /// others are notified when the room is back.
+    pub(super) fn note_departure(&mut self, client: &SessionHandle) {
+        if let Known::Unread(Some(inside)) = &mut self.known {
+            let occupants = inside.occupants.iter_mut();
+            for occupant in occupants.filter(|one| one.jid == client.full.as_str()) {
+                occupant.presence.clear();
+            }
+        }
+    }
+
     /// The server stops: what has come is done, and who is inside is noted for the next start.
     pub(super) async fn close(mut self) {
         self.jobs.close();

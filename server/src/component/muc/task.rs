@@ -38,6 +38,8 @@ use crate::sessions::resumable::Lineage;
 pub(super) const COMMITTING_MAX: usize = 256;
 /// A room without anybody is forgotten after this time, and one with somebody is looked at.
 const PAUSE: Duration = Duration::from_secs(30);
+/// Between attempts to load a room that has occupants.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 /// For so long a client may send something again, which the archive has to know by then.
 const SENT_AGAIN: Duration = Duration::from_secs(5 * 60);
 /// Messages after which a room without an archive deletes what nobody is shown any more.
@@ -240,6 +242,10 @@ impl Task {
         }
         let may_take = self.held.is_none() && self.committing.len() < COMMITTING_MAX;
         let is_waiting = !self.committing.is_empty();
+        let pause = match self.known {
+            Known::Unread(Some(_)) => RELOAD_INTERVAL,
+            _ => PAUSE,
+        };
         let first = self.committing.front_mut();
         let committed = async move {
             match first {
@@ -253,7 +259,7 @@ impl Task {
             job = self.jobs.recv(), if may_take => job.map_or(Next::Close, Next::Job),
             () = self.shared.closing.cancelled(), if !is_waiting => Next::Close,
             () = sleep_until(visitors_at.unwrap_or(self.said_at)), if visitors_at.is_some() => Next::Visitors,
-            () = tokio::time::sleep(PAUSE), if !is_waiting => Next::Pause,
+            () = tokio::time::sleep(pause), if !is_waiting => Next::Pause,
             Ok(()) = self.reloads.changed(), if !is_waiting => Next::Pause,
         }
     }
@@ -361,12 +367,16 @@ impl Task {
         for Job { what, done } in jobs {
             let mut out = Effects::default();
             match what {
+                What::Event(Event::Asked(ask, _)) if here::is_farewell(&ask.stanza) => {
+                    self.note_departure(&ask.from);
+                }
+                What::Event(Event::Lost(client)) => self.note_departure(&client),
                 What::Event(Event::Asked(ask, _)) | What::Again(ask, ..) => {
                     out.refuse(&ask, &error);
                 }
                 // It may lack something that nobody else will make the room tell it.
-                what @ (What::Awake(_) | What::Back(..)) => self.later(what),
-                What::Event(_) | What::Read(..) | What::Absent | What::Missed(_) | What::Close => {}
+                what @ (What::Awake(_) | What::Back(..) | What::Missed(_)) => self.later(what),
+                What::Event(_) | What::Read(..) | What::Absent | What::Close => {}
             }
             self.carry_out(out, done).await;
         }

@@ -1,0 +1,203 @@
+//! Presence that has to wait for the database, because a roster or a block list is not in memory.
+//!
+//! Outgoing presence is not stored: the session's presence at the time of the retry is broadcast. Incoming presence is held in
+//! order until the recipient's block list can be read. Presence that waits for another member is in `peers/gates.rs`.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use eider_storage::{AccountId, Error};
+use eider_xmpp::jid::{BareJid, Jid};
+use futures_util::stream::{self, StreamExt as _};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::sleep;
+
+use super::directed::enqueue;
+use super::{Own, Presence, unavailable_of};
+use crate::account::facts::Facts;
+use crate::sessions::mailbox::Delivery;
+use crate::sessions::{Entry, SessionHandle};
+
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+/// Sessions whose presence waits to be broadcast.
+const OUTGOING_MAX: usize = 250_000;
+/// Held incoming presence, for all accounts together.
+const INCOMING_BYTES: usize = 32 * 1024 * 1024;
+/// Broadcasts that are retried concurrently.
+const CONCURRENCY: usize = 16;
+
+/// The presence that waits.
+#[derive(Default)]
+pub(super) struct Backlog {
+    /// By the full JID of the session, which may have ended.
+    outgoing: Mutex<HashMap<Jid, AccountId>>,
+    /// By recipient.
+    incoming: Mutex<HashMap<BareJid, Vec<Delivery>>>,
+    incoming_bytes: AtomicUsize,
+    /// Entries refused at a limit since the last retry.
+    dropped: AtomicUsize,
+    added: Notify,
+}
+
+impl Backlog {
+    /// Broadcasts the session's presence, or its end, once the database answers.
+    pub(super) fn defer(&self, session: &SessionHandle) {
+        if let Some(account) = session.account {
+            self.defer_jid(session.full.clone(), account);
+        }
+    }
+
+    fn defer_jid(&self, jid: Jid, account: AccountId) {
+        let mut outgoing = self.outgoing.lock();
+        if outgoing.len() < OUTGOING_MAX {
+            outgoing.insert(jid, account);
+        } else {
+            self.dropped.fetch_add(1, Ordering::Relaxed);
+        }
+        self.added.notify_one();
+    }
+
+    /// Whether a broadcast for this full JID is waiting.
+    pub(super) fn is_deferred(&self, jid: &Jid) -> bool {
+        self.outgoing.lock().contains_key(jid)
+    }
+
+    /// Holds a presence until the block list of its recipient can be read.
+    pub(super) fn hold(&self, account: BareJid, delivery: Delivery) {
+        let (mut incoming, bytes) = (self.incoming.lock(), delivery.cost_bytes());
+        if self.incoming_bytes.load(Ordering::Relaxed) + bytes <= INCOMING_BYTES {
+            self.incoming_bytes.fetch_add(bytes, Ordering::Relaxed);
+            incoming.entry(account).or_default().push(delivery);
+        } else {
+            self.dropped.fetch_add(1, Ordering::Relaxed);
+        }
+        self.added.notify_one();
+    }
+
+    /// Delivers the presence that is held for an account. Call it under the account's lock before delivering newer presence.
+    pub(super) fn release(&self, account: &str, entry: Option<&Entry>, facts: Option<&Facts>) {
+        if self.incoming_bytes.load(Ordering::Relaxed) == 0 {
+            return;
+        }
+        let held = self.incoming.lock().remove(account);
+        for delivery in held.unwrap_or_default() {
+            let bytes = delivery.cost_bytes();
+            self.incoming_bytes.fetch_sub(bytes, Ordering::Relaxed);
+            if let Some(entry) = entry {
+                enqueue(entry, facts, &delivery);
+            }
+        }
+    }
+}
+
+impl Presence {
+    /// Broadcasts the presence of all available sessions of an account again, once the database answers.
+    pub(super) fn defer_account(&self, account: &str) {
+        let sessions = self.sessions.of(account);
+        for session in sessions.iter().filter(|one| one.presence().is_some()) {
+            self.backlog.defer(session);
+        }
+    }
+
+    /// Like [`Presence::own`], but waits while the database is unavailable. For background tasks.
+    pub(super) async fn own_when_available(&self, account: &BareJid) -> Own {
+        loop {
+            match self.own(account).await {
+                Ok(own) => return own,
+                Err(error) if error.is_transient() => sleep(RETRY_INTERVAL).await,
+                Err(error) => {
+                    tracing::warn!(%account, %error, "cannot read the contacts of an account");
+                    return Own::default();
+                }
+            }
+        }
+    }
+
+    /// Retries the backlog for as long as this is polled.
+    pub(super) async fn retry_backlog(&self) {
+        loop {
+            self.backlog.added.notified().await;
+            sleep(RETRY_INTERVAL).await;
+            let dropped = self.backlog.dropped.swap(0, Ordering::Relaxed);
+            if dropped > 0 {
+                tracing::warn!(
+                    dropped,
+                    "too much presence waits for the database; some contacts will see stale presence"
+                );
+            }
+            if self.retry_incoming().await.is_err() || self.retry_outgoing().await.is_err() {
+                self.backlog.added.notify_one();
+            }
+        }
+    }
+
+    /// Stops at the first sign that the database is still unavailable.
+    async fn retry_incoming(&self) -> Result<(), Error> {
+        let accounts: Vec<BareJid> = self.backlog.incoming.lock().keys().cloned().collect();
+        for account in accounts {
+            let name = account.as_str();
+            match self.facts.load(&account).await {
+                Ok(facts) => self.sessions.with(name, |entry| {
+                    self.backlog
+                        .release(name, entry.as_deref(), facts.as_deref());
+                }),
+                Err(error) if error.is_transient() => return Err(error),
+                Err(error) => {
+                    tracing::warn!(%account, %error, "presence for an account is dropped");
+                    self.backlog.release(name, None, None);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn retry_outgoing(&self) -> Result<(), Error> {
+        let jids: Vec<Jid> = self.backlog.outgoing.lock().keys().cloned().collect();
+        if jids.is_empty() {
+            return Ok(());
+        }
+        // Otherwise every broadcast would fail and be deferred again, twice a second.
+        self.storage.ping().await?;
+        let retry = |jid: Jid| async move {
+            let Some(account) = self.backlog.outgoing.lock().remove(&jid) else {
+                return;
+            };
+            match self.broadcast_current(&jid, account).await {
+                Err(error) if error.is_transient() => return self.backlog.defer_jid(jid, account),
+                Err(error) => tracing::warn!(%jid, %error, "presence is not sent to contacts"),
+                Ok(()) => {}
+            }
+            self.records.change(jid, account);
+        };
+        stream::iter(jids)
+            .for_each_concurrent(CONCURRENCY, retry)
+            .await;
+        Ok(())
+    }
+
+    /// Sends contacts the present state of a full JID: the presence of its session, or else unavailable.
+    async fn broadcast_current(&self, jid: &Jid, account: AccountId) -> Result<(), Error> {
+        let current = || self.sessions.find(&jid.to_full()?)?.presence();
+        loop {
+            let presence = current();
+            let own = match presence {
+                Some(_) => self.own(&jid.bare()).await?,
+                None if self.is_served(jid) => self.stored(&jid.bare()).await?,
+                // The next home finds the session's record.
+                None => return Ok(()),
+            };
+            // The account may have been removed, and its name registered again.
+            if own.facts.as_ref().is_none_or(|facts| facts.id != account) {
+                return Ok(());
+            }
+            let stanza = presence.clone().unwrap_or_else(|| unavailable_of(jid));
+            self.broadcast(&own, &stanza, None).await;
+            // Otherwise this broadcast may have overtaken a newer one.
+            if current() == presence {
+                return Ok(());
+            }
+        }
+    }
+}
