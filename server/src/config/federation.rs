@@ -37,9 +37,9 @@ section! {
         pub answer_seconds: u32 = 60,
         /// Seconds after which a stream that nobody uses is closed.
         pub idle_seconds: u32 = 600,
-        /// Seconds that clients have to come back after this server has crashed. Then their contacts and rooms on other servers
-        /// are told that they are gone.
-        pub return_seconds: u32 = 60,
+        /// Seconds that clients have to come back after this server, or a member of its cluster, has crashed. Then their contacts, and
+        /// rooms on other servers, are told that they are gone.
+        pub return_seconds: u32 = 20,
         /// Bytes that may wait for one domain in memory. Beyond them messages wait in the database, and all else is returned to its
         /// sender.
         pub domain_queue_bytes: u64 = 4 * 1024 * 1024,

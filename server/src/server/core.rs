@@ -202,7 +202,8 @@ impl Core {
     /// Whoever saw these sessions is told of those that do not come back.
     fn tell_of_left(&self, left: Vec<SessionRecord>) {
         let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
-        let telling = async move { presence.tell_of_left(left).await };
+        let due = tokio::time::Instant::now() + presence.return_time();
+        let telling = async move { presence.tell_of_left(left, due).await };
         tokio::spawn(draining.run_until_cancelled_owned(telling));
     }
 

@@ -6,8 +6,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::{Buf, Bytes};
+use eider_storage::Timestamp;
+use raft_store::Expect;
 use raft_store::ids::MemberId;
 use tokio::sync::OnceCell;
+use tokio::time::Instant;
 
 use super::clients::{CLIENT, CLIENT_SINCE};
 use super::core::Core;
@@ -22,6 +25,9 @@ use crate::stream::Transport;
 pub(super) const PARCELS: u8 = b'p';
 /// Between two tries to begin as a home.
 const RETRY: Duration = Duration::from_millis(500);
+/// The key in the Raft store of the last takeover's time, in microseconds. Older versions ignore it.
+const TAKEOVER: &[u8] = b"takeover";
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The other homes, reached by wires.
 pub(super) fn peers(
@@ -130,6 +136,29 @@ impl Member {
         Some(())
     }
 
+    /// When a member last took over slots of a failed one; the epoch if that is not known.
+    fn last_takeover(&self) -> Timestamp {
+        let found = self.store.get(TAKEOVER).ok().and_then(|(found, _)| found);
+        let micros = found.and_then(|found| found.value.first_chunk().copied());
+        Timestamp(micros.map_or(0, i64::from_be_bytes))
+    }
+
+    /// Records the present time for later homes of the slots. If the write fails, they report absent clients early.
+    fn note_takeover(&self) -> Timestamp {
+        let (store, now) = (self.store.clone(), crate::clock::timestamp());
+        tokio::spawn(async move {
+            let value = Bytes::copy_from_slice(&now.0.to_be_bytes());
+            let deadline = Instant::now() + TAKEOVER_TIMEOUT;
+            if let Err(error) = store
+                .put_if(TAKEOVER, value, Expect::Any, None, deadline)
+                .await
+            {
+                tracing::debug!(%error, "the time of a takeover is not recorded");
+            }
+        });
+        now
+    }
+
     async fn take_names(&self, core: &Core, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
         if slots.is_empty() {
             return Some(());
@@ -160,7 +189,11 @@ impl Member {
         let has_come = |slot, from| slots.contains(&slot) && before.home(slot) == from;
         moving::restore_anonymous(parts, core.between.anonymous.take(has_come));
         let is_given = slots.iter().all(|slot| runs.contains(&before.home(*slot)));
-        let telling = parts.presence.look_for_left(slots, is_given);
+        let takeover = match is_given {
+            true => self.last_takeover(),
+            false => self.note_takeover(),
+        };
+        let telling = parts.presence.look_for_left(slots, is_given, takeover);
         tokio::spawn(parts.draining.clone().run_until_cancelled_owned(telling));
         if slots.contains(&Slot::KEEPER) {
             parts.router.pubsub().start();

@@ -1,7 +1,7 @@
 //! Sessions go on when their homes move, stop or die, and when the link to them breaks.
 
 use std::ops::Range;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Cluster, Server, network, require_root};
@@ -113,6 +113,50 @@ async fn a_session_outlives_its_homes() -> Result<()> {
         // Its slot has gone back meanwhile, and its stream with that.
         client = back;
     }
+    Ok(())
+}
+
+/// A client that cannot resume is reported as gone even if its account keeps moving after its home has died.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Result<()> {
+    let cluster = Cluster::start(3, "federation.return_seconds = 3")?;
+    block_in_place(|| cluster.stands_a_death())?;
+    let users = [
+        at_home(&cluster, 2, 1).await?,
+        at_home(&cluster, 0, 1).await?,
+    ]
+    .concat();
+    cluster.members[0].add_accounts(&users, PASSWORD).await?;
+    let mut lost = log_in(&cluster.members[2], &users[0], PASSWORD).await?;
+    let mut watcher = log_in(&cluster.members[0], &users[1], PASSWORD).await?;
+    lost.send(format!("<presence to='{}'/>", watcher.jid).as_bytes())
+        .await?;
+    watcher.until(|node| node.name == "presence").await?;
+    let database = cluster.dsn.rsplit('/').next().context("no database")?;
+    let recorded = || {
+        cluster
+            .database
+            .sql(database, "SELECT count(*) FROM session_record")
+    };
+    let began = Instant::now();
+    while block_in_place(recorded)?.trim() == "0" {
+        ensure!(began.elapsed() < PATIENCE, "the session has no record");
+    }
+    cluster.members[2].kill();
+    let moves = async {
+        for member in [0, 1].into_iter().cycle() {
+            pin(&cluster, lost.jid.trim_end_matches("/phone"), member).await?;
+            tokio::time::sleep(Duration::from_secs(2)).await;
+        }
+        anyhow::Ok(())
+    };
+    let received = tokio::select! {
+        moved = moves => return moved,
+        received = watcher.read(4 * PATIENCE) => received?,
+    };
+    let is_gone =
+        matches!(&received, Received::Node(node) if node.attr("type") == Some("unavailable"));
+    ensure!(is_gone, "{received:?}");
     Ok(())
 }
 

@@ -7,11 +7,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_storage::{AccountId, SessionRecord};
+use eider_storage::{AccountId, SessionRecord, Timestamp};
 use eider_xmpp::jid::Jid;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{Presence, unavailable_of};
 use crate::peers::parcel;
@@ -24,6 +24,8 @@ const GATHER: Duration = Duration::from_millis(250);
 const RETRY: Duration = Duration::from_secs(2);
 /// Slots that are given to this home within this time have their records read together.
 const GIVEN: Duration = Duration::from_secs(10);
+/// The same while clients of a failed member may be due.
+const GIVEN_AFTER_TAKEOVER: Duration = Duration::from_secs(1);
 /// Records that are read or written at once.
 const PAGE: usize = 1_000;
 
@@ -69,20 +71,31 @@ impl Presence {
     }
 
     /// Slots have come here, given by their last home or after its death. What is returned tells of their sessions that have
-    /// died, now or earlier; their clients need not wait for it.
+    /// died, now or earlier; their clients need not wait for it. `takeover`: when any member last took over slots of a failed one.
+    /// Clients' time to come back counts from then, so a move does not start it again.
     pub fn look_for_left(
         self: &Arc<Self>,
         slots: &Slots,
         is_given: bool,
+        takeover: Timestamp,
     ) -> impl Future<Output = ()> + use<> {
         let (this, mut slots) = (self.clone(), slots.clone());
         match is_given {
             true => self.records.unread.lock().append(&mut slots),
             false => self.records.readers.send_modify(|readers| *readers += 1),
         }
+        let micros = crate::clock::timestamp().0.saturating_sub(takeover.0);
+        let elapsed = Duration::from_micros(micros.try_into().unwrap_or_default());
+        let due = Instant::now() + self.return_time().saturating_sub(elapsed);
+        let is_recent = elapsed < self.return_time() + GIVEN;
         async move {
             if is_given {
-                sleep(GIVEN).await;
+                sleep(if is_recent {
+                    GIVEN_AFTER_TAKEOVER
+                } else {
+                    GIVEN
+                })
+                .await;
                 slots = std::mem::take(&mut *this.records.unread.lock());
             }
             let mut left = Vec::new();
@@ -96,7 +109,7 @@ impl Presence {
             if !is_given {
                 this.records.readers.send_modify(|readers| *readers -= 1);
             }
-            this.tell_of_left(left).await;
+            this.tell_of_left(left, due).await;
         }
     }
 
@@ -192,10 +205,14 @@ impl Presence {
         (record, is_seen)
     }
 
-    /// Once clients have had their time to come back, whoever saw one that has not is told.
-    pub async fn tell_of_left(&self, left: Vec<SessionRecord>) {
-        let seconds = self.config.borrow().federation.return_seconds;
-        sleep(Duration::from_secs(seconds.into())).await;
+    /// How long clients have to come back after a crash.
+    pub fn return_time(&self) -> Duration {
+        Duration::from_secs(self.config.borrow().federation.return_seconds.into())
+    }
+
+    /// At `due`, sends unavailable presence for those of these sessions that have not come back.
+    pub async fn tell_of_left(&self, left: Vec<SessionRecord>, due: Instant) {
+        sleep_until(due).await;
         for record in left {
             let Ok(jid) = Jid::parse(&format!("{}/{}", record.bare, record.resource)) else {
                 continue;
