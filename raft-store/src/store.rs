@@ -35,6 +35,7 @@ use crate::watch::{self, Watch};
 mod opening;
 mod removal;
 mod status;
+mod stopping;
 mod trust;
 
 pub use opening::open;

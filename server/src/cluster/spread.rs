@@ -430,6 +430,16 @@ impl Spread {
         }
     }
 
+    /// The ids of the other members that live and are not about to stop.
+    pub fn staying(&self) -> Vec<MemberId> {
+        let Some(sight) = self.sight() else {
+            return Vec::new();
+        };
+        let stays = |run: &Run| *run != self.run && !sight.table.leaving.contains(run);
+        let staying = sight.living.iter().filter(|(run, _)| stays(run));
+        staying.map(|(_, one)| MemberId(one.member)).collect()
+    }
+
     /// This run has left, and answers nothing more: what others have sent it meanwhile need not wait until its lease is over.
     pub async fn end(&self) {
         let has_left = |sight: Sight| sight.table.leaving.contains(&self.run);

@@ -107,6 +107,13 @@ impl Peers {
         }
     }
 
+    /// The whole cluster is stopping: waiting parcels fail at the next sweep, and new ones at once.
+    pub fn abandon(&self) {
+        if let Some(shared) = &self.0 {
+            shared.gates.lock().is_abandoned = true;
+        }
+    }
+
     /// Waits until others have taken all that was sent to them so far.
     pub async fn flush(&self, patience: Duration) {
         self.flush_from(|_| true, patience).await;

@@ -78,6 +78,8 @@ pub struct Gates {
     last: u64,
     /// Of all parcels that are kept.
     pub bytes: usize,
+    /// No home will answer any more: every parcel counts as timed out.
+    pub is_abandoned: bool,
 }
 
 impl Gates {
@@ -231,6 +233,7 @@ impl Gates {
         let now = Instant::now();
         // Those that go first outlast all that they stand before.
         let is_late = |number: u64, one: &Pending| match one.run == NOBODY && !one.is_repeated {
+            _ if self.is_abandoned => true,
             _ if one.waiting != Waiting::Limited && self.bytes <= LASTING_BYTES => false,
             _ if number < ORDINARY => one.since + 2 * SENT_MAX < now,
             true => one.since + HELD_MAX < now,

@@ -393,6 +393,10 @@ impl Peers {
         }
         let (from, parcel) = (shared.slot_of_author(&route), parcel.encode());
         let mut gates = shared.gates.lock();
+        if gates.is_abandoned {
+            drop(gates);
+            return then(Reply::Failed);
+        }
         if gates.bytes > PENDING_BYTES {
             drop(gates);
             shared.metrics.refused("between_homes");

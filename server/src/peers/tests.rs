@@ -391,6 +391,19 @@ async fn presence_outlasts_an_outage_in_which_requests_time_out() {
     );
 }
 
+#[tokio::test(start_paused = true)]
+async fn nothing_waits_for_a_home_once_the_cluster_is_abandoned() {
+    let (_world, [(peers, _), (other, slot)]) = two_homes().await;
+    other.end();
+    let (began, request) = (Instant::now(), subscription(presence(&peers, |_| true)));
+    let waiting = peers.ask(slot, &request);
+    peers.abandon();
+    assert!(peers.ask(slot, &request).get().await.is_none());
+    assert_eq!(began.elapsed(), Duration::ZERO);
+    assert!(waiting.get().await.is_none());
+    assert!(began.elapsed() <= Duration::from_secs(1));
+}
+
 /// A message that only a newer version declares.
 struct Newer;
 

@@ -1,5 +1,6 @@
 //! The composition of a member: what a single server has, behind the question where the accounts are served.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -11,6 +12,7 @@ use parking_lot::Mutex;
 use raft_store::{FatalWatch, Store};
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{OnceCell, watch};
+use tokio_util::sync::CancellationToken;
 
 use super::asked::{self, AtHome, BOSH, COMMAND, OtherMembers, REGISTRATION, Registrations};
 use super::clients::Redirects;
@@ -44,6 +46,8 @@ const READINESS: Duration = Duration::from_secs(1);
 /// Without a way to the home for so long, a member sends clients elsewhere.
 const UNREACHED: Duration = Duration::from_secs(10);
 const NOT_SERVED: &str = "no member that serves the accounts can be reached from here";
+/// How long answers from other members may take when all are stopping.
+const LAST_ANSWERS: Duration = Duration::from_secs(2);
 /// Until another member leads.
 const LEADERSHIP: Duration = Duration::from_secs(5);
 
@@ -354,9 +358,20 @@ impl Member {
     async fn leave(&self, homes: &Homes, spread: &Spread, store: Store) {
         let (begun, config) = (&self.begun, self.begun.reloader.current());
         let grace = Duration::from_secs(config.shutdown.grace_seconds.into());
+        // If all members stop at once, the last ones have no majority, and every write would run into its timeout.
+        let no_majority = CancellationToken::new();
+        let (watched, cancel) = (store.clone(), no_majority.clone());
+        let watching = tokio::spawn(async move {
+            watched.majority_lost().await;
+            tracing::info!("no majority is left: this member stops without handing anything over");
+            cancel.cancel();
+        });
         let leaving = async {
-            spread.leave(grace / 2).await;
-            homes.leave().await;
+            let announce = async {
+                spread.leave(grace / 2).await;
+                homes.leave().await;
+            };
+            no_majority.run_until_cancelled(announce).await;
             // A home that has only begun has sessions to save too.
             self.begins.lock().await
         };
@@ -369,15 +384,40 @@ impl Member {
         let core = self.core.lock().take();
         drop(begins);
         if let Some(core) = core {
-            super::drain(&config, &begun.lifecycle, core, &*self.storage).await;
+            let mut drain = pin!(super::drain(
+                &config,
+                &begun.lifecycle,
+                core,
+                &*self.storage
+            ));
+            tokio::select! {
+                () = &mut drain => {}
+                () = self.abandon_peers(spread, &no_majority) => drain.await,
+            }
         }
-        homes.give_away().await;
-        spread.end().await;
-        self.records.leave().await;
-        if let Err(error) = store.drain(tokio::time::Instant::now() + LEADERSHIP).await {
-            tracing::warn!("this member led, and the others have to choose who does next: {error}");
-        }
+        let hand_over = async {
+            homes.give_away().await;
+            spread.end().await;
+            self.records.leave().await;
+            if let Err(error) = store.drain(tokio::time::Instant::now() + LEADERSHIP).await {
+                tracing::warn!(
+                    "this member led, and the others have to choose who does next: {error}"
+                );
+            }
+        };
+        no_majority.run_until_cancelled(hand_over).await;
+        watching.abort();
         store.shutdown().await;
+    }
+
+    /// Once no member is left to take over, sessions stop waiting for answers from other homes.
+    async fn abandon_peers(&self, spread: &Spread, no_majority: &CancellationToken) {
+        loop {
+            tokio::time::sleep(LAST_ANSWERS).await;
+            if no_majority.is_cancelled() || spread.staying().is_empty() {
+                return self.peers.abandon();
+            }
+        }
     }
 
     /// Whatever else a member asks of this one.

@@ -1,0 +1,31 @@
+//! Helpers for a planned stop.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::Store;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// A connection that breaks is usually back within this time.
+const RECONNECT: Duration = Duration::from_secs(1);
+
+impl Store {
+    /// Waits until this member is connected neither to a leader nor to a majority of the voters. Its writes cannot succeed
+    /// then, so a member that is stopping need not wait for them.
+    pub async fn majority_lost(&self) {
+        let core = &self.0.core;
+        let mut reached = Instant::now();
+        while reached.elapsed() < core.clock().wait(RECONNECT) {
+            sleep(core.clock().wait(POLL_INTERVAL)).await;
+            let peers: BTreeSet<_> = core.link().peers().iter().map(|peer| peer.member).collect();
+            let is_reached = |voter| voter == core.member() || peers.contains(&voter);
+            if core.leader().is_some_and(|leader| peers.contains(&leader))
+                || core.membership().is_quorum(is_reached)
+            {
+                reached = Instant::now();
+            }
+        }
+    }
+}
