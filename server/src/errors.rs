@@ -6,6 +6,17 @@ use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 pub const UNKNOWN: &str =
     "whether this was done is not known: ask what holds before doing it again";
 
+/// The text of [`unconfirmed`].
+const UNCONFIRMED: &str =
+    "the server could not confirm this: it may have arrived, so check before sending it again";
+
+/// The error for a stanza that was passed to another member, which has not confirmed it.
+pub fn unconfirmed() -> StanzaError {
+    StanzaError::new(StanzaCondition::ResourceConstraint)
+        .kind(ErrorType::Wait)
+        .text(UNCONFIRMED)
+}
+
 /// The error for a request that storage could not serve: `resource-constraint`, try again.
 pub fn storage_error(error: &eider_storage::Error) -> StanzaError {
     match error {

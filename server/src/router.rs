@@ -422,6 +422,11 @@ impl Router {
         refuse(from, stanza, &error);
     }
 
+    /// Tells the sender that its stanza was neither confirmed nor refused, so it may have arrived.
+    pub fn unconfirmed(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
+        refuse(from, stanza, &crate::errors::unconfirmed());
+    }
+
     /// See [`LocalDelivery::bounce`].
     pub fn bounce(&self, stanza: &Stanza, error: &StanzaError) {
         self.delivery.bounce(stanza, error);

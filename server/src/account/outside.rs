@@ -264,7 +264,8 @@ impl Outside {
                     stanza,
                     is_kept: true,
                 };
-                self.peers.ask(slot, &parcel).get().await.is_some()
+                let confirmed = self.peers.ask(slot, &parcel).get().await;
+                return confirmed.ok_or_else(crate::errors::unconfirmed);
             }
         };
         let not_stored = StanzaError::new(StanzaCondition::ResourceConstraint);

@@ -15,7 +15,7 @@ use crate::account::roster::Rosters;
 use crate::account::writer::{SERVICE_WEIGHT, Writer};
 use crate::config::ConfigWatch;
 use crate::destination::Destination;
-use crate::errors::storage_error;
+use crate::errors::{storage_error, unconfirmed};
 use crate::peers::{Peers, Stay, Verdict, parcel};
 use crate::pipeline::{Ends, Next, Pipeline};
 use crate::sessions::resends::elsewhere::doubt_of;
@@ -80,7 +80,7 @@ impl Post {
                 match self.peers.ask(slot, &parcel).get().await {
                     Some(Verdict::Accepted) => return Ok(()),
                     Some(Verdict::Refused(reply)) => reply,
-                    None => return Err(not_stored()),
+                    None => return Err(unconfirmed()),
                 }
             }
         };

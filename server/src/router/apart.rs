@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use eider_storage::{AccountId, Timestamp};
-use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -11,8 +10,8 @@ use tokio::time::Instant;
 use super::{After, Router, Step, Turn, answer, refuse};
 use crate::account::apart::{keep_own, kept, own_side};
 use crate::account::message::{Message, Outward};
-use crate::account::writer::NotStored;
 use crate::destination::Destination;
+use crate::errors::unconfirmed;
 use crate::peers::parcel::{Doubt, Kept};
 use crate::peers::{Receipt, Verdict, parcel};
 use crate::pipeline::{Ends, Next};
@@ -102,7 +101,8 @@ impl Router {
                 answer(&from, reply);
                 let _ = done.send(Ok(0));
             }
-            _ => drop(done.send(Err(NotStored::Unavailable))),
+            // No answer tells the sender that the message may have arrived.
+            _ => drop(done),
         };
         self.sessions.peers.send(slot, &parcel, then);
         Step::Committing(handled)
@@ -170,10 +170,9 @@ impl Router {
         };
         let (done, handled) = oneshot::channel();
         self.sessions.peers.send(slot, &parcel, move |reply| {
-            let _ = done.send(match reply {
-                Some(()) => Ok(0),
-                None => Err(NotStored::Unavailable),
-            });
+            if reply.is_some() {
+                let _ = done.send(Ok(0));
+            }
         });
         Step::Committing(handled)
     }
@@ -214,10 +213,7 @@ impl Router {
         let (from, stanza) = (from.clone(), stanza.clone());
         Step::Run(Box::pin(async move {
             if answer.get().await.is_none() {
-                let error = StanzaError::new(StanzaCondition::ResourceConstraint)
-                    .kind(ErrorType::Wait)
-                    .text("its home does not answer: whether it was done is not known");
-                refuse(&from, &stanza, &error);
+                refuse(&from, &stanza, &unconfirmed());
             }
             After::Done
         }))

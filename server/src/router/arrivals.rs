@@ -63,7 +63,7 @@ impl Arrivals for Router {
                         doubt,
                     };
                     if peers.ask(slot, &parcel).get().await.is_none() {
-                        self.not_stored(&self.outside.visitor(from), &stanza);
+                        self.unconfirmed(&self.outside.visitor(from), &stanza);
                     }
                 }
             }
@@ -266,11 +266,15 @@ impl Router {
             match self.route(from, stanza, turn) {
                 Step::Done => return,
                 Step::Committing(stored) => {
-                    if !matches!(stored.await, Ok(Ok(_))) {
+                    let stored = stored.await;
+                    if !matches!(stored, Ok(Ok(_))) {
                         if let Some(to) = stanza.to() {
                             self.resends.elsewhere.forget(&from.full, to);
                         }
-                        self.not_stored(from, stanza);
+                        match stored {
+                            Ok(_) => self.not_stored(from, stanza),
+                            Err(_) => self.unconfirmed(from, stanza),
+                        }
                     }
                     return;
                 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::{BufMut, Bytes, BytesMut};
-use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::{Stanza, error_reply};
 use futures_util::StreamExt as _;
@@ -21,6 +20,7 @@ use crate::admin::commands::{HomeCommands, Replies};
 use crate::admin::protocol::{Failure, FailureKind, Reply, Request};
 use crate::cluster::{End, Homes, Place};
 use crate::config::ConfigWatch;
+use crate::errors::unconfirmed;
 use crate::peers::Peers;
 use crate::stream::BeforeLogin;
 use crate::web::{Bosh, Elsewhere};
@@ -106,10 +106,9 @@ impl BeforeLogin for Registrations {
         } else if answer.is_empty() {
             return None;
         }
-        Stanza::parse_stored(answer.into()).ok().or_else(|| {
-            let error = StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait);
-            error_reply(request, &error)
-        })
+        Stanza::parse_stored(answer.into())
+            .ok()
+            .or_else(|| error_reply(request, &unconfirmed()))
     }
 }
 

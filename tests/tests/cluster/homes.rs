@@ -208,6 +208,36 @@ async fn clients_are_led_to_a_pinned_home() -> Result<()> {
     Ok(())
 }
 
+/// The sender's home cannot tell a refusal by the recipient's writer from a lost confirmation.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unconfirmed_message_is_returned_with_a_warning() -> Result<()> {
+    let cluster = Cluster::start(2, "")?;
+    let users = [
+        at_home(&cluster, 0, 1).await?,
+        at_home(&cluster, 1, 1).await?,
+    ]
+    .concat();
+    cluster.members[0].add_accounts(&users, PASSWORD).await?;
+    let mut sender = log_in(&cluster.members[0], &users[0], PASSWORD).await?;
+    let database = cluster.dsn.rsplit('/').next().context("no database")?;
+    let refuse = "ALTER TABLE message ADD CHECK (false) NOT VALID";
+    block_in_place(|| cluster.database.sql(database, refuse))?;
+    let message = format!(
+        "<message type='chat' to='{}@localhost'><body>hi</body></message>",
+        users[1]
+    );
+    sender.send(message.as_bytes()).await?;
+    let error = sender
+        .until(|node| node.name == "message")
+        .await?
+        .to_string();
+    ensure!(
+        error.contains("<resource-constraint") && error.contains("it may have arrived"),
+        "{error}"
+    );
+    Ok(())
+}
+
 /// Gives a name to a member, and waits until that has it.
 pub async fn pin(cluster: &Cluster, jid: &str, member: usize) -> Result<()> {
     let id = id_of(cluster, member).await?;

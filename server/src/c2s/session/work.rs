@@ -114,8 +114,10 @@ impl Session {
         let Some(Item::Stanza(entry)) = self.inbox.pop() else {
             return;
         };
-        if matches!(ended, Ended::NotStored) {
-            self.parts.router.not_stored(&self.handle, &entry.stanza);
+        match ended {
+            Ended::NotStored => self.parts.router.not_stored(&self.handle, &entry.stanza),
+            Ended::Unconfirmed => self.parts.router.unconfirmed(&self.handle, &entry.stanza),
+            Ended::Handled | Ended::Again => {}
         }
         if entry.stanza.kind() == Kind::Presence {
             self.after_presence();
@@ -138,6 +140,7 @@ impl Session {
 enum Ended {
     Handled,
     NotStored,
+    Unconfirmed,
     Again,
 }
 
@@ -145,10 +148,11 @@ fn poll_entry(entry: &mut Entry, cx: &mut Context<'_>) -> Poll<Ended> {
     match &mut entry.state {
         State::Unread => Poll::Pending,
         State::Finished => Poll::Ready(Ended::Handled),
-        // A writer that is gone has not stored what it never answered.
+        // Without an answer, another member may have stored the message.
         State::Committing(answer) => Pin::new(answer).poll(cx).map(|answer| match answer {
             Ok(Ok(_)) => Ended::Handled,
-            Ok(Err(_)) | Err(_) => Ended::NotStored,
+            Ok(Err(_)) => Ended::NotStored,
+            Err(_) => Ended::Unconfirmed,
         }),
         State::Running(future) => future.as_mut().poll(cx).map(|after| match after {
             After::Done => Ended::Handled,
