@@ -91,7 +91,8 @@ pub async fn login_record(bench: &mut Bench) {
         jid: "bob@example.org".into(),
         ..Default::default()
     };
-    s.roster_put(id, &item, eider_storage::Expect::Any, 10)
+    let version = s
+        .roster_put(id, &item, eider_storage::Expect::Any, 10)
         .await
         .unwrap();
     let request = PendingRequest {
@@ -118,7 +119,8 @@ pub async fn login_record(bench: &mut Bench) {
         .unwrap()
         .unwrap();
     assert_eq!(record.credentials, keys(1));
-    assert_eq!((record.roster_version, record.pending_requests), (1, 1));
+    assert_eq!(record.roster_version, version);
+    assert_eq!(record.pending_requests, 1);
     assert_eq!(record.block_list.jids, ["spam@example.net"]);
     assert_eq!(
         record.archive_preferences,
