@@ -110,7 +110,8 @@ impl Jid {
     /// Parses as much of an address as is valid: all of it, else its bare JID, else its domain.
     pub fn parse_nearest(input: &str) -> Option<Jid> {
         let bare = input.split_once('/').map_or(input, |(bare, _)| bare);
-        let mut candidates = [input, bare, split(input).1].into_iter();
+        let domain = Some(split(input).1).filter(|domain| !domain.contains('@'));
+        let mut candidates = [input, bare].into_iter().chain(domain);
         candidates.find_map(|text| Jid::parse(text).ok())
     }
 
