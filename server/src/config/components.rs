@@ -250,15 +250,8 @@ pub(super) fn faults(config: &Config) -> Vec<Fault> {
                 fault(key, namespace.as_str().into(), what.to_owned());
             }
         }
-        let is_account = |text: &&String| {
-            let jid = BareJid::parse(text);
-            jid.is_ok_and(|jid| jid.localpart().is_some() && config.host(jid.domain()).is_some())
-        };
-        if let Some(text) = component
-            .upload_account
-            .as_ref()
-            .filter(|text| !is_account(text))
-        {
+        let account = component.upload_account.as_ref();
+        if let Some(text) = account.filter(|text| !is_local_account(config, text)) {
             let what = "must be an account on one of the hosts, for example gateway@example.org";
             fault("upload_account", text.as_str().into(), what.to_owned());
         }
@@ -270,6 +263,11 @@ pub(super) fn faults(config: &Config) -> Vec<Fault> {
         }
     }
     faults
+}
+
+fn is_local_account(config: &Config, text: &str) -> bool {
+    let jid = BareJid::parse(text);
+    jid.is_ok_and(|jid| jid.localpart().is_some() && config.host(jid.domain()).is_some())
 }
 
 /// Why the component in that place cannot have a name.
