@@ -316,7 +316,7 @@ impl WriterTask {
             Err(error) => {
                 warn!(%error, messages = batch.messages.len(), "messages not stored");
                 self.metrics.commit_failures.inc();
-                let may_retry = error != eider_storage::Error::Fenced && !self.queue.is_closed();
+                let may_retry = may_pass(&error) && !self.queue.is_closed();
                 let messages = batch.messages.into_iter();
                 let (retried, refused): (Vec<_>, _) =
                     messages.partition(|one| may_retry && one.stays());
@@ -453,6 +453,11 @@ fn refuse(messages: Vec<Submission>, error: &eider_storage::Error) {
     for submission in messages {
         let _ = submission.done.send(Err(reason));
     }
+}
+
+/// Whether the same commit could succeed later. A full disk is among the `Other` errors.
+fn may_pass(error: &eider_storage::Error) -> bool {
+    error.is_transient() || matches!(error, eider_storage::Error::Other(_))
 }
 
 fn watermark(paid: &Acknowledged) -> Watermark {
