@@ -5,8 +5,8 @@ use std::fs;
 use std::str::Chars;
 
 use anyhow::{Context, Result, ensure};
-use clap::{Arg, Args, Command, Subcommand};
-use eider::cli;
+use clap::Parser as _;
+use eider::cli::Cli;
 use eider_tests::harness::{self, isolated, repository, temporary_directory};
 
 /// The language given to an indented code block, which cannot name one.
@@ -216,54 +216,6 @@ fn configuration_examples_are_valid() -> Result<()> {
     Ok(())
 }
 
-/// The server's own argument parsers. The top level repeats `server/src/main.rs`, which a test cannot import;
-/// `the_parser_has_the_commands_of_the_binary` fails when the two differ.
-fn parser() -> Command {
-    let group = |name: &'static str| Command::new(name).subcommand_required(true);
-    let root = Command::new("eider").version("0").subcommands([
-        Command::new("serve"),
-        cli::user::User::augment_subcommands(group("user")),
-        cli::session::Session::augment_subcommands(group("session")),
-        cli::room::Room::augment_subcommands(group("room")),
-        cli::pubsub::Pubsub::augment_subcommands(group("pubsub")),
-        cli::report::Report::augment_subcommands(group("report")),
-        cli::federation::Federation::augment_subcommands(group("federation")),
-        cli::component::Component::augment_subcommands(group("component")),
-        cli::certificate::Certificate::augment_subcommands(group("certificate")),
-        cli::check::Check::augment_args(Command::new("check")),
-        cli::cluster::Cluster::augment_subcommands(group("cluster")),
-        cli::dev::Dev::augment_subcommands(group("dev")),
-        cli::config::Config::augment_subcommands(group("config")),
-        Command::new("status"),
-        Command::new("reload"),
-        cli::backup::Backup::augment_args(Command::new("backup")),
-        cli::backup::Restore::augment_args(Command::new("restore")),
-        cli::storage::Storage::augment_subcommands(group("storage")),
-        cli::log::Log::augment_args(Command::new("log")),
-        Command::new("trace").arg(Arg::new("account").required(true)),
-    ]);
-    cli::Global::augment_args(root)
-}
-
-#[test]
-fn the_parser_has_the_commands_of_the_binary() -> Result<()> {
-    let output = isolated(harness::eider()?).arg("--help").output()?;
-    let help = String::from_utf8(output.stdout)?;
-    let listed: BTreeSet<&str> = help
-        .lines()
-        .skip_while(|line| *line != "Commands:")
-        .skip(1)
-        .take_while(|line| !line.is_empty())
-        .filter(|line| !line.starts_with("   "))
-        .filter_map(|line| line.split_whitespace().next())
-        .filter(|name| *name != "help")
-        .collect();
-    let root = parser();
-    let known: BTreeSet<&str> = root.get_subcommands().map(Command::get_name).collect();
-    assert_eq!(listed, known, "update parser() in tests/tests/docs.rs");
-    Ok(())
-}
-
 /// The lines of a shell block, with continuation lines joined to their first.
 fn joined_lines(block: &Block) -> Vec<Line> {
     let mut joined: Vec<Line> = Vec::new();
@@ -352,7 +304,7 @@ fn eider_commands(line: &str) -> Vec<Vec<String>> {
 
 /// Why the command does not parse, if it does not. Nothing is executed.
 fn parse_error(words: &[String]) -> Option<String> {
-    let error = parser().try_get_matches_from(words).err()?;
+    let error = Cli::try_parse_from(words).err()?;
     // clap reports `--help` and `--version` as errors, but for standard output.
     error.use_stderr().then(|| error.to_string())
 }

@@ -1,6 +1,7 @@
 //! The command line: one file per subcommand. Each asks the running server over its control socket or,
 //! for what needs only the database, opens the database itself.
 
+mod arguments;
 pub mod ask;
 pub mod backup;
 pub mod certificate;
@@ -31,6 +32,8 @@ use clap::Args;
 
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::config::{Config, Sources};
+
+pub use arguments::{Cli, main};
 
 /// Told by `eider help`.
 pub const EXIT_CODES: &str = "\
