@@ -127,6 +127,8 @@ pub fn escape(text: &str) -> String {
             '>' => out.push_str("&gt;"),
             '\'' => out.push_str("&apos;"),
             '"' => out.push_str("&quot;"),
+            // A parser reads a literal tab in an attribute as a space.
+            '\t' => out.push_str("&#9;"),
             _ => out.push(c),
         }
     }
