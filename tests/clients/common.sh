@@ -26,6 +26,14 @@ venv() {
     fi
 }
 
+# npm_packages DIRECTORY: installs what ./package.json lists there
+npm_packages() {
+    cmp -s package.json "$1/installed" && [ -d "$1/node_modules" ] && return
+    mkdir -p "$1" && cp package.json "$1/package.json" || return
+    (cd "$1" && again npm install --no-audit --no-fund --silent) || { rm -rf "$1"; return 1; }
+    cp package.json "$1/installed"
+}
+
 # needs COMMAND…: ends here where one is missing
 needs() {
     local command

@@ -1,7 +1,6 @@
 //! A member's log over a simulated disk.
 
-// Each test binary uses its part of it.
-#![allow(dead_code)]
+#![allow(dead_code, reason = "each test binary uses only a part")]
 
 use bytes::Bytes;
 use parking_lot::Mutex;

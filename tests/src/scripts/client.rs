@@ -321,7 +321,7 @@ impl Client {
         let Some((x, (room, _))) = x.zip(from) else {
             return;
         };
-        let is_own = x.to_string().contains("code='110'");
+        let is_own = x.children().any(|one| one.attr("code") == Some("110"));
         if is_own && room.ends_with(&format!("@conference.{}", self.domain)) {
             match node.attr("type") {
                 None => self.rooms.insert(room.to_owned()),
