@@ -14,6 +14,7 @@ mod hostile;
 mod loss;
 mod models;
 mod operators;
+mod proxies;
 mod released;
 mod removal;
 mod routes;

@@ -3,11 +3,10 @@
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::postgres::free_port;
-use eider_tests::harness::{Cluster, Front, Kind, Server};
+use eider_tests::harness::{Cluster, Kind, Server};
 use eider_tests::scripts::client::{Client, Way};
 use eider_tests::scripts::run::PASSWORD;
 use rustls::pki_types::ServerName;
-use std::net::Ipv4Addr;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -229,39 +228,5 @@ async fn a_session_counts_where_its_client_comes_in() -> Result<()> {
         refused.to_string().contains("policy-violation"),
         "{refused}"
     );
-    Ok(())
-}
-
-#[tokio::test]
-async fn nginx_in_front_as_the_manual_has_it() -> Result<()> {
-    let (port, own) = (free_port()?, free_port()?);
-    let mut server = Server::start(
-        Kind::Eider,
-        &format!(
-            "[[listeners.web]]\naddress = '127.0.0.1'\nport = {own}\ntls = 'none'\nhttp_proxy_networks = ['127.0.0.1']"
-        ),
-    )?;
-    let certificate = server.directory.join("data/local-authority/localhost.pem");
-    let block = Front::documented((Ipv4Addr::LOCALHOST, own))?;
-    let _nginx = Front::nginx(Ipv4Addr::LOCALHOST, port, &certificate, &block)?;
-    server.web_port = port;
-    server
-        .add_accounts(&["juliet".to_owned()], PASSWORD)
-        .await?;
-    let juliet = ("juliet", PASSWORD);
-    let mut socket = Client::log_in(Way::WebSocket, &server, juliet, "socket").await?;
-    let mut requests = Client::log_in(Way::Bosh, &server, juliet, "requests").await?;
-    // Nothing is held back until more comes, in either direction.
-    chat(&mut socket, &mut requests).await?;
-    chat(&mut requests, &mut socket).await
-}
-
-async fn chat(from: &mut Client, to: &mut Client) -> Result<()> {
-    let message = format!(
-        "<message to='{}' id='m'><body>hello</body></message>",
-        to.jid
-    );
-    from.send(message.as_bytes()).await?;
-    to.until(|node| node.attr("id") == Some("m")).await?;
     Ok(())
 }

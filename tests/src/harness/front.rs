@@ -1,4 +1,4 @@
-//! What stands in front of servers: haproxy before the members of a cluster, nginx before a port for browsers.
+//! What stands in front of servers: haproxy before the members of a cluster, and HTTP proxies before a web listener.
 
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::{Cluster, PROXY, Server, free_port, repository, temporary_directory};
+use super::{Cluster, PROXY, Server, free_port, isolated, repository, temporary_directory};
 use crate::load::process::listens;
 
 /// How long it may take until it listens.
@@ -38,6 +38,38 @@ fastcgi_temp_path fastcgi;
 uwsgi_temp_path uwsgi;
 scgi_temp_path scgi;
 ";
+
+/// The ports that stand for those in the manual's proxy examples.
+#[derive(Clone, Copy)]
+pub struct ProxyPorts {
+    /// The proxy's port 80.
+    pub http: u16,
+    /// The proxy's port 443.
+    pub https: u16,
+    /// Eider's `listeners.web`.
+    pub web: u16,
+    /// Eider's `listeners.plain`.
+    pub plain: u16,
+}
+
+impl ProxyPorts {
+    /// Rewrites an example for `localhost` and Eider's ports.
+    fn localise(self, example: &str) -> String {
+        example
+            .replace(":5443", &format!(":{}", self.web))
+            .replace(":8080", &format!(":{}", self.plain))
+            .replace("example.org", "localhost")
+            .replace("example\\.org", "localhost")
+    }
+}
+
+/// A code block of the manual's page on proxies: the one with this index among those in `language`.
+fn example(language: &str, index: usize) -> Result<String> {
+    let page = std::fs::read_to_string(repository().join("docs/reverse-proxies.md"))?;
+    let block = page.split(&format!("```{language}\n")).nth(index + 1);
+    let block = block.and_then(|rest| rest.split_once("```"));
+    Ok(block.context("the manual lacks an example")?.0.to_owned())
+}
 
 /// A running proxy or web server. It is killed when this value goes.
 pub struct Front {
@@ -97,10 +129,47 @@ impl Front {
 
     /// What the manual tells users to write into that block, for a server whose port for browsers is there.
     pub fn documented((address, port): (Ipv4Addr, u16)) -> Result<String> {
-        let text = std::fs::read_to_string(repository().join("docs/reverse-proxies.md"))?;
-        let (_, block) = text.split_once("```nginx\n").context("no nginx there")?;
-        let (block, _) = block.split_once("```").context("no end")?;
-        Ok(block.replace("127.0.0.1:5443", &format!("{address}:{port}")))
+        Ok(example("nginx", 0)?.replace("127.0.0.1:5443", &format!("{address}:{port}")))
+    }
+
+    /// Caddy as the manual configures it, with the given certificate instead of one of its own.
+    pub fn caddy(ports: ProxyPorts, certificate: &Path) -> Result<Front> {
+        let directory = temporary_directory()?;
+        let (ProxyPorts { http, https, .. }, certificate) = (ports, certificate.display());
+        let sites = ports.localise(&example("caddyfile", 0)?).replace(
+            "# your website's directives go here",
+            &format!("tls {certificate} {certificate}"),
+        );
+        let options = format!(
+            "admin off\nauto_https off\ndefault_bind 127.0.0.1\nhttp_port {http}\nhttps_port {https}"
+        );
+        let file = directory.join("Caddyfile");
+        std::fs::write(&file, format!("{{\n{options}\n}}\n{sites}"))?;
+        let mut command = isolated(repository().join("target/tools/caddy/bin/caddy"));
+        command.envs(["XDG_DATA_HOME", "XDG_CONFIG_HOME"].map(|name| (name, &directory)));
+        command.args(["run", "--config"]).arg(file);
+        Self::run(command, directory, &[http, https])
+    }
+
+    /// The same for Traefik. It listens before it has loaded its routes.
+    pub fn traefik(ports: ProxyPorts, certificate: &Path) -> Result<Front> {
+        let directory = temporary_directory()?;
+        let (ProxyPorts { http, https, .. }, certificate) = (ports, certificate.display());
+        let routes = ports.localise(&example("yaml", 1)?);
+        let routes = routes.replace("certResolver: letsencrypt", "{}")
+            + &format!(
+                "tls:\n  certificates: [{{certFile: {certificate}, keyFile: {certificate}}}]\n"
+            );
+        std::fs::write(directory.join("eider.yml"), routes)?;
+        let config = example("yaml", 0)?
+            .replace("\":80\"", &format!("127.0.0.1:{http}"))
+            .replace("\":443\"", &format!("127.0.0.1:{https}"))
+            .replace("/etc/traefik", &directory.to_string_lossy());
+        let file = directory.join("traefik.yml");
+        std::fs::write(&file, config + "global:\n  checkNewVersion: false\n")?;
+        let mut command = isolated(repository().join("target/tools/traefik/bin/traefik"));
+        command.arg("--configFile").arg(file);
+        Self::run(command, directory, &[http, https])
     }
 
     fn run(mut command: Command, directory: PathBuf, ports: &[u16]) -> Result<Front> {

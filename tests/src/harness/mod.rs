@@ -18,7 +18,7 @@ pub use bucket::Bucket;
 pub use cloud::Cloud;
 pub use cluster::Cluster;
 pub use environment::isolated;
-pub use front::Front;
+pub use front::{Front, ProxyPorts};
 pub use peer::Peer;
 pub use places::{NAMED, eider, older, repository, require_root, temporary_directory};
 pub use postgres::free_port;
@@ -343,13 +343,7 @@ impl Server {
             }
         }
         // Eider binds its ports before it has finished starting. A server that is set to crash meanwhile is left to the test.
-        let is_alive = || {
-            let child = &mut self.process().child;
-            child
-                .as_mut()
-                .is_some_and(|child| matches!(child.try_wait(), Ok(None)))
-        };
-        while self.kind == Kind::Eider && is_alive() && !self.log_of_run().contains(READY) {
+        while self.kind == Kind::Eider && !self.has_ended()? && !self.log_of_run().contains(READY) {
             ensure!(
                 began.elapsed() < START,
                 "the server listens, but is not ready: {}",
