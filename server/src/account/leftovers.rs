@@ -52,7 +52,7 @@ fn is_members_only(room: &RoomRecord) -> bool {
     serde_json::from_slice::<Stored>(&room.settings.config).is_ok_and(|room| room.members_only)
 }
 
-/// Deletes the nodes of which the account is the last owner or publisher.
+/// Deletes the nodes of which the account is the last owner or publisher, unless they hold other people's posts.
 async fn delete_nodes(
     storage: &dyn Storage,
     service: &BareJid,
@@ -74,6 +74,9 @@ async fn delete_nodes(
         let Some(node) = storage.pubsub_node(domain, name).await? else {
             continue;
         };
+        if storage.pubsub_has_items_of_others(node.id, account).await? {
+            continue;
+        }
         // Items stay until the notification has been sent, so there is none if nobody would get it.
         let is_followed = node.subscriptions > 0 || node.collection.is_some();
         let id = format!("deleted-{}", node.id);

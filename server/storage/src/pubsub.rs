@@ -223,6 +223,9 @@ pub trait Pubsub {
         limit: u32,
     ) -> Result<Vec<PubsubItemHead>, Error>;
 
+    /// Whether a node holds an item that was published by anyone but this bare JID.
+    async fn pubsub_has_items_of_others(&self, node: i64, account: &str) -> Result<bool, Error>;
+
     /// Items by id, in the order asked, missing ones left out.
     async fn pubsub_items_by_id(
         &self,

@@ -243,6 +243,12 @@ impl Pubsub for Postgres {
         rows.iter().rev().map(head).collect()
     }
 
+    async fn pubsub_has_items_of_others(&self, node: i64, account: &str) -> Result<bool, Error> {
+        let sql = "SELECT 1 FROM pubsub_item WHERE node = $1 AND split_part(publisher, '/', 1) <> $2 LIMIT 1";
+        let found = self.optional(sqlx::query(sql).bind(node).bind(account));
+        Ok(found.await?.is_some())
+    }
+
     async fn pubsub_items_by_id(
         &self,
         service: &str,

@@ -310,6 +310,13 @@ impl Pubsub for Sqlite {
         .await
     }
 
+    async fn pubsub_has_items_of_others(&self, node: i64, account: &str) -> Result<bool, Error> {
+        let prefix = format!("{account}/");
+        let sql = "SELECT 1 FROM pubsub_item WHERE node = ?1 AND instr(publisher || '/', ?2) <> 1 LIMIT 1";
+        let found = self.read(move |c| optional(c, sql, params![node, prefix], |_| Ok(())));
+        Ok(found.await?.is_some())
+    }
+
     async fn pubsub_items_by_id(
         &self,
         service: &str,

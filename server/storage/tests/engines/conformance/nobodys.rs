@@ -30,6 +30,10 @@ pub const NOBODYS: [(&str, &str); 54] = [
     ("room_occupants_set", "the room's task, which knows who may"),
     ("room_list", "by name: those that are public, to anybody"),
     ("room_list_sole", "the server's own, for a removed account"),
+    (
+        "pubsub_has_items_of_others",
+        "the server's own, for a removed account",
+    ),
     ("pubsub_expiring", "the server's own"),
     ("pubsub_expire", "the server's own"),
     ("pubsub_end_subscriptions", "the server's own"),
