@@ -5,6 +5,7 @@ use eider_xmpp::payload::muc::{Affiliation, Role};
 
 use super::change::{Change, Lasting};
 use super::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
+use super::occupant::Remark;
 use super::room::{Ask, Effect, Effects, Room};
 use crate::xep::archive::Senders;
 
@@ -19,6 +20,27 @@ impl Room {
             (false, false) => Senders::Hidden,
             (false, true) if boundary > 0 => Senders::After(Position(boundary)),
             _ => Senders::All,
+        }
+    }
+
+    /// Gives every occupant the id that [`Room::occupant_id`] now computes.
+    pub(super) fn renew_occupant_ids(&mut self) {
+        let occupants = self.occupants.iter();
+        let ids: Vec<_> = occupants
+            .map(|(key, occupant)| (key.clone(), self.occupant_id(&occupant.account)))
+            .collect();
+        for (key, id) in ids {
+            if let Some(occupant) = self.occupants.get_mut(&key) {
+                occupant.id = id;
+                occupant.renew();
+            }
+        }
+    }
+
+    /// Sends each occupant its own presence, from which clients learn the id of their own messages.
+    pub(super) fn send_own_ids(&self, out: &mut Effects) {
+        for (_, occupant) in self.occupants.iter() {
+            self.tell_own(occupant, None, &Remark::default(), out);
         }
     }
 

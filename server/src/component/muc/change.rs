@@ -98,8 +98,15 @@ impl Room {
             Lasting::Ranks(ranks) => self.rank(ranks, 321, out),
             Lasting::Config(config, ranks) => {
                 let before = std::mem::replace(&mut self.config, *config);
+                let has_new_ids = before.anonymity_changes != self.config.anonymity_changes;
+                if has_new_ids {
+                    self.renew_occupant_ids();
+                }
                 self.rank(ranks, 322, out);
                 self.tell_config(&before, out);
+                if has_new_ids {
+                    self.send_own_ids(out);
+                }
             }
             Lasting::AnonymousUpTo(position) => self.config.anonymous_up_to = position,
             Lasting::Hats(fitting) => {

@@ -128,6 +128,8 @@ pub struct RoomConfig {
     /// Messages up to this archive position may have been sent while real JIDs were hidden. [`UNTIL_NEXT_MESSAGE`] until the
     /// first message after the room became non-anonymous.
     pub anonymous_up_to: i64,
+    /// How often `shows_jids` has changed since the room was unlocked. Occupant ids depend on it.
+    pub anonymity_changes: u32,
     /// Whether participants may change the subject.
     pub open_subject: bool,
     /// Whether members may invite into a members-only room.
@@ -176,6 +178,7 @@ impl Default for RoomConfig {
             password: None,
             shows_jids: false,
             anonymous_up_to: 0,
+            anonymity_changes: 0,
             open_subject: false,
             open_invitations: false,
             private_messages: Speakers::Anyone,
@@ -429,6 +432,9 @@ impl RoomConfig {
         }
         if new.config.shows_jids && !self.shows_jids {
             new.config.anonymous_up_to = UNTIL_NEXT_MESSAGE;
+        }
+        if self.is_open && new.config.shows_jids != self.shows_jids {
+            new.config.anonymity_changes = self.anonymity_changes.wrapping_add(1);
         }
         new.config.password = self.submitted_password(form)?;
         Ok(new)

@@ -216,10 +216,13 @@ impl Task {
         let Some(said) = said else {
             return Ok(Burial::default());
         };
-        let own = room.occupant_id(&retraction.ask.from.bare);
-        let is_own = said
-            .children()
-            .any(|child| child.bytes == own.as_str().as_bytes());
+        let account = &retraction.ask.from.bare;
+        let own = room.occupant_id(account);
+        // The occupant id may have changed since.
+        let is_own = row.as_ref().is_some_and(|row| row.peer == account.as_str())
+            || said
+                .children()
+                .any(|child| child.bytes == own.as_str().as_bytes());
         if !retraction.is_moderated && !is_own {
             let text = "somebody else has said this; moderators can take it back";
             return Err(refuse(StanzaCondition::Forbidden, text));

@@ -376,9 +376,17 @@ impl Room {
     }
 
     /// XEP-0421 §4.1: the same for an account at every visit, and another one in each room.
+    ///
+    /// It changes when the room starts or stops showing real JIDs. An id that was shown beside a JID would otherwise identify
+    /// the sender of anonymous messages.
     pub(super) fn occupant_id(&self, account: &BareJid) -> Fragment {
         let mut of = self.id.0.to_be_bytes().to_vec();
         of.extend_from_slice(account.as_str().as_bytes());
+        if self.config.anonymity_changes > 0 {
+            // No bare JID contains a slash.
+            of.push(b'/');
+            of.extend_from_slice(&self.config.anonymity_changes.to_be_bytes());
+        }
         let tag = hmac::sign(&self.ids.occupants, &of);
         occupant_id::fragment(&URL_SAFE_NO_PAD.encode(&tag.as_ref()[..16]))
     }
