@@ -208,6 +208,7 @@ impl AccountChanges {
             until: Timestamp(now.0.saturating_add(ROOM_HELD_MICROS)),
             address,
             reason,
+            owner: None,
         };
         let order = RoomOrder::End(gone.clone());
         self.presence.order_room(room, order).await;

@@ -74,6 +74,31 @@ pub struct RoomGone {
     /// Where people go instead.
     pub address: Option<String>,
     pub reason: Option<String>,
+    /// The bare JID of the owner who destroyed the room, and who may use the name again. `None` if an operator did.
+    pub owner: Option<String>,
+}
+
+/// The table `room_gone` has no column for [`RoomGone::owner`], so that is stored in `meta`, as `UNTIL JID`.
+impl RoomGone {
+    /// The key in `meta`.
+    pub(crate) fn owner_key(service: &str, name: &str) -> String {
+        format!("room_destroyed_by/{name}@{service}")
+    }
+
+    /// The value in `meta`, if there is an owner.
+    pub(crate) fn owner_value(&self) -> Option<Vec<u8>> {
+        Some(format!("{} {}", self.until.0, self.owner.as_ref()?).into_bytes())
+    }
+
+    /// Takes the owner from a value in `meta`. Older versions leave that row behind, so the times must match.
+    pub(crate) fn with_owner(self, value: Option<Vec<u8>>) -> RoomGone {
+        let text = String::from_utf8(value.unwrap_or_default()).unwrap_or_default();
+        let owner = text.strip_prefix(&format!("{} ", self.until.0));
+        RoomGone {
+            owner: owner.map(str::to_owned),
+            ..self
+        }
+    }
 }
 
 /// What there is under an address.

@@ -34,7 +34,6 @@ mod pace;
 mod presence;
 mod reach;
 mod requests;
-mod reservation;
 mod returning;
 mod role;
 mod room;

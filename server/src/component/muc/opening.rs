@@ -20,7 +20,6 @@ use super::here;
 use super::history;
 use super::nick;
 use super::presence::not_inside;
-use super::reservation;
 use super::room::{Ask, Effect, Effects, Event, Room};
 use super::task::{Known, Task};
 use crate::clock;
@@ -284,7 +283,7 @@ impl Task {
         let Known::Nothing(Some(gone)) = &self.known else {
             return None;
         };
-        if reservation::is_held_for(&self.shared.ids, &self.jid, &ask.from.bare, gone) {
+        if gone.owner.as_deref() == Some(ask.from.bare.as_str()) {
             return None;
         }
         let mut error = StanzaError::new(StanzaCondition::Gone);

@@ -12,7 +12,8 @@ use eider_xmpp::payload::muc::user::Destroy;
 use super::change::{Change, Lasting, Ranks};
 use super::refuse;
 use super::room::{Ask, Effect, Effects, Room};
-use super::{reservation, slow_mode};
+use super::slow_mode;
+use crate::account::changes::ROOM_HELD_MICROS;
 
 impl Room {
     /// `muc#owner` of either type.
@@ -38,9 +39,10 @@ impl Room {
             Request::Submit(form) => self.configure(ask, &form, out),
             Request::Destroy(destroy) => {
                 let gone = RoomGone {
-                    until: reservation::expiry(&self.ids, &self.jid, &ask.from.bare, now),
+                    until: Timestamp(now.0.saturating_add(ROOM_HELD_MICROS)),
                     address: destroy.jid.clone(),
                     reason: destroy.reason.clone(),
+                    owner: Some(ask.from.bare.as_str().to_owned()),
                 };
                 self.destroy(Some(ask), Some(gone), destroy, out);
                 Ok(())

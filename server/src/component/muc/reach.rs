@@ -34,6 +34,7 @@ impl From<Order> for RoomOrder {
                 until: Timestamp(until),
                 address,
                 reason,
+                owner: None,
             }),
             Order::Set(fields, affiliations) => RoomOrder::Set(RoomChange {
                 fields,

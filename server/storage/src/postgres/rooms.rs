@@ -60,11 +60,13 @@ fn occupant(row: &PgRow) -> Result<RoomOccupant, Error> {
 }
 
 fn gone(row: &PgRow) -> Result<RoomGone, Error> {
-    Ok(RoomGone {
+    let gone = RoomGone {
         until: Timestamp(get(row, 0)?),
         address: get(row, 1)?,
         reason: get(row, 2)?,
-    })
+        owner: None,
+    };
+    Ok(gone.with_owner(get(row, 3)?))
 }
 
 async fn create(
@@ -104,6 +106,10 @@ async fn create(
     let sql = "DELETE FROM room_gone WHERE service = $1 AND name = $2";
     let statement = sqlx::query(sql).bind(service).bind(name);
     lease.execute(statement).await?;
+    let statement = sqlx::query("DELETE FROM meta WHERE key = $1");
+    lease
+        .execute(statement.bind(RoomGone::owner_key(service, name)))
+        .await?;
     let sql = "INSERT INTO room_affiliation (room, jid, affiliation) VALUES ($1, $2, 'owner')";
     let statement = sqlx::query(sql).bind(id).bind(owner);
     lease.execute(statement).await?;
@@ -183,6 +189,13 @@ async fn destroy(lease: &mut Lease, room: i64, gone: Option<&RoomGone>) -> Resul
                    ON CONFLICT (service, name) DO UPDATE SET until = excluded.until, address = excluded.address,
                    reason = excluded.reason";
         let (service, name): (String, String) = (get(&names, 0)?, get(&names, 1)?);
+        if let Some(owner) = gone.owner_value() {
+            let sql = "INSERT INTO meta (key, value) VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = excluded.value";
+            let key = RoomGone::owner_key(&service, &name);
+            lease
+                .execute(sqlx::query(sql).bind(key).bind(owner))
+                .await?;
+        }
         let statement = sqlx::query(sql)
             .bind(service)
             .bind(name)
@@ -230,8 +243,10 @@ impl Rooms for Postgres {
         let sql = room!("service = $1 AND name = $2");
         let found = self.optional(sqlx::query(sql).bind(service).bind(name));
         let Some(room) = found.await?.as_ref().map(record).transpose()? else {
-            let sql = "SELECT until, address, reason FROM room_gone WHERE service = $1 AND name = $2 AND until > $3";
+            let sql = "SELECT until, address, reason, (SELECT value FROM meta WHERE key = $4)
+                       FROM room_gone WHERE service = $1 AND name = $2 AND until > $3";
             let statement = sqlx::query(sql).bind(service).bind(name).bind(now.0);
+            let statement = statement.bind(RoomGone::owner_key(service, name));
             let held = self.optional(statement).await?;
             return Ok(held.as_ref().map(gone).transpose()?.map(RoomFound::Gone));
         };

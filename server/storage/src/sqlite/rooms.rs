@@ -49,11 +49,13 @@ fn occupant(row: &Row<'_>) -> rusqlite::Result<RoomOccupant> {
 }
 
 fn gone(row: &Row<'_>) -> rusqlite::Result<RoomGone> {
-    Ok(RoomGone {
+    let gone = RoomGone {
         until: Timestamp(row.get(0)?),
         address: row.get(1)?,
         reason: row.get(2)?,
-    })
+        owner: None,
+    };
+    Ok(gone.with_owner(row.get(3)?))
 }
 
 fn find(
@@ -64,8 +66,10 @@ fn find(
 ) -> Result<Option<RoomFound>, Error> {
     let sql = format!("{ROOM} WHERE service = ?1 AND name = ?2");
     let Some(room) = optional(connection, &sql, [service, name], record)? else {
-        let sql = "SELECT until, address, reason FROM room_gone WHERE service = ?1 AND name = ?2 AND until > ?3";
-        let held = optional(connection, sql, params![service, name, now.0], gone)?;
+        let sql = "SELECT until, address, reason, (SELECT value FROM meta WHERE key = ?4)
+                   FROM room_gone WHERE service = ?1 AND name = ?2 AND until > ?3";
+        let key = RoomGone::owner_key(service, name);
+        let held = optional(connection, sql, params![service, name, now.0, key], gone)?;
         return Ok(held.map(RoomFound::Gone));
     };
     let sql = "SELECT jid, affiliation, nick, reason, hats FROM room_affiliation WHERE room = ?1 ORDER BY jid";
@@ -126,6 +130,8 @@ fn create(
     )?;
     let sql = "DELETE FROM room_gone WHERE service = ?1 AND name = ?2";
     execute(connection, sql, [service, name])?;
+    let sql = "DELETE FROM meta WHERE key = ?1";
+    execute(connection, sql, [RoomGone::owner_key(service, name)])?;
     let sql = "INSERT INTO room_affiliation (room, jid, affiliation) VALUES (?1, ?2, 'owner')";
     execute(connection, sql, params![id, owner])?;
     Ok(AccountId(id))
@@ -158,6 +164,11 @@ fn destroy(connection: &Connection, room: i64, gone: Option<&RoomGone>) -> Resul
         let sql = "INSERT OR REPLACE INTO room_gone (service, name, until, address, reason) VALUES (?1, ?2, ?3, ?4, ?5)";
         let values = params![service, name, gone.until.0, gone.address, gone.reason];
         execute(connection, sql, values)?;
+    }
+    if let Some(owner) = gone.and_then(RoomGone::owner_value) {
+        let sql = "INSERT OR REPLACE INTO meta (key, value) VALUES (?1, ?2)";
+        let key = RoomGone::owner_key(&service, &name);
+        execute(connection, sql, params![key, owner])?;
     }
     Ok(true)
 }

@@ -74,6 +74,7 @@ pub async fn room_life(bench: &mut Bench) {
         until: at(60),
         address: Some("heath@conference.example.org".into()),
         reason: Some("Macbeth doth come".into()),
+        owner: Some("alice@example.org".into()),
     };
     assert!(s.room_destroy(coven, Some(&gone)).await.unwrap());
     assert!(!s.room_destroy(coven, None).await.unwrap());
