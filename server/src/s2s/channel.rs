@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StreamCondition, StreamError};
-use eider_xmpp::framing::{Frame, Framer};
+use eider_xmpp::framing::{Discard, Frame, Framer};
 use eider_xmpp::limits::Limits;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::Received;
@@ -15,6 +15,7 @@ use eider_xmpp::stream::{CLOSE, Open, StreamContext, StreamHeader, write_error, 
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadHalf, WriteHalf};
 use tokio::time::timeout;
 
+use super::oversized::Oversized;
 use crate::metrics::Metrics;
 use crate::stream::wire::poll_read_into;
 
@@ -62,6 +63,14 @@ impl<E: Into<StreamError>> From<E> for End {
     }
 }
 
+/// An element of an established stream.
+pub enum Relayed {
+    /// An element within the limits.
+    Whole(Received),
+    /// A stanza that was skipped.
+    Oversized(Oversized),
+}
+
 /// What the other server sends.
 pub struct Reader<T> {
     half: ReadHalf<T>,
@@ -71,6 +80,10 @@ pub struct Reader<T> {
     context: StreamContext,
     /// Bytes read so far.
     pub bytes: u64,
+    /// Whether a stanza that exceeds a limit is skipped instead of ending the stream. Set once the peer is authenticated.
+    pub skips_oversized: bool,
+    /// The stanza that is being skipped.
+    discard: Option<Box<Discard>>,
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
@@ -80,16 +93,21 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
             if let Some(frame) = self.framer.next(&mut self.buffered)? {
                 return Ok(frame);
             }
-            if self.buffered.is_empty() {
-                // An idle stream holds no buffer.
-                self.buffered = BytesMut::new();
-            }
-            match poll_fn(|cx| poll_read_into(&mut self.half, &mut self.buffered, cx)).await {
-                Ok(0) => return Err(End::Broken(io::ErrorKind::UnexpectedEof.into())),
-                Ok(read) => self.bytes += read as u64,
-                Err(error) => return Err(End::Broken(error)),
-            }
+            self.read().await?;
         }
+    }
+
+    async fn read(&mut self) -> Result<(), End> {
+        if self.buffered.is_empty() {
+            // An idle stream holds no buffer.
+            self.buffered = BytesMut::new();
+        }
+        match poll_fn(|cx| poll_read_into(&mut self.half, &mut self.buffered, cx)).await {
+            Ok(0) => return Err(End::Broken(io::ErrorKind::UnexpectedEof.into())),
+            Ok(read) => self.bytes += read as u64,
+            Err(error) => return Err(End::Broken(error)),
+        }
+        Ok(())
     }
 
     /// Bytes that were read of the connection before, and come first.
@@ -131,16 +149,54 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
         Ok(header)
     }
 
-    /// The next element.
-    pub async fn received(&mut self) -> Result<Received, End> {
-        let frame = self.frame().await?;
-        self.parse(frame)
+    /// The next element. Nothing is lost if the caller stops waiting.
+    pub async fn received(&mut self) -> Result<Relayed, End> {
+        loop {
+            if let Some(relayed) = self.buffered()? {
+                return Ok(relayed);
+            }
+            self.read().await?;
+        }
     }
 
     /// The same where it was read already.
-    pub fn buffered(&mut self) -> Result<Option<Received>, End> {
-        let frame = self.framer.next(&mut self.buffered)?;
-        frame.map(|frame| self.parse(frame)).transpose()
+    pub fn buffered(&mut self) -> Result<Option<Relayed>, End> {
+        let limits = *self.framer.limits();
+        let mut discard = match self.discard.take() {
+            Some(discard) => discard,
+            None => match self.next_whole() {
+                Err(End::Wrong(error)) if self.skips(&error) => {
+                    Box::new(Discard::new(error, limits))
+                }
+                whole => return Ok(whole?.map(Relayed::Whole)),
+            },
+        };
+        let Some(head) = discard.next(&mut self.buffered, &self.context)? else {
+            self.discard = Some(discard);
+            return Ok(None);
+        };
+        self.framer = Framer::within(limits);
+        let limit = discard.limit();
+        Ok(Some(Relayed::Oversized(Oversized { head, limit })))
+    }
+
+    fn skips(&self, error: &StreamError) -> bool {
+        self.skips_oversized && error.limit.is_some()
+    }
+
+    /// After an error that is skipped, the element is at the front of the buffer.
+    fn next_whole(&mut self) -> Result<Option<Received>, End> {
+        let Some(frame) = self.framer.next(&mut self.buffered)? else {
+            return Ok(None);
+        };
+        let parsed = self.parse(frame.clone());
+        if let (Err(End::Wrong(error)), Frame::Stanza(bytes)) = (&parsed, frame)
+            && self.skips(error)
+        {
+            let rest = std::mem::replace(&mut self.buffered, BytesMut::from(&bytes[..]));
+            self.buffered.extend_from_slice(&rest);
+        }
+        parsed.map(Some)
     }
 
     fn parse(&self, frame: Frame) -> Result<Received, End> {
@@ -164,7 +220,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
 
     /// The next element, which is no stanza.
     pub async fn element(&mut self) -> Result<Element, End> {
-        match self.received().await? {
+        let frame = self.frame().await?;
+        match self.parse(frame)? {
             Received::Other(element) => Ok(element),
             Received::Stanza(_) => Err(StreamCondition::NotAuthorized.into()),
         }
@@ -278,6 +335,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Channel<T> {
                 buffered: BytesMut::new(),
                 context: StreamContext::default(),
                 bytes: 0,
+                skips_oversized: false,
+                discard: None,
             },
             writer: Writer {
                 half: write,

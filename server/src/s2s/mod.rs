@@ -16,6 +16,7 @@ mod moving;
 pub mod operators;
 pub mod outbox;
 mod outgoing;
+pub mod oversized;
 mod pair;
 mod proofs;
 pub mod queue;

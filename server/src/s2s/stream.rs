@@ -18,13 +18,14 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::channel::{Channel, End, WRITE_HIGH_BYTES};
+use super::channel::{Channel, End, Relayed, WRITE_HIGH_BYTES};
 use super::dialback::Checked;
 use super::failure::Failure;
 use super::handle::StreamHandle;
 use super::incoming::Login;
 use super::intake::Intake;
 use super::outgoing::Secure;
+use super::oversized::{Oversized, Refusal};
 use super::proofs::{How, Peer, Proof};
 use super::sending::Sending;
 use super::{Shared, rules};
@@ -136,6 +137,7 @@ impl Stream {
             self.channel
                 .reader
                 .set_limits(limits_after_login(&self.config));
+            self.channel.reader.skips_oversized = true;
             self.shared.enter(&self.handle);
         }
         self.handle.proven.lock().push(proof.clone());
@@ -307,16 +309,17 @@ impl Stream {
     }
 
     /// Takes what has come, and all that was read with it.
-    async fn on_read(&mut self, first: Received) -> Result<(), End> {
+    async fn on_read(&mut self, first: Relayed) -> Result<(), End> {
         let now = Instant::now();
         let mut next = Some(first);
         while let Some(received) = next.take() {
             match received {
-                Received::Stanza(stanza) => self.on_stanza(stanza, now)?,
-                Received::Other(element) if element.is("auth", ns::SASL) => {
+                Relayed::Whole(Received::Stanza(stanza)) => self.on_stanza(stanza, now)?,
+                Relayed::Oversized(stanza) => self.on_oversized(&stanza, now)?,
+                Relayed::Whole(Received::Other(element)) if element.is("auth", ns::SASL) => {
                     Box::pin(self.on_auth(&element)).await?;
                 }
-                Received::Other(element) => self.on_element(&element, now)?,
+                Relayed::Whole(Received::Other(element)) => self.on_element(&element, now)?,
             }
             let bytes = std::mem::take(&mut self.channel.reader.bytes);
             self.intake.charge(bytes, now, &self.shared.metrics)?;
@@ -386,6 +389,22 @@ impl Stream {
             && let Some(reply) = malformed_reply(stanza)
         {
             let _ = self.shared.way.send(Outbound::fleeting(reply));
+        }
+        self.intake.lanes.skip();
+        Ok(())
+    }
+
+    fn on_oversized(&mut self, stanza: &Oversized, now: Instant) -> Result<(), End> {
+        match stanza.refuse(&self.shared.metrics) {
+            Refusal::Deliver(error) => return self.on_stanza(error, now),
+            Refusal::Reply(reply) => {
+                let addresses = reply.to().zip(reply.from());
+                if addresses.is_some_and(|(theirs, ours)| self.check_domains(theirs, ours).is_ok())
+                {
+                    let _ = self.shared.way.send(Outbound::fleeting(reply));
+                }
+            }
+            Refusal::Silent => {}
         }
         self.intake.lanes.skip();
         Ok(())
@@ -521,8 +540,12 @@ impl Stream {
                 while !self.intake.has_room(Instant::now()) {
                     self.intake.lanes.next().await;
                 }
-                if let Received::Stanza(stanza) = self.channel.reader.received().await? {
-                    self.on_stanza(stanza, Instant::now())?;
+                match self.channel.reader.received().await? {
+                    Relayed::Whole(Received::Stanza(stanza)) => {
+                        self.on_stanza(stanza, Instant::now())?
+                    }
+                    Relayed::Oversized(stanza) => self.on_oversized(&stanza, Instant::now())?,
+                    Relayed::Whole(Received::Other(_)) => {}
                 }
             }
         };

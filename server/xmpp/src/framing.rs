@@ -14,6 +14,10 @@ use crate::limits::{Limits, MAX_DEPTH};
 use crate::stream::StreamHeader;
 use crate::xml::text::{check_characters, is_space};
 
+mod discard;
+
+pub use discard::Discard;
+
 /// What [`Framer::next`] found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame {

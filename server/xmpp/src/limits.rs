@@ -1,7 +1,7 @@
 //! RFC 6120 §13.12: what one stanza may cost
 
 /// Bounds on one top-level element of a stream; whatever is over one ends the stream with
-/// `policy-violation`.
+/// `policy-violation`, unless the caller skips it with [`crate::framing::Discard`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Bytes of a top-level element, tags included (RFC 6120 §13.12 wants at least 10,000).

@@ -9,8 +9,9 @@ use tokio::time::{Instant, sleep_until};
 use super::Shared;
 use super::gateway::{Gateway, Place};
 use crate::config::{COMPONENTS, Config, ExternalComponent};
-use crate::s2s::channel::{End, Reader};
+use crate::s2s::channel::{End, Reader, Relayed};
 use crate::s2s::intake::Intake;
+use crate::s2s::oversized::{Oversized, Refusal};
 use crate::sessions::elsewhere::Outbound;
 
 /// See the module's documentation.
@@ -62,6 +63,7 @@ impl<'a> Reading<'a> {
     pub async fn run<T: AsyncRead + AsyncWrite + Unpin>(&mut self, reader: &mut Reader<T>) -> End {
         let mut config = self.shared.parts.config.clone();
         config.mark_changed();
+        reader.skips_oversized = true;
         loop {
             let now = Instant::now();
             let (reads, paused) = (self.intake.has_room(now), self.intake.paused_until());
@@ -85,11 +87,14 @@ impl<'a> Reading<'a> {
         }
     }
 
-    fn on_read(&mut self, received: Received, bytes: u64) -> Result<(), End> {
-        let Received::Stanza(stanza) = received else {
-            return Err(StreamCondition::UnsupportedStanzaType.into());
-        };
-        self.on_stanza(stanza)?;
+    fn on_read(&mut self, received: Relayed, bytes: u64) -> Result<(), End> {
+        match received {
+            Relayed::Whole(Received::Stanza(stanza)) => self.on_stanza(stanza)?,
+            Relayed::Whole(Received::Other(_)) => {
+                return Err(StreamCondition::UnsupportedStanzaType.into());
+            }
+            Relayed::Oversized(stanza) => self.on_oversized(&stanza)?,
+        }
         if !std::mem::replace(&mut self.has_spoken, true) {
             self.place.spoke.notify_one();
         }
@@ -124,6 +129,18 @@ impl<'a> Reading<'a> {
                 self.gateway.note_request(self.place, &stanza);
             }
             self.intake.lanes.push(stanza);
+        }
+        Ok(())
+    }
+
+    fn on_oversized(&mut self, stanza: &Oversized) -> Result<(), End> {
+        let is_its = |to: &Jid| self.component.names().any(|name| name == to.domain());
+        match stanza.refuse(&self.shared.parts.metrics) {
+            Refusal::Deliver(error) => return self.on_stanza(error),
+            Refusal::Reply(reply) if reply.to().is_some_and(is_its) => {
+                let _ = self.shared.send(Outbound::fleeting(reply));
+            }
+            Refusal::Reply(_) | Refusal::Silent => {}
         }
         Ok(())
     }
