@@ -9,7 +9,7 @@
 //! - A member that has given its vote to another, or has just asked for votes itself, agrees to
 //!   nobody else for 400 ms. One that has given it away asks for none in that time. Otherwise two
 //!   candidates with slow disks overtake each other term after term.
-//! - An election is lost when all voters have answered, or 650 ms after the own vote is durable.
+//! - An election is lost when all voters have answered, or 880 ms after the own vote is durable.
 //!   With a shorter time and a slow disk, the next try would be one against the election that is
 //!   being won.
 //! - The look at the own vote and the beginning of the election are one step to requests for votes
@@ -44,7 +44,7 @@ const ELECT_AGAIN: (Duration, Duration) = (Duration::from_millis(150), Duration:
 /// Who has given its vote to another leaves it so much time to win before it agrees to a third, or tries itself.
 const PROMISE: Duration = Duration::from_millis(400);
 /// An answer to a pre-vote, and the result of an election, are waited for so long.
-const ANSWER: Duration = Duration::from_millis(650);
+const ANSWER: Duration = Duration::from_millis(880);
 /// More than what a leader appends of its own at once: its first entry, a membership.
 const FIRST_ENTRY_BYTES: usize = 4 << 10;
 /// How often a member that is no voter looks whether it has become one.
@@ -72,6 +72,7 @@ async fn step(core: &Core) -> Option<()> {
             return None;
         }
         core.heard();
+        overlap_heartbeat(core);
         sleep(core, BEAT).await;
         return Some(());
     }
@@ -99,6 +100,19 @@ async fn step(core: &Core) -> Option<()> {
         sleep(core, draw(core.random(), ELECT_AGAIN)).await;
     }
     Some(())
+}
+
+/// openraft has one append to a peer under way, so on a slow network heartbeats are a round trip apart. Read rounds overlap,
+/// and fill the gaps: followers hear the leader, and renewals are granted, within a heartbeat interval of the earliest moment.
+fn overlap_heartbeat(core: &Core) {
+    let is_late = |sent| core.clock().now().saturating_sub(sent) > 2 * BEAT;
+    if core.has_quorum() && core.quorum_clock().is_some_and(is_late) {
+        let leader = core.clone();
+        core.tasks().spawn(async move {
+            // Only the answers matter, which move the quorum clock.
+            let _ = leader.read_index().await;
+        });
+    }
 }
 
 /// Waits until no leader was heard for `patience`; `false`: this member has begun to lead.

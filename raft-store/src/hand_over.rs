@@ -42,7 +42,7 @@ const STORE_LIMIT: Duration = Duration::from_millis(300);
 /// How often a leader looks whether it has space.
 const SPACE_LOOK: Duration = Duration::from_millis(200);
 /// Voters that do not say by then whether they have space are passed over.
-const SPACE_LIMIT: Duration = Duration::from_millis(300);
+const SPACE_LIMIT: Duration = Duration::from_millis(800);
 /// For giving leadership to one that has space.
 const GIVE_LIMIT: Duration = Duration::from_secs(1);
 /// Behind an attempt that failed: while it lasts, the membership cannot change.

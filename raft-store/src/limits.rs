@@ -63,6 +63,8 @@ pub const JOINERS: usize = 16;
 pub const UNCLAIMED_IDS: usize = 1_024;
 /// …until the leader, which looks once an hour, has forgotten all but so many, the newest.
 pub const UNCLAIMED_IDS_KEPT: usize = 512;
+/// How long a host may take to accept a connection. A lost first packet is sent again after a second; another dial does it as well.
+pub const ACCEPT_MS: u64 = 2_000;
 /// How long opening a connection to another member may take, with all that a join needs.
 pub const DIAL_MS: u64 = 10_000;
 /// What a record costs over its key and value, in bytes: charged to `store_bytes`.

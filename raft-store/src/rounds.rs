@@ -20,8 +20,8 @@ use crate::waiters::Waiters;
 
 /// Between two rounds when nobody answers.
 const PAUSE: Duration = Duration::from_millis(20);
-/// For the leader's answer; its own rounds take 600 ms at most.
-const ASK_LIMIT: Duration = Duration::from_secs(1);
+/// For the leader's answer; it may have to finish one round and run another.
+const ASK_LIMIT: Duration = Duration::from_secs(3);
 
 /// Who waits for a round. Clones are handles to the same.
 #[derive(Clone, Default)]
@@ -161,7 +161,13 @@ async fn round(core: &Core, link: &dyn Link) -> Result<u64, NoIndex> {
         return core.read_index().await;
     }
     let leader = core.leader().ok_or(NoIndex::NotLeader)?;
-    match link.call(leader, Request::ReadIndex, ASK_LIMIT).await {
+    let replaced = core.wait_leadership(|| (core.leader() != Some(leader)).then_some(()));
+    let reply = tokio::select! {
+        biased;
+        reply = link.call(leader, Request::ReadIndex, ASK_LIMIT) => reply,
+        () = replaced => return Err(NoIndex::NotLeader),
+    };
+    match reply {
         Ok(Reply::ReadIndex(Ok(index))) => Ok(index),
         Ok(Reply::ReadIndex(Err(NotServed::NotLeader(_)))) => Err(NoIndex::NotLeader),
         Ok(_) | Err(_) => Err(NoIndex::NoQuorum),

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use tokio::time::sleep;
 
 use super::keep::Keep;
-use super::settle::{GREETING_LIMIT, Settled, Settling};
+use super::settle::{Settled, Settling};
 use crate::raft::core::Core;
 use crate::serve::Server;
 use crate::waiters::Waiters;
@@ -78,7 +78,7 @@ impl Belong {
         let greets = async {
             loop {
                 sleep(parts.clock.wait(LOOK)).await;
-                let limit = parts.clock.wait(GREETING_LIMIT);
+                let limit = parts.clock.wait(parts.transport.connect_timeout());
                 let addresses = search.found().0;
                 join_all(addresses.iter().map(|address| link.greet(address, limit))).await;
             }

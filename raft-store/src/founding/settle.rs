@@ -19,8 +19,6 @@ use crate::link::{Hello, Link, LinkError, Refused};
 
 /// One call of the record.
 pub(super) const RECORD_LIMIT: Duration = Duration::from_secs(5);
-/// Asking one address who is there.
-pub(super) const GREETING_LIMIT: Duration = Duration::from_secs(2);
 /// Discovery that has not answered by then is not waited for any more: the record decides.
 const LOOKING_LIMIT: Duration = Duration::from_secs(30);
 /// Between two looks; doubled each time, and up to half of it more.
@@ -178,7 +176,12 @@ impl Settling {
         let greetings: Vec<_> = addresses
             .into_iter()
             .map(|address| {
-                let (link, limit) = (self.link.clone(), self.parts.clock.wait(GREETING_LIMIT));
+                let (link, limit) = (
+                    self.link.clone(),
+                    self.parts
+                        .clock
+                        .wait(self.parts.transport.connect_timeout()),
+                );
                 self.parts.tasks.spawn(async move {
                     let greeted = link.greet(&address, limit).await;
                     (address, greeted)

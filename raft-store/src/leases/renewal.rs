@@ -1,19 +1,25 @@
 //! Renews the lease of this run with whoever leads, this member too.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use tokio::time::timeout;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use tokio::time::{sleep, timeout};
 
 use super::{Lease, Leases};
-use crate::ids::Incarnation;
+use crate::ids::{Incarnation, MemberId};
 use crate::link::messages::{Renewed, Reply, Request};
 
-/// Between two renewals that were granted.
-const EACH: Duration = Duration::from_millis(1500);
-/// Behind one that was not: after a change of leader, time is short.
-const AGAIN: Duration = Duration::from_millis(100);
-/// For an answer, which needs a heartbeat's round.
-const LIMIT: Duration = Duration::from_millis(1000);
+/// Between renewals while they are granted quickly.
+const INTERVAL: Duration = Duration::from_millis(1500);
+/// A grant that takes longer is slow: what is left of the lease has to cover an election on the same network.
+const SLOW_GRANT: Duration = Duration::from_millis(500);
+/// Between renewals while they are slow, refused or unanswered. Earlier requests stay open.
+const SHORT_INTERVAL: Duration = Duration::from_millis(200);
+/// For an answer, which takes two round trips and a heartbeat interval.
+const TIMEOUT: Duration = Duration::from_millis(2500);
+/// After this much silence another voter may be leading already.
+const LEADER_SILENT: Duration = Duration::from_secs(1);
 
 impl Leases {
     /// Runs until the store has closed or the lease of this run is lost.
@@ -27,43 +33,59 @@ impl Leases {
     }
 
     async fn renew_on(&self) {
-        let clock = self.0.core.clock();
+        let core = &self.0.core;
+        let clock = core.clock();
         let incarnation = self.0.waiters.run().await;
+        let mut open = FuturesUnordered::new();
+        let (mut due, mut known) = (clock.now(), core.leadership());
         while self.state() != Lease::Lost {
-            let sent = clock.now();
-            let pause = match self.ask(incarnation).await {
-                Some(Renewed::Granted) => {
-                    self.granted(sent);
-                    EACH.saturating_sub(clock.now().saturating_sub(sent))
+            let changed = || Some(core.leadership()).filter(|now| *now != known);
+            tokio::select! {
+                biased;
+                Some((to, sent, renewed)) = open.next() => match renewed {
+                    Some(Renewed::Granted) => {
+                        self.granted(sent);
+                        if clock.now().saturating_sub(sent) < SLOW_GRANT {
+                            due = sent + INTERVAL;
+                        }
+                    }
+                    // A deposed leader condemns the runs that renew with its successor.
+                    Some(Renewed::Lost) if core.leader() == Some(to) => return,
+                    Some(Renewed::Lost | Renewed::Not(_)) | None => {}
+                },
+                now = core.wait_leadership(changed) => (due, known) = (clock.now(), now),
+                () = sleep(clock.wait(due.saturating_sub(clock.now()))) => {
+                    let sent = clock.now();
+                    for to in self.possible_leaders() {
+                        open.push(async move { (to, sent, self.ask(to, incarnation).await) });
+                    }
+                    due = sent + SHORT_INTERVAL;
                 }
-                Some(Renewed::Lost) => return,
-                Some(Renewed::Not(_)) | None => AGAIN,
-            };
-            tokio::time::sleep(clock.wait(pause)).await;
+            }
         }
     }
 
-    /// `None`: nobody has answered.
-    async fn ask(&self, incarnation: Incarnation) -> Option<Renewed> {
+    /// The leader, or all voters while none is heard: waiting for the news of an election would cost a round trip.
+    fn possible_leaders(&self) -> BTreeSet<MemberId> {
         let core = &self.0.core;
-        let limit = core.clock().wait(LIMIT);
-        let known = core.leadership();
-        let over = core.wait_leadership(|| (core.leadership() != known).then_some(()));
-        let Some(leader) = known.leader else {
-            let _ = timeout(limit, over).await;
-            return None;
-        };
-        if leader == core.member() {
-            return timeout(limit, self.renewed(leader, incarnation)).await.ok();
+        let mut members = BTreeSet::from_iter(core.leader());
+        if members.is_empty() || core.silence() >= LEADER_SILENT {
+            members.extend(core.membership().all_voters());
+        }
+        members
+    }
+
+    /// `None`: there was no answer.
+    async fn ask(&self, to: MemberId, incarnation: Incarnation) -> Option<Renewed> {
+        let core = &self.0.core;
+        let limit = core.clock().wait(TIMEOUT);
+        if to == core.member() {
+            return timeout(limit, self.renewed(to, incarnation)).await.ok();
         }
         let request = Request::Renew { incarnation };
-        tokio::select! {
-            biased;
-            () = over => None,
-            reply = core.link().call(leader, request, limit) => match reply {
-                Ok(Reply::Renewed(renewed)) => Some(renewed),
-                Ok(_) | Err(_) => None,
-            },
+        match core.link().call(to, request, limit).await {
+            Ok(Reply::Renewed(renewed)) => Some(renewed),
+            Ok(_) | Err(_) => None,
         }
     }
 }

@@ -17,7 +17,7 @@ const CLEAN_UP: Duration = Duration::from_millis(20);
 /// Whether a quorum has answered is looked at so often.
 const GRANT_LOOK: Duration = Duration::from_millis(20);
 /// A renewal is not granted later than this: whoever asked has asked again.
-const GRANT_LIMIT: Duration = Duration::from_millis(1000);
+const GRANT_LIMIT: Duration = Duration::from_millis(1500);
 
 impl Leases {
     /// What becomes of a renewal by a run of `from` that has just been received. Granted, if this member still leads

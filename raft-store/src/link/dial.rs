@@ -15,8 +15,6 @@ use super::peer::{Peer, ToDial};
 const PACE: Duration = Duration::from_millis(100);
 /// Between two dials that nobody waits for, at most.
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
-/// Until a stream is open. A lost first packet is sent again after a second; another dial does it as well.
-const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 
 /// How dialling a peer goes.
 struct Pace {
@@ -110,7 +108,8 @@ impl Shared {
         address: &str,
     ) -> Result<(), LinkError> {
         let connecting = self.parts.transport.connect(address);
-        let connecting = timeout(self.clock().wait(CONNECT_WITHIN), connecting).await;
+        let limit = self.clock().wait(self.parts.transport.connect_timeout());
+        let connecting = timeout(limit, connecting).await;
         let met = match connecting {
             Err(_) => Err(Failed::Late),
             Ok(Err(error)) => Err(error.into()),

@@ -26,8 +26,10 @@ use crate::waiters::Waiters;
 const REGISTRATIONS: usize = 8;
 /// Between two attempts while nobody takes the question.
 const PAUSE: Duration = Duration::from_millis(100);
-/// For one answer to the question, and for the round before it.
+/// For one answer to the question, and for the round before a repeated question.
 const ASK_LIMIT: Duration = Duration::from_secs(1);
+/// For the round before the first question, which takes up to three round trips.
+const FIRST_ROUND_LIMIT: Duration = Duration::from_secs(4);
 /// While there are too many members.
 const FULL_PAUSE: Duration = Duration::from_secs(5);
 /// Members asked in one attempt.
@@ -90,7 +92,8 @@ impl Registrar {
                 return None;
             }
             // While this member catches up the question is repeated as it was: this run lives, says that.
-            known = self.latest().await.or(known);
+            let limit = known.map_or(FIRST_ROUND_LIMIT, |_| ASK_LIMIT);
+            known = self.latest(limit).await.or(known);
             if let Some(latest) = known
                 && self.ask(latest).await
                 && let Ok(told) = timeout(APPLY_LIMIT, self.waiters.registered()).await
@@ -102,11 +105,11 @@ impl Registrar {
     }
 
     /// The last incarnation of this member, read behind a round. An empty log knows none, and gets no round either.
-    async fn latest(&self) -> Option<Option<Incarnation>> {
+    async fn latest(&self, limit: Duration) -> Option<Option<Incarnation>> {
         if self.core.log().log_state().last.is_none() {
             return Some(None);
         }
-        let deadline = Instant::now() + ASK_LIMIT;
+        let deadline = Instant::now() + limit;
         let seen = self.rounds.barrier(&self.waiters, deadline).await;
         seen.ok()?;
         let state = self.core.machine().read()?;

@@ -115,10 +115,11 @@ fn config() -> Config {
     Config {
         cluster_name: "raft-store".into(),
         // The time limit of each append and each read round. Below what a slow follower's sync
-        // takes, every payload would be sent twice.
-        heartbeat_interval: 600,
+        // takes, every payload would be sent twice; below a round trip, nothing would be committed.
+        // openraft requires it to be less than the next two.
+        heartbeat_interval: 870,
         // The time limit of a request for a vote.
-        election_timeout_min: 650,
+        election_timeout_min: 880,
         // The lease: a voter that has heard its leader within this time refuses votes.
         election_timeout_max: 900,
         // Its election timeout is drawn once a process, and its heartbeats leave with its tick,

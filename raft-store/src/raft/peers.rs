@@ -20,7 +20,7 @@ use crate::ids::MemberId;
 use crate::log::Vote;
 
 /// A leader without a quorum's answer for so long proposes nothing, answers no reads, and goes mute.
-pub(crate) const NO_QUORUM_AFTER: Duration = Duration::from_secs(1);
+const NO_QUORUM_AFTER: Duration = Duration::from_secs(1);
 /// Between two tries of a peer that did not answer.
 pub(super) const BETWEEN_TRIES: Duration = Duration::from_millis(100);
 /// Heartbeats behind which a stream that asked for nothing is stuck: 3 s.
@@ -77,6 +77,10 @@ struct Note {
     answered: Option<Duration>,
     /// The same of pings.
     ponged: Option<Duration>,
+    /// When its last answer to an AppendEntries arrived.
+    answer_arrived: Option<Duration>,
+    /// The same of pings.
+    pong_arrived: Option<Duration>,
     /// Its log matches up to here.
     matched: Option<u64>,
     /// It was, or is being, sent a snapshot that ends here.
@@ -205,6 +209,7 @@ impl Peers {
         let mut state = self.state.lock();
         if let Some(note) = state.note(to, vote, now) {
             note.answered = note.answered.max(Some(sent));
+            note.answer_arrived = Some(now);
             note.matched = note.matched.max(matched);
         }
     }
@@ -215,6 +220,7 @@ impl Peers {
         let mut state = self.state.lock();
         if let Some(note) = state.note(to, vote, now) {
             note.ponged = note.ponged.max(Some(sent));
+            note.pong_arrived = Some(now);
         }
     }
 
@@ -296,6 +302,17 @@ impl Peers {
         answered.map_or(state.elected, |answered| answered.max(state.elected))
     }
 
+    /// Whether answers of a quorum have arrived lately under `vote`, however long they were on their way. Holds no lease.
+    pub(super) fn has_quorum(&self, vote: Vote) -> bool {
+        let now = self.clock.now();
+        let state = self.state.lock();
+        let arrived = (state.vote == vote)
+            .then(|| state.quorum(self.member, now, |note| note.answer_arrived))
+            .flatten();
+        let newest = arrived.map_or(state.elected, |arrived| arrived.max(state.elected));
+        now.saturating_sub(newest) <= NO_QUORUM_AFTER
+    }
+
     /// Whether a leader under `vote` sends nothing any more, since no quorum answers.
     pub(super) fn is_mute(&self, vote: Vote) -> bool {
         let now = self.clock.now();
@@ -303,8 +320,8 @@ impl Peers {
         if state.under(vote, now).is_none() {
             return true;
         }
-        let answered = state.quorum(self.member, now, |note| note.answered);
-        let ponged = state.quorum(self.member, now, |note| note.ponged);
+        let answered = state.quorum(self.member, now, |note| note.answer_arrived);
+        let ponged = state.quorum(self.member, now, |note| note.pong_arrived);
         let newest = answered.max(ponged).max(Some(state.began));
         newest.is_some_and(|newest| now.saturating_sub(newest) > NO_QUORUM_AFTER)
     }

@@ -23,7 +23,6 @@ use std::time::Duration;
 use openraft::ServerState;
 
 use super::core::Core;
-use super::peers::NO_QUORUM_AFTER;
 use super::promises::Verdict;
 use super::types::{Snapshot, SnapshotMeta, exact_vote, to_vote};
 use crate::ids::MemberId;
@@ -77,8 +76,8 @@ impl Core {
 
     /// Whether a quorum has lately answered this leader. Without one it proposes nothing and answers no reads.
     pub(crate) fn has_quorum(&self) -> bool {
-        let clock = self.quorum_clock();
-        clock.is_some_and(|clock| self.clock().now().saturating_sub(clock) <= NO_QUORUM_AFTER)
+        let vote = self.vote();
+        self.is_leading() && vote.node == self.member().0 && self.peers().has_quorum(vote)
     }
 
     /// Whether entries of so many bytes that a leader sends fit here, some room left for those of an own leadership.

@@ -51,6 +51,11 @@ pub trait Transport: Send + Sync {
     /// is not let in, `WouldBlock` if not now.
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Connected>>;
 
+    /// How long to wait for [`Transport::connect`]. The default suits a transport that needs one round trip.
+    fn connect_timeout(&self) -> std::time::Duration {
+        std::time::Duration::from_millis(crate::limits::ACCEPT_MS)
+    }
+
     /// The next stream that another member has opened. After an error nothing is accepted any more, while this member
     /// still dials.
     fn accept(&self) -> BoxFuture<'_, io::Result<Connected>>;

@@ -246,6 +246,10 @@ impl Drop for TcpTransport {
 }
 
 impl Transport for TcpTransport {
+    fn connect_timeout(&self) -> Duration {
+        Duration::from_millis(crate::limits::DIAL_MS)
+    }
+
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Connected>> {
         Box::pin(self.shared.connect(address))
     }

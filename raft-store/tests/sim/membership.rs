@@ -32,6 +32,7 @@ macro_rules! script {
 
 mod founding;
 mod scripts;
+mod slow;
 mod space;
 mod stopped;
 mod zones;

@@ -12,7 +12,7 @@ use tokio_rustls::client::TlsStream;
 
 use super::{Error, Shared};
 use crate::ids::MemberId;
-use crate::limits::DIAL_MS;
+use crate::limits::{ACCEPT_MS, DIAL_MS};
 use crate::transport::credentials::Granted;
 use crate::transport::join::{self, Refusal};
 use crate::transport::tls::{self, Purpose};
@@ -89,7 +89,8 @@ impl Shared {
     async fn open(&self, address: &str, purpose: Purpose) -> Result<TlsStream<TcpStream>, Error> {
         let config = self.setup().client(purpose);
         let config = config.ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected))?;
-        let stream = TcpStream::connect(address).await?;
+        let accepted = timeout(self.limit(ACCEPT_MS), TcpStream::connect(address)).await;
+        let stream = accepted.map_err(io::Error::from)??;
         stream.set_nodelay(true)?;
         let connector = TlsConnector::from(Arc::new(config));
         let stream = connector.connect(tls::no_name(), stream).await?;

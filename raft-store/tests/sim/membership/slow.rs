@@ -1,0 +1,40 @@
+//! Scripts on a network with 300 ms of delay each way.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::super::world::World;
+use super::{SOON, Script, seeds};
+
+script!(a_slow_network_costs_nobody_a_lease, 4, 8);
+
+mod run {
+    use super::*;
+
+    /// Members join, lose their leader and take it back as a new run. One of them is a learner.
+    pub async fn a_slow_network_costs_nobody_a_lease(world: &World) {
+        let delay = Duration::from_millis(300);
+        world.network.set_latency(delay, delay);
+        world.cluster(4).await;
+        let stores = (0..4).filter_map(|number| Some((number, world.up(number)?.store)));
+        let stores: Vec<_> = stores.collect();
+        sleep(Duration::from_secs(10)).await;
+        world.draw_ms(1_500).await;
+        let (leader, _) = world.leads().expect("somebody leads");
+        world.kill(leader, true).await;
+        world.commits().await;
+        world.up_again(leader).await;
+        let is_back = || {
+            world
+                .up(leader)
+                .is_some_and(|up| up.store.lease().is_held())
+        };
+        world.must("the leader is back", SOON, is_back).await;
+        for (number, store) in stores {
+            if number != leader && !store.lease().is_held() {
+                world.trace.violated(format!("{number} has lost its lease"));
+            }
+        }
+    }
+}
