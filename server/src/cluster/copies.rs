@@ -14,9 +14,11 @@ use super::Error;
 
 /// Longer than it takes a dead member's lease to expire, or a live member to reconnect to the database.
 const SHARED_DATABASE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Round trips to the database that a starting member needs until it holds its lock, with a margin.
+const START_ROUND_TRIPS: u32 = 100;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// A start is delayed this long if the member's last address no longer answers.
-const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
+/// For a connection of this process to itself to show up at its own port.
+const ACCEPT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Refuses to start if another process with this member's certificate answers at the member's last address. Must run before
 /// the store opens: the other members stop talking to both of two processes with one id.
@@ -34,8 +36,8 @@ pub(super) async fn check_directory(
     if last == own_address && last.parse().is_ok_and(is_local) {
         return Ok(());
     }
-    let dialled = timeout(DIAL_TIMEOUT, transport.connect(&last)).await;
-    if !matches!(&dialled, Ok(Ok(peer)) if peer.member == own) {
+    let dialled = transport.connect(&last).await;
+    if !matches!(&dialled, Ok(peer) if peer.member == own) {
         return Ok(());
     }
     // The last address can also lead back to this process: a second interface, or NAT.
@@ -47,7 +49,7 @@ pub(super) async fn check_directory(
         }
         false
     };
-    match timeout(DIAL_TIMEOUT, accepts_itself).await {
+    match timeout(ACCEPT_TIMEOUT, accepts_itself).await {
         Ok(true) => Ok(()),
         _ => Err(Error::CopiedDirectory(last)),
     }
@@ -60,7 +62,9 @@ pub(super) async fn check_database(
     members: &Members,
     own: Run,
 ) -> Result<(), Error> {
-    let mut deadline = Instant::now() + SHARED_DATABASE_TIMEOUT;
+    let from_now =
+        || Instant::now() + SHARED_DATABASE_TIMEOUT + members.timeout_extension(START_ROUND_TRIPS);
+    let mut deadline = from_now();
     loop {
         match unseen(store, members, own).await {
             Ok(unseen) if unseen.is_empty() => return Ok(()),
@@ -70,7 +74,7 @@ pub(super) async fn check_database(
             Ok(_) => {}
             // Nobody is connected to a database that is down.
             Err(Error::Database(error)) if error.is_transient() => {
-                deadline = Instant::now() + SHARED_DATABASE_TIMEOUT;
+                deadline = from_now();
             }
             Err(error) => return Err(error),
         }

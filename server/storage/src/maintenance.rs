@@ -61,6 +61,8 @@ pub struct PoolState {
     pub in_use: u32,
     /// Calls that wait for a connection.
     pub waiting: u32,
+    /// Why the pool is unusable, if that does not show in [`Maintenance::ping`].
+    pub problem: Option<String>,
 }
 
 /// Rows of a table and a checksum over them that does not depend on their order.

@@ -8,10 +8,13 @@ use raft_store::ids::{Incarnation, Revision};
 use raft_store::{Expect, WriteOutcome};
 use tokio::time::{Instant, timeout};
 
-use super::{Homes, KEY, PATIENCE, Record, State, TURN};
+use super::{Homes, KEY, PATIENCE, Record, State};
 
 /// A home that the database has not heard of for so long, though others have, serves nobody: another one takes its place.
 const CUT_OFF: Duration = Duration::from_secs(10);
+
+/// For asking the database about a run, which takes up to three round trips.
+const SILENCE_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// One that is connected again within this time has not ended.
 const SURE: Duration = Duration::from_millis(400);
@@ -66,7 +69,7 @@ impl Homes {
 
     /// What every look at that run together shows. `None`: the database does not answer.
     async fn unheard(&self, run: Incarnation) -> Option<Unheard> {
-        let asked = timeout(TURN, self.runs.silence(self.run(run))).await;
+        let asked = timeout(SILENCE_TIMEOUT, self.runs.silence(self.run(run))).await;
         let now = Instant::now();
         let mut unheard = self.unheard.lock();
         let before = unheard.get(&run).copied();
@@ -119,6 +122,8 @@ impl Homes {
                 return false;
             }
         }
+        // Fencing may have taken long.
+        let deadline = Instant::now() + PATIENCE;
         let expect = match record {
             Some(_) => Expect::Revision(revision),
             None => Expect::Absent,

@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use sqlx::postgres::{PgConnectOptions, PgConnection, PgDatabaseError, PgSeverity};
+use sqlx::postgres::{PgConnection, PgDatabaseError, PgSeverity};
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Row};
+use tokio::time::Instant;
 
 use super::fence::Membership;
 use super::hosts::{Hosts, Place};
+use super::latency::Latency;
 use crate::{Error, PostgresConfig};
 
 /// Prepared statements kept per connection.
@@ -45,6 +47,8 @@ pub(crate) struct Setup {
     primary: bool,
     /// `None`: a server of its own, or a connection that only reads.
     membership: Option<Membership>,
+    /// For logging in to a server that is the only one.
+    pub(super) login_timeout: Duration,
 }
 
 impl Setup {
@@ -86,6 +90,7 @@ impl Setup {
             settings,
             primary,
             membership: None,
+            login_timeout: config.deadline,
         })
     }
 
@@ -105,6 +110,11 @@ impl Setup {
         self.hosts.may_move()
     }
 
+    /// The round-trip time to the server.
+    pub(super) fn latency(&self) -> &Latency {
+        &self.hosts.latency
+    }
+
     /// The run that connects, where that is known.
     pub(super) fn run(&self) -> Option<crate::Run> {
         self.membership.as_ref()?.run
@@ -119,35 +129,39 @@ impl Setup {
         self.membership.as_ref().map_or(Ok(()), Membership::check)
     }
 
-    /// Connects and sets up; the connection is of use as long as its place is.
+    /// Connects and sets up; the connection is of use as long as its place is. Each step has a timeout. On a slow network all
+    /// of them together take longer than a request may, so a request that gives up must not cancel this.
     pub(crate) fn connect(&self) -> BoxFuture<'_, Result<(PgConnection, Place), Error>> {
         Box::pin(async move {
             self.check_fence()?;
             let (mut connection, place) = self.hosts.connect(self).await?;
             if let Some(membership) = &self.membership {
-                membership.enter(&mut connection).await?;
+                place
+                    .set_up(Box::pin(membership.enter(&mut connection)))
+                    .await?;
             }
             Ok((connection, place))
         })
     }
 
-    /// Connects to one server.
-    pub(super) async fn open(&self, host: &PgConnectOptions) -> Result<PgConnection, Error> {
-        let mut connection = self.hosts.dial(host).await.map_err(connect_error)?;
+    /// Applies the settings to a new connection, and refuses a standby if a primary is needed.
+    pub(super) async fn prepare(&self, connection: &mut PgConnection) -> Result<(), Error> {
+        let began = Instant::now();
         sqlx::raw_sql(AssertSqlSafe(self.settings.clone()))
-            .execute(&mut connection)
+            .execute(&mut *connection)
             .await
             .map_err(error)?;
+        self.latency().record(began.elapsed());
         if self.primary {
-            check_primary(&mut connection).await?;
+            check_primary(connection).await?;
         }
-        Ok(connection)
+        Ok(())
     }
 
     /// Refuses a pooler that gives several connections one backend: a lock of one protects nothing then.
     pub(super) async fn check_apart(&self, backend: i32) -> Result<(), Error> {
-        let (mut other, _) = self.connect().await?;
-        if backend_id(&mut other).await? == backend {
+        let (mut other, place) = self.connect().await?;
+        if place.set_up(Box::pin(backend_id(&mut other))).await? == backend {
             return Err(Error::Other(POOLED.into()));
         }
         Ok(())

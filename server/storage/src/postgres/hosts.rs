@@ -17,10 +17,17 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::connection::{Setup, check_primary, connect_error};
+use super::latency::Latency;
 use crate::{Error, Password, split_dsn};
 
 /// How long one of several servers may take to answer.
 const PATIENCE: Duration = Duration::from_millis(1_500);
+/// Added to the timeout of a login that may be slow: with TLS and SCRAM it takes up to seven round trips.
+const SLOW_LOGIN: Duration = Duration::from_secs(4);
+/// For a step of up to six round trips on a connection that has logged in.
+const SETUP_STEP_TIMEOUT: Duration = Duration::from_secs(6);
+/// Round trips of a login and of the questions that identify the primary.
+const LOOK_ROUND_TRIPS: u32 = 12;
 /// Why there is no answer.
 pub(super) const SILENT: &str = "the database does not answer";
 pub(super) const LEFT: &str = "another server is the primary now";
@@ -48,6 +55,9 @@ pub(super) struct Hosts {
     moves: bool,
     watched: AtomicBool,
     password: Option<Password>,
+    /// For each server, whether the next login gets [`SLOW_LOGIN`] more time.
+    slow: Vec<AtomicBool>,
+    pub(super) latency: Latency,
 }
 
 /// Which primary a connection was made to.
@@ -76,6 +86,15 @@ impl Place {
                 return std::future::pending().await;
             }
         }
+    }
+
+    /// Runs one step of setting up a new connection, which takes several round trips.
+    pub(super) async fn set_up<T>(
+        &self,
+        step: BoxFuture<'_, Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let answer = self.answer(Instant::now() + SETUP_STEP_TIMEOUT, step).await;
+        answer.map_err(|silence| Error::Unavailable(silence.into()))?
     }
 
     /// What a server answers until the deadline, and while it is the primary.
@@ -110,6 +129,8 @@ impl Hosts {
         let all = all.map_err(|e| Error::Other(e.to_string()))?;
         Ok(Arc::new(Hosts {
             moves: primary && (all.len() > 1 || all.iter().any(has_name)),
+            slow: all.iter().map(|_| AtomicBool::new(false)).collect(),
+            latency: Latency::default(),
             all,
             view: watch::Sender::default(),
             watched: AtomicBool::new(false),
@@ -118,7 +139,7 @@ impl Hosts {
     }
 
     /// Connects to one server. A password that it refuses is read again: some change by themselves.
-    pub(super) async fn dial(&self, host: &PgConnectOptions) -> Result<PgConnection, sqlx::Error> {
+    async fn dial(&self, host: &PgConnectOptions) -> Result<PgConnection, sqlx::Error> {
         let Some(password) = &self.password else {
             return host.connect().await;
         };
@@ -146,30 +167,65 @@ impl Hosts {
             self.watch().await;
         }
         if self.all.len() == 1 {
-            // How long that may take, the caller knows.
-            return self.open(0, setup).await;
+            return self.open(0, setup, setup.login_timeout).await;
         }
         let first = self.view.borrow().current;
         let mut failures = Vec::new();
         for index in (first..self.all.len()).chain(0..first) {
-            let failure = match timeout(PATIENCE, self.open(index, setup)).await {
-                Ok(Ok(connected)) => return Ok(connected),
-                Ok(Err(failure)) => failure,
-                Err(_) => Error::Unavailable("no answer".into()),
+            let failure = match self.open(index, setup, PATIENCE).await {
+                Ok(connected) => return Ok(connected),
+                Err(failure) => failure,
             };
             failures.push((address(&self.all[index]), failure));
         }
         Err(summary(&failures))
     }
 
-    async fn open(&self, index: usize, setup: &Setup) -> Result<(PgConnection, Place), Error> {
-        let mut connection = setup.open(&self.all[index]).await?;
-        if !self.moves {
-            return Ok((connection, Place::default()));
-        }
-        let timeline = timeline(&mut connection).await;
-        let place = self.note(index, timeline, true)?;
+    /// Connects to one server and sets the connection up, unless another server becomes the primary meanwhile.
+    async fn open(
+        &self,
+        index: usize,
+        setup: &Setup,
+        login_timeout: Duration,
+    ) -> Result<(PgConnection, Place), Error> {
+        let before = self.place();
+        let mut connection = tokio::select! {
+            biased;
+            connection = self.log_in(index, login_timeout) => connection?,
+            () = before.left() => return Err(Error::Unavailable(LEFT.into())),
+        };
+        let preparing = Box::pin(async {
+            setup.prepare(&mut connection).await?;
+            match self.moves {
+                true => self.note(index, timeline(&mut connection).await, true),
+                false => Ok(Place::default()),
+            }
+        });
+        let place = before.set_up(preparing).await?;
         Ok((connection, place))
+    }
+
+    /// A server that does not answer in time is either gone or far away, so short and long timeouts alternate.
+    async fn log_in(&self, index: usize, limit: Duration) -> Result<PgConnection, Error> {
+        let (slow, began) = (&self.slow[index], Instant::now());
+        let is_slow = slow.load(Ordering::Relaxed);
+        let extended = limit + SLOW_LOGIN * u32::from(is_slow);
+        let Ok(dialled) = timeout(extended, self.dial(&self.all[index])).await else {
+            slow.store(!is_slow, Ordering::Relaxed);
+            return Err(Error::Unavailable(SILENT.into()));
+        };
+        slow.store(began.elapsed() > limit / 2, Ordering::Relaxed);
+        dialled.map_err(connect_error)
+    }
+
+    /// The primary as it is known now.
+    fn place(&self) -> Place {
+        let view = self.view.subscribe();
+        let moves = view.borrow().moves;
+        Place {
+            moves,
+            view: Some(view),
+        }
     }
 
     /// Notes a server that takes writes; an error where it is not the primary any more.
@@ -195,12 +251,7 @@ impl Hosts {
             let text = "the server is an old primary: a standby was promoted in its place";
             return Err(Error::Unavailable(text.into()));
         }
-        let view = self.view.subscribe();
-        let moves = view.borrow().moves;
-        Ok(Place {
-            moves,
-            view: Some(view),
-        })
+        Ok(self.place())
     }
 
     /// Begins to look at the servers, and waits for the first look where there are several: of two that take writes the
@@ -257,7 +308,8 @@ impl Hosts {
     }
 
     async fn look_at(&self, index: usize) {
-        let asked = timeout(PATIENCE, self.ask(index)).await;
+        let limit = PATIENCE + self.latency.extension(LOOK_ROUND_TRIPS);
+        let asked = timeout(limit, self.ask(index)).await;
         if let Ok(Ok(timeline)) = asked {
             // An old one is no news.
             let _known = self.note(index, timeline, false);

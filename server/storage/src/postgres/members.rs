@@ -238,6 +238,11 @@ impl Members {
         Ok(Timestamp(get(row, 0)?))
     }
 
+    /// The time to add to a timeout for this many round trips to the database: zero unless the network is slow.
+    pub fn timeout_extension(&self, round_trips: u32) -> Duration {
+        self.pool.extension(round_trips)
+    }
+
     /// Closes the connections.
     pub async fn close(&self) {
         self.pool.close().await;

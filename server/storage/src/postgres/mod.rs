@@ -9,6 +9,7 @@ mod describe;
 mod fence;
 mod hosts;
 mod ids;
+mod latency;
 mod lock;
 mod maintenance;
 pub(crate) mod members;
@@ -29,6 +30,7 @@ mod stored;
 pub(crate) mod tables;
 mod uploads;
 mod writer;
+mod writer_lock;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -19,7 +19,11 @@ use crate::{Error, PoolState};
 /// A connection idle for longer is asked before it is used.
 const TRUSTED_IDLE: Duration = Duration::from_secs(1);
 /// How long an idle connection may take to show that it lives. A server that is gone without a word never answers.
-const CHECK_PATIENCE: Duration = Duration::from_millis(500);
+const CHECK_PATIENCE: Duration = Duration::from_secs(1);
+/// Round trips of logging in and setting up a connection.
+const CONNECT_ROUND_TRIPS: u32 = 24;
+/// Round trips of a statement that is not prepared yet.
+const STATEMENT_ROUND_TRIPS: u32 = 2;
 
 /// How often idle connections to a server that is not the primary any more are looked for.
 const LOOK_FOR_OLD: Duration = Duration::from_secs(1);
@@ -75,48 +79,46 @@ impl Pool {
         pool
     }
 
-    /// A connection for one call; all its statements together end within the deadline.
+    /// A connection for one call; all its statements together end within the deadline, plus their time on a slow network.
     pub(crate) async fn acquire(self: &Arc<Pool>) -> Result<Lease, Error> {
         self.acquire_until(Instant::now() + self.deadline).await
     }
 
     /// The same for long work of the console.
     pub(crate) async fn acquire_until(self: &Arc<Pool>, deadline: Instant) -> Result<Lease, Error> {
-        let soon = deadline.min(Instant::now() + self.deadline);
+        let began = Instant::now();
+        let extension = self.setup.latency().extension_or_max(CONNECT_ROUND_TRIPS);
+        let soon = deadline.min(began + self.deadline) + extension;
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        let connected = timeout_at(soon, self.connection()).await;
+        let leased = timeout_at(soon, self.lease()).await;
         self.waiting.fetch_sub(1, Ordering::Relaxed);
-        let (connection, place, permit) = connected
+        let mut lease = leased
             .map_err(|_| Error::Unavailable(format!("no {} connection in time", self.name)))??;
-        let generation = self.generation.load(Ordering::Relaxed);
-        Ok(Lease {
-            connection: Some(connection),
-            place,
-            pool: self.clone(),
-            _permit: permit,
-            deadline,
-            generation,
-            dirty: false,
-            in_transaction: false,
-        })
+        lease.deadline = deadline + began.elapsed().min(extension);
+        Ok(lease)
+    }
+
+    /// The time to add to a timeout for this many round trips to the server.
+    pub(super) fn extension(&self, round_trips: u32) -> Duration {
+        self.setup.latency().extension(round_trips)
     }
 
     /// A connection that is not the pool's.
     pub(super) async fn connect_apart(&self) -> Result<PgConnection, Error> {
-        let connected = timeout(self.deadline, self.setup.connect()).await;
-        let (connection, _) =
-            connected.map_err(|_| Error::Unavailable("the database does not answer".into()))??;
+        let (connection, _) = self.setup.connect().await?;
         Ok(connection)
     }
 
     async fn lives(&self, connection: &mut PgConnection) -> bool {
-        let check = timeout(CHECK_PATIENCE, self.setup.check(connection));
-        check.await.unwrap_or(false)
+        let (began, limit) = (Instant::now(), CHECK_PATIENCE + self.extension(1));
+        let lives = timeout(limit, self.setup.check(connection)).await == Ok(true);
+        if lives {
+            self.setup.latency().record(began.elapsed());
+        }
+        lives
     }
 
-    async fn connection(
-        self: &Arc<Pool>,
-    ) -> Result<(PgConnection, Place, OwnedSemaphorePermit), Error> {
+    async fn lease(self: &Arc<Pool>) -> Result<Lease, Error> {
         let closed = || Error::Unavailable("database is closed".into());
         let permit = self
             .permits
@@ -139,15 +141,37 @@ impl Pool {
             }
             let trusted = idle.since.elapsed() < TRUSTED_IDLE;
             if trusted || self.lives(&mut idle.connection).await {
-                self.open.fetch_add(1, Ordering::Relaxed);
-                return Ok((idle.connection, idle.place, permit));
+                return Ok(self.lend(idle.connection, idle.place, permit));
             }
             // What is wrong with one is wrong with all that were made before.
             self.generation.fetch_add(1, Ordering::Relaxed);
         }
-        let (connection, place) = self.setup.connect().await?;
+        // If the caller gives up, the lease is dropped when it is ready, and the next caller finds an idle connection.
+        let pool = self.clone();
+        let connecting = tokio::spawn(async move {
+            let (connection, place) = pool.setup.connect().await?;
+            Ok(pool.lend(connection, place, permit))
+        });
+        connecting.await.map_err(|_| closed())?
+    }
+
+    fn lend(
+        self: &Arc<Pool>,
+        connection: PgConnection,
+        place: Place,
+        permit: OwnedSemaphorePermit,
+    ) -> Lease {
         self.open.fetch_add(1, Ordering::Relaxed);
-        Ok((connection, place, permit))
+        Lease {
+            connection: Some(connection),
+            place,
+            pool: self.clone(),
+            _permit: permit,
+            deadline: Instant::now() + self.deadline,
+            generation: self.generation.load(Ordering::Relaxed),
+            dirty: false,
+            in_transaction: false,
+        }
     }
 
     /// Closes what is idle at a server that is not the primary any more.
@@ -168,6 +192,7 @@ impl Pool {
             connections_open: open,
             in_use: open.saturating_sub(idle),
             waiting: self.waiting.load(Ordering::Relaxed),
+            problem: None,
         }
     }
 
@@ -217,14 +242,19 @@ impl Lease {
         run: impl AsyncFnOnce(&mut PgConnection) -> Result<T, sqlx::Error>,
     ) -> Result<T, Error> {
         self.dirty = true;
-        let (deadline, place) = (self.deadline, self.place.clone());
+        let (began, extension) = (Instant::now(), self.pool.extension(STATEMENT_ROUND_TRIPS));
+        let (deadline, place) = (self.deadline + extension, self.place.clone());
         let answer = tokio::select! {
             biased;
             answer = timeout_at(deadline, run(self.connection())) => answer.map_err(|_| SILENT),
             () = place.left() => Err(LEFT),
         };
         let result = match answer {
-            Ok(Ok(value)) => Ok(value),
+            Ok(Ok(value)) => {
+                self.pool.setup.latency().record(began.elapsed());
+                self.deadline += began.elapsed().min(extension);
+                Ok(value)
+            }
             Ok(Err(e)) => Err(if commits { commit_error(e) } else { error(e) }),
             Err(silence) if commits => Err(Error::Unknown(silence.into())),
             Err(silence) => Err(Error::Unavailable(silence.into())),

@@ -22,6 +22,7 @@ use super::lock;
 use super::outbox::Cleared;
 use super::statement::{self, Places};
 use super::stored::{Probe, load_heads, look_up, note_step};
+use super::writer_lock::{Locked, Locker, Locking, TakenBy};
 use crate::heads::Heads;
 use crate::ledger::CommitLedger;
 use crate::{AccountId, Commit, CommitError, Error, PoolState, Position, Unknown};
@@ -33,20 +34,19 @@ pub(super) const BLOCK_MESSAGES: i64 = 65_536;
 /// Between two attempts to reach the server.
 const RETRY: Duration = Duration::from_millis(100);
 
-/// How long a start waits for another server's lock, and after how long it says so. A machine that is gone without a word is
-/// noticed by keepalives within 11 s.
-const CLAIM_PATIENCE: Duration = Duration::from_secs(15);
-const CLAIM_SAID_AFTER: Duration = Duration::from_secs(1);
-/// How long it takes in any case: a database that is gone without a word would never answer.
-const CLAIM_MAX: Duration = Duration::from_secs(20);
+/// Round trips of the first commit on a connection, with a margin.
+const COMMIT_ROUND_TRIPS: u32 = 8;
+
 /// How often a server that writes nothing looks whether it still holds its lock, and takes it again: until it knows that
 /// another has it, its other connections go on writing.
 const LOCK_LOOK: Duration = Duration::from_secs(1);
+/// For each step of that check.
+const IDLE_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long letting go waits for a commit whose fate is open.
 const RELEASE_MAX: Duration = Duration::from_secs(2);
 
-/// Who has taken the database from this server, as [`lock::holder`] says.
-type TakenBy = Arc<Mutex<Option<String>>>;
+/// Why a writer that has claimed the database has no connection.
+type Problem = Arc<Mutex<Option<String>>>;
 
 type Answer = oneshot::Sender<Result<Vec<Position>, CommitError>>;
 
@@ -76,6 +76,7 @@ pub(crate) struct Writer {
     ledger: Arc<Mutex<CommitLedger>>,
     connected: Arc<AtomicU32>,
     taken_by: TakenBy,
+    problem: Problem,
     waiting: Arc<AtomicU32>,
     next_ticket: AtomicU64,
     deadline: Duration,
@@ -88,7 +89,7 @@ impl Writer {
         let (sender, receiver) = mpsc::channel(QUEUE_COMMITS_MAX);
         let ledger = Arc::<Mutex<CommitLedger>>::default();
         let (connected, waiting) = (Arc::<AtomicU32>::default(), Arc::<AtomicU32>::default());
-        let taken_by = TakenBy::default();
+        let (taken_by, problem) = (TakenBy::default(), Problem::default());
         let task = Task {
             lock: match setup.is_members() {
                 true => setup.run().map_or(lock::ARCHIVES, lock::writer),
@@ -101,6 +102,8 @@ impl Writer {
             place: Place::default(),
             claimed: false,
             taken_by: taken_by.clone(),
+            problem: problem.clone(),
+            locking: None,
             backend: 0,
             heads: Heads::default(),
             cleared: Cleared::default(),
@@ -116,6 +119,7 @@ impl Writer {
             ledger,
             connected,
             taken_by,
+            problem,
             waiting,
             next_ticket: AtomicU64::new(1),
             deadline,
@@ -200,6 +204,7 @@ impl Writer {
             connections_open: self.connected.load(Ordering::Relaxed),
             in_use: u32::from(waiting > 0).min(self.connected.load(Ordering::Relaxed)),
             waiting,
+            problem: self.problem.lock().clone(),
         }
     }
 
@@ -235,11 +240,14 @@ struct Task {
     ledger: Arc<Mutex<CommitLedger>>,
     connected: Arc<AtomicU32>,
     connection: Option<PgConnection>,
+    /// The attempt to connect that is under way.
+    locking: Option<Locking>,
     /// Where the newest connection is or was.
     place: Place,
     /// The database is this server's, also while nothing is written.
     claimed: bool,
     taken_by: TakenBy,
+    problem: Problem,
     /// Process id of our newest backend.
     backend: i32,
     /// The lock of the one that writes, here.
@@ -260,13 +268,7 @@ impl Task {
                     self.heads.forget(owner);
                     let _nobody_waits = done.send(());
                 }
-                Request::Claim { answer } => {
-                    let claimed = tokio::time::timeout(CLAIM_MAX, self.claim()).await;
-                    drop(answer.send(claimed.unwrap_or_else(|_| {
-                        self.disconnect();
-                        Err(silent())
-                    })));
-                }
+                Request::Claim { answer } => drop(answer.send(self.claim().await)),
                 Request::Release { answer } => drop(answer.send(self.release().await)),
                 Request::Commit {
                     batch,
@@ -287,6 +289,8 @@ impl Task {
 
     /// Ends the connection, and with it the lock, without leaving that to the server's notice.
     async fn hang_up(&mut self) {
+        self.locking = None;
+        *self.problem.lock() = None;
         if let Some(connection) = self.connection.take() {
             drop(tokio::time::timeout(RETRY * 10, connection.close()).await);
         }
@@ -310,7 +314,10 @@ impl Task {
         loop {
             let patience = match &self.open {
                 Some(_) => RETRY,
-                _ if !self.claimed && self.connection.is_none() => return receiver.recv().await,
+                _ if !self.claimed && self.connection.is_none() => {
+                    self.locking = None;
+                    return receiver.recv().await;
+                }
                 _ => LOCK_LOOK,
             };
             if let Ok(request) = tokio::time::timeout(patience, receiver.recv()).await {
@@ -322,8 +329,8 @@ impl Task {
             if !self.claimed && self.open.is_none() {
                 continue;
             }
-            let deadline = Instant::now() + Duration::from_secs(2);
-            if self.ready(deadline).await.is_err() || !self.lives(deadline).await {
+            let deadline = || Instant::now() + IDLE_CHECK_TIMEOUT;
+            if self.ready(deadline()).await.is_err() || !self.lives(deadline()).await {
                 self.disconnect();
             }
         }
@@ -379,6 +386,7 @@ impl Task {
             Ok(_) => {}
             Err(failure) => return Attempt::Again(failure),
         }
+        let deadline = deadline + self.setup.latency().extension(COMMIT_ROUND_TRIPS);
         let place = self.place.clone();
         let places = match place.answer(deadline, Box::pin(self.places(batch))).await {
             Ok(Ok(places)) => places,
@@ -450,9 +458,13 @@ impl Task {
     ) -> Result<Option<(u64, Option<Vec<Position>>)>, Error> {
         if self.connection.is_none() {
             let connected = timeout_at(deadline, self.connect()).await;
-            let connection = connected.map_err(|_| silent())??;
-            self.connection = Some(connection);
-            self.connected.store(1, Ordering::Relaxed);
+            let connected = connected.unwrap_or_else(|_| Err(silent()));
+            if let Err(error) = &connected
+                && self.claimed
+            {
+                *self.problem.lock() = Some(error.to_string());
+            }
+            connected?;
         }
         let (Some(open), Some(connection)) = (&self.open, &mut self.connection) else {
             return Ok(None);
@@ -460,6 +472,7 @@ impl Task {
         let there = match open.probe {
             None => false,
             Some(row) => {
+                let deadline = deadline + self.setup.latency().extension(COMMIT_ROUND_TRIPS);
                 let found = self
                     .place
                     .answer(deadline, Box::pin(look_up(connection, row)));
@@ -484,39 +497,38 @@ impl Task {
         self.block_end = 0;
     }
 
-    /// A connection that holds the writer's lock.
-    async fn connect(&mut self) -> Result<PgConnection, Error> {
-        let (mut connection, place) = self.setup.connect().await?;
-        if !self.place.is_current() {
-            // Its number may be another's here.
-            self.backend = 0;
-        }
-        self.place = place;
-        let began = Instant::now();
+    /// Gets a connection that holds the writer's lock. If this future is dropped, the next call continues the attempt.
+    async fn connect(&mut self) -> Result<(), Error> {
         loop {
-            let is_shared =
-                self.lock == lock::DATABASE || lock::share(&mut connection, lock::ARCHIVES).await?;
-            let stands = if is_shared { self.lock } else { lock::ARCHIVES };
-            if is_shared && let Some(backend) = lock::take(&mut connection, self.lock).await? {
-                self.backend = backend;
-                if self.taken_by.lock().take().is_some() {
-                    tracing::warn!("the database is this server's again");
+            let is_new = self.locking.is_none();
+            let locking = self.locking.get_or_insert_with(|| {
+                let locker = Locker {
+                    setup: self.setup.clone(),
+                    lock: self.lock,
+                    previous: (self.place.clone(), self.backend),
+                    claimed: self.claimed,
+                    taken_by: self.taken_by.clone(),
+                };
+                locker.start()
+            });
+            let result = locking.result().await;
+            self.locking = None;
+            match result {
+                Ok(Locked {
+                    connection,
+                    place,
+                    backend,
+                }) => {
+                    (self.connection, self.place, self.backend) =
+                        (Some(connection), place, backend);
+                    self.connected.store(1, Ordering::Relaxed);
+                    *self.problem.lock() = None;
+                    return Ok(());
                 }
-                return Ok(connection);
+                Err(error) if is_new => return Err(error),
+                // The cause of an earlier attempt's failure may be gone.
+                Err(_) => {}
             }
-            // Our own former backend may not have noticed yet; somebody else's is left alone.
-            lock::end_holder(&mut connection, self.lock, self.backend).await?;
-            if self.claimed
-                && began.elapsed() >= CLAIM_SAID_AFTER
-                && self.taken_by.lock().is_none()
-                && let Some(holder) = lock::holder(&mut connection, stands).await?
-            {
-                tracing::error!(
-                    "another server has taken the database ({holder}): nothing is stored"
-                );
-                *self.taken_by.lock() = Some(holder);
-            }
-            tokio::time::sleep(RETRY / 4).await;
         }
     }
 
@@ -524,31 +536,13 @@ impl Task {
     async fn claim(&mut self) -> Result<(), Error> {
         // Another member may have written meanwhile.
         self.heads.clear();
-        let began = Instant::now();
-        for patience in [CLAIM_SAID_AFTER, CLAIM_PATIENCE] {
-            if self.connection.is_some() {
-                return self.check_backend().await;
-            }
-            match timeout_at(began + patience, self.connect()).await {
-                Ok(connection) => {
-                    self.connection = Some(connection?);
-                    self.connected.store(1, Ordering::Relaxed);
-                    return self.check_backend().await;
-                }
-                Err(_) if patience == CLAIM_SAID_AFTER => {
-                    tracing::warn!("waits for another server to let go of the database");
-                }
-                Err(_) => {}
-            }
+        if self.connection.is_none() {
+            self.connect().await?;
         }
-        let (mut connection, _) = self.setup.connect().await?;
-        let holder = lock::holder(&mut connection, self.lock.min(lock::ARCHIVES)).await?;
-        Err(holder.map_or_else(silent, Error::InUse))
-    }
-
-    async fn check_backend(&mut self) -> Result<(), Error> {
-        self.setup.check_apart(self.backend).await?;
-        self.claimed = true;
+        if !self.claimed {
+            self.setup.check_apart(self.backend).await?;
+            self.claimed = true;
+        }
         Ok(())
     }
 

@@ -84,6 +84,7 @@ impl Maintenance for Sqlite {
                 connections_open: 1,
                 in_use: u32::from(self.writer.waiting() > 0),
                 waiting: self.writer.waiting(),
+                problem: None,
             },
             self.login.state("login"),
             self.archive.state("archive"),

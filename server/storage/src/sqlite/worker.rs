@@ -413,6 +413,7 @@ impl Readers {
             connections_open: self.count,
             in_use: self.busy.load(Ordering::Relaxed),
             waiting: self.threads.waiting.load(Ordering::Relaxed),
+            problem: None,
         }
     }
 

@@ -16,5 +16,6 @@ mod replica;
     reason = "not everything that the harness can is needed here"
 )]
 mod server;
+mod slow;
 mod sqlite;
 mod waiting;

@@ -1,0 +1,125 @@
+//! Connects the archive writer and takes its lock. This runs in a task of its own: on a slow network it outlasts the commit that
+//! started it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use sqlx::postgres::PgConnection;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep};
+
+use super::connection::Setup;
+use super::hosts::{Place, SILENT};
+use super::lock;
+use crate::Error;
+
+/// How long to wait for another server's lock. Keepalives detect a machine that has vanished within 11 s.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(15);
+/// The wait is reported after this time and this many attempts. Until then the holder may be our own previous backend.
+const REPORT_AFTER: (Duration, u32) = (Duration::from_secs(1), 3);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
+
+/// Who has taken the database from this server, as [`lock::holder`] says.
+pub(super) type TakenBy = Arc<Mutex<Option<String>>>;
+
+/// A connection that holds the writer's lock.
+pub(super) struct Locked {
+    pub(super) connection: PgConnection,
+    pub(super) place: Place,
+    /// The process id of its backend.
+    pub(super) backend: i32,
+}
+
+/// The parameters of one attempt.
+pub(super) struct Locker {
+    pub(super) setup: Setup,
+    pub(super) lock: i32,
+    /// The place and the backend of the writer's last connection.
+    pub(super) previous: (Place, i32),
+    /// Whether this server had the database before.
+    pub(super) claimed: bool,
+    pub(super) taken_by: TakenBy,
+}
+
+/// An attempt that is under way. Dropping it cancels the attempt.
+pub(super) struct Locking(JoinHandle<Result<Locked, Error>>);
+
+impl Locking {
+    /// Waits for the result. The attempt continues if this future is dropped.
+    pub(super) async fn result(&mut self) -> Result<Locked, Error> {
+        let joined = (&mut self.0).await;
+        joined.map_err(|error| Error::Unavailable(error.to_string()))?
+    }
+}
+
+impl Drop for Locking {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl Locker {
+    pub(super) fn start(self) -> Locking {
+        Locking(tokio::spawn(self.run()))
+    }
+
+    async fn run(self) -> Result<Locked, Error> {
+        let (mut connection, place) = self.setup.connect().await?;
+        let (began, mut attempts, mut is_reported) = (Instant::now(), 0, false);
+        loop {
+            let blocked_by = match place.set_up(Box::pin(self.take(&mut connection))).await? {
+                Ok(backend) => {
+                    if self.taken_by.lock().take().is_some() {
+                        tracing::warn!("the database is this server's again");
+                    }
+                    return Ok(Locked {
+                        connection,
+                        place,
+                        backend,
+                    });
+                }
+                Err(lock) => lock,
+            };
+            attempts += 1;
+            let is_over = began.elapsed() >= LOCK_TIMEOUT;
+            let is_due = began.elapsed() >= REPORT_AFTER.0 && attempts >= REPORT_AFTER.1;
+            if is_over || (is_due && !is_reported) {
+                let holder = place
+                    .set_up(Box::pin(lock::holder(&mut connection, blocked_by)))
+                    .await?;
+                if is_over {
+                    return Err(holder.map_or(Error::Unavailable(SILENT.into()), Error::InUse));
+                }
+                if let Some(holder) = holder {
+                    self.report(&holder);
+                    is_reported = true;
+                }
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// The process id of this connection's backend if it has the lock now, or else the lock that is in the way.
+    async fn take(&self, connection: &mut PgConnection) -> Result<Result<i32, i32>, Error> {
+        let is_shared =
+            self.lock == lock::DATABASE || lock::share(connection, lock::ARCHIVES).await?;
+        if is_shared && let Some(backend) = lock::take(connection, self.lock).await? {
+            return Ok(Ok(backend));
+        }
+        // Our previous backend may not have noticed that its client is gone. On another server its id means nothing.
+        let (place, backend) = &self.previous;
+        if place.is_current() {
+            lock::end_holder(connection, self.lock, *backend).await?;
+        }
+        Ok(Err(if is_shared { self.lock } else { lock::ARCHIVES }))
+    }
+
+    fn report(&self, holder: &str) {
+        if !self.claimed {
+            tracing::warn!("waits for another server to let go of the database");
+        } else if self.taken_by.lock().replace(holder.to_owned()).is_none() {
+            tracing::error!("another server has taken the database ({holder}): nothing is stored");
+        }
+    }
+}
