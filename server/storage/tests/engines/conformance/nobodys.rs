@@ -1,7 +1,7 @@
 //! Calls of storage that need no check of whose data they touch.
 
 /// Calls that take nobody's key, and why that is right.
-pub const NOBODYS: [(&str, &str); 54] = [
+pub const NOBODYS: [(&str, &str); 55] = [
     ("account_create", "makes one"),
     ("account_login", "by name: the login itself"),
     ("account_id", "by name: whom to deliver to"),
