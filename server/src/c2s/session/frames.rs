@@ -28,9 +28,7 @@ impl Session {
         let mut moved = false;
         loop {
             // A client that does not read is not read either: each frame may ask for an answer.
-            let ends = self.draining || self.parting.is_some();
-            let waits = ends || self.is_inbox_full() || self.is_congested();
-            if waits || self.is_paused() {
+            if self.is_congested() || self.is_paused() || self.holds_back_input() {
                 break;
             }
             let Some(wire) = self.wire.as_mut() else {
@@ -79,14 +77,19 @@ impl Session {
         };
         let now = Instant::now();
         wire.last_read = now;
-        self.probed_at = None;
+        let was_probed = self.probed_at.take().is_some();
         self.parts.metrics.bytes_in.inc_by(bytes);
         let seconds = now.duration_since(self.bound_at).as_secs();
         self.handle
             .about
             .read_at_seconds
             .store(seconds, Ordering::Relaxed);
-        match wire.charge(bytes, now) {
+        let verdict = wire.charge(bytes, now);
+        if was_probed {
+            // The timer is set to the probe's timeout, which may be later than the next probe.
+            self.wake_at(now);
+        }
+        match verdict {
             Verdict::Go => {}
             Verdict::Wait(time) => {
                 self.parts.metrics.refused("traffic");
@@ -99,6 +102,14 @@ impl Session {
             }
         }
         Move::Some
+    }
+
+    /// Whether the server has reasons of its own not to read the socket now.
+    pub(super) fn holds_back_input(&self) -> bool {
+        let is_paused = self
+            .paused_until
+            .is_some_and(|until| Instant::now() < until);
+        is_paused || self.draining || self.parting.is_some() || self.is_inbox_full()
     }
 
     fn is_paused(&mut self) -> bool {

@@ -77,13 +77,20 @@ impl Session {
             self.probed_at = None;
             return Move::None;
         }
+        // While the socket is not read, an answer would go unnoticed.
+        let kind = if self.holds_back_input() {
+            self.probed_at = None;
+            ProbeKind::Whitespace
+        } else {
+            config.keepalive.kind
+        };
         let probe_timeout = Duration::from_secs(config.keepalive.timeout_seconds.into());
         if self.probed_at.is_some_and(|at| now >= at + probe_timeout) {
             return self.lost("no answer to a probe");
         }
         let interval = Duration::from_secs(config.keepalive.interval_seconds.into());
         if !interval.is_zero() && self.probed_at.is_none() && now >= wire.last_read + interval {
-            self.probe(config.keepalive.kind, now);
+            self.probe(kind, now);
         }
         Move::None
     }
@@ -109,11 +116,9 @@ impl Session {
             {
                 next = next.min(since + seconds(config.limits.write_timeout_seconds));
             }
-            if self.is_congested() {
-                return next.max(now + Duration::from_millis(10));
-            }
             if config.keepalive.interval_seconds > 0 {
                 next = next.min(match self.probed_at {
+                    _ if self.is_congested() => now + seconds(config.keepalive.interval_seconds),
                     Some(at) => at + seconds(config.keepalive.timeout_seconds),
                     None => wire.last_read + seconds(config.keepalive.interval_seconds),
                 });
