@@ -41,6 +41,9 @@ pub struct Part {
     /// Whether it can be the home of other servers' domains.
     #[serde(default)]
     pub domains: bool,
+    /// Whether it moves all slots, pinned ones too, away from members that cannot reach another member.
+    #[serde(default)]
+    pub avoids_gaps: bool,
     /// Where clients reach it.
     #[serde(default)]
     pub client_address: Option<String>,

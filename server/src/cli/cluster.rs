@@ -244,6 +244,20 @@ fn tell(global: &Global, config: &Config, recovered: &Recovered) {
     ));
 }
 
+/// The leader's next step concerns only the membership, so its "nothing to do" would mislead beside a gap.
+fn show_next(status: &ClusterStatus) {
+    let gaps = status.gaps();
+    for (one, other) in &gaps {
+        output::line(format_args!(
+            "gap         {} ({}) and {} ({}) cannot reach each other; check the firewall and the routes",
+            one.member, one.address, other.member, other.address
+        ));
+    }
+    if let Some(next) = status.next.as_ref().filter(|_| gaps.is_empty()) {
+        output::line(format_args!("next        {next}"));
+    }
+}
+
 fn show(status: &ClusterStatus) {
     let name = |member: &Option<String>| {
         let found = status
@@ -261,9 +275,7 @@ fn show(status: &ClusterStatus) {
         0 => output::line("may end     none: nobody would serve the accounts any more"),
         borne => output::line(format_args!("may end     {borne} more at once")),
     }
-    if let Some(next) = &status.next {
-        output::line(format_args!("next        {next}"));
-    }
+    show_next(status);
     let row = |member: &ClusterMember| {
         let own = if member.member == status.member {
             " (this one)"

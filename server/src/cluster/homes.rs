@@ -64,6 +64,8 @@ pub struct Homes {
     pub(super) news: [Notify; 2],
     /// Runs that live, and that there was a link to: one that is closed says more than one that was never made.
     linked: Mutex<BTreeSet<Incarnation>>,
+    /// Runs that live and have no link now, each with its member and the time since when.
+    unlinked: Mutex<BTreeMap<Incarnation, (MemberId, Instant)>>,
     /// How long the database has not heard of each home.
     unheard: Mutex<BTreeMap<Incarnation, takeover::Unheard>>,
     /// This run has begun to serve the accounts.
@@ -95,6 +97,7 @@ impl Homes {
             links: watch::Sender::default(),
             news: Default::default(),
             linked: Mutex::default(),
+            unlinked: Mutex::default(),
             unheard: Mutex::default(),
             begun: AtomicBool::new(false),
             leaving: AtomicBool::new(false),

@@ -15,6 +15,8 @@ pub enum Standing {
     Older,
     /// It wants all slots at the keeper.
     Together,
+    /// It cannot reach another member, so it gets slots only if no connected member can take them.
+    Partitioned,
     /// It takes its share later.
     Waits,
     /// It takes its share.
@@ -81,11 +83,14 @@ impl Sight {
     /// Runs that may have slots.
     pub fn choice(&self) -> Choice<'_> {
         let may = |(run, one): &(&Run, &Living)| {
-            let is_willing = matches!(one.standing, Standing::Waits | Standing::Takes);
+            let is_willing = matches!(
+                one.standing,
+                Standing::Partitioned | Standing::Waits | Standing::Takes
+            );
             is_willing && !self.table.leaving.contains(run)
         };
         let willing = self.living.iter().filter(may);
-        let willing = willing.map(|(run, one)| (*run, one.member, one.standing == Standing::Takes));
+        let willing = willing.map(|(run, one)| (*run, one.member, one.standing));
         Choice {
             sight: self,
             is_spread: self.is_spread(),
@@ -120,14 +125,16 @@ pub struct Choice<'a> {
     is_spread: bool,
     are_domains_known: bool,
     is_any_before_domains: bool,
-    /// Each with its member, and whether it takes its share.
-    willing: Vec<(Run, u64, bool)>,
+    /// Each with its member and its standing.
+    willing: Vec<(Run, u64, Standing)>,
 }
 
 /// A run for a slot; the highest is the first choice. Who takes its share comes before who waits, and then the highest hash of
 /// slot and member: a new member takes its part from all, and nothing else moves.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
+    /// It reaches all other members. Clients of any member can be passed to it, which matters more than a pin.
+    is_connected: bool,
     is_pinned: bool,
     takes: bool,
     hash: u64,
@@ -147,9 +154,10 @@ impl Choice<'_> {
         let pinned = self.sight.table.pins.get(&slot).map(|(member, _)| *member);
         let of_slot = mixed(slot.index() as u64 + 1);
         let others = self.willing.iter().filter(move |(run, ..)| *run != but);
-        others.map(move |&(run, member, takes)| Rank {
+        others.map(move |&(run, member, standing)| Rank {
+            is_connected: standing != Standing::Partitioned,
             is_pinned: pinned == Some(member),
-            takes,
+            takes: standing == Standing::Takes,
             hash: mixed(member ^ of_slot),
             run,
         })
@@ -167,8 +175,13 @@ impl Choice<'_> {
             return KEEPERS;
         }
         let table = &self.sight.table;
+        let is_partitioned = || {
+            let home = self.sight.living.get(&self.sight.home(slot));
+            home.is_some_and(|home| home.standing == Standing::Partitioned)
+        };
         let moves = |first: &Rank| {
             first.takes
+                || (first.is_connected && is_partitioned())
                 || table.pins.contains_key(&slot)
                 || table.leaving.contains(&self.sight.home(slot))
         };
@@ -276,6 +289,20 @@ mod tests {
         assert!(are_kept(&sight), "it may be as old as before");
         says(&mut sight, Standing::Waits, true);
         assert!(!are_kept(&sight));
+    }
+
+    #[test]
+    fn all_slots_leave_partitioned_members_if_another_is_connected() {
+        let mut sight = settled(&[Standing::Takes; 3]);
+        let hot = Slot::of(1, "hot@example.org");
+        sight.table.pins.insert(hot, (mixed(2), String::new()));
+        sight.table.homes[hot.index()] = 2;
+        for one in sight.living.values_mut() {
+            one.standing = Standing::Partitioned;
+        }
+        assert!(Slot::movable().all(|slot| sight.choice().wanted(slot) == sight.home(slot)));
+        sight.living.get_mut(&1).expect("it lives").standing = Standing::Waits;
+        assert!(Slot::movable().all(|slot| sight.choice().wanted(slot) == 1));
     }
 
     #[test]

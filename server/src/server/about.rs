@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use eider_storage::{Members, Timestamp};
 use raft_store::ids::MemberId;
-use raft_store::{Expect, MemberStatus, Store};
+use raft_store::{Expect, Store};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -21,6 +21,9 @@ use crate::tls::{self, TlsContext};
 
 /// Between two looks at certificates and the clock.
 const LOOK: Duration = Duration::from_secs(10);
+/// A member without a link for this long is reported as unreachable. The lease of a failed member expires earlier.
+const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
+const LINK_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Until the next try, where the store takes no writes.
 const RETRY: Duration = Duration::from_secs(1);
 /// How long a write may take.
@@ -72,17 +75,27 @@ pub fn of(store: &Store, member: MemberId) -> Option<About> {
     About::decode(&found.value)
 }
 
+/// Whether every member that has published its record places slots by [`Part::avoids_gaps`].
+pub fn all_avoid_gaps(store: &Store) -> bool {
+    let members = store.status().into_iter().flat_map(|status| status.members);
+    let mut records = members.filter_map(|one| of(store, one.member));
+    records.all(|about| about.part.is_some_and(|part| part.avoids_gaps))
+}
+
+/// Ids of the members to which this one has had no link for a while. Members that are still starting have no record.
+fn unreachable(store: &Store, homes: &OnceCell<Arc<Homes>>) -> BTreeSet<String> {
+    let unlinked = homes.get().map(|homes| homes.unlinked(UNREACHABLE_AFTER));
+    let members = unlinked.into_iter().flatten().map(|(member, _)| member);
+    let serving = members.filter(|member| of(store, *member).is_some());
+    serving.map(|member| member.to_string()).collect()
+}
+
 impl OwnRecord {
     async fn keep(mut self, stop: CancellationToken) {
-        let (mut told, mut unheard) = (About::default(), BTreeSet::new());
-        let began = Instant::now();
+        let mut told = About::default();
         loop {
             let config = self.config.borrow_and_update().clone();
-            let mut about = self.look(&config, told.clock).await;
-            // A way that is being made is missing for a moment, and at the start all are.
-            let missed = self.unheard().filter(|_| began.elapsed() >= LOOK / 2);
-            let before = std::mem::replace(&mut unheard, missed.unwrap_or_default());
-            about.unheard = unheard.intersection(&before).cloned().collect();
+            let about = self.look(&config, told.clock).await;
             let waits = about.part.as_ref().is_some_and(|part| !part.takes);
             let settles = self.settled.saturating_duration_since(Instant::now());
             let mut pause = if waits { LOOK.min(settles) } else { LOOK };
@@ -95,8 +108,17 @@ impl OwnRecord {
                     }
                 }
             }
+            let links_change = async {
+                loop {
+                    sleep(LINK_POLL_INTERVAL).await;
+                    if unreachable(&self.store, &self.homes) != told.unheard {
+                        break;
+                    }
+                }
+            };
             tokio::select! {
                 () = sleep(pause) => {}
+                () = links_change => {}
                 Ok(()) = self.config.changed() => {}
                 () = stop.cancelled() => return,
             }
@@ -119,25 +141,15 @@ impl OwnRecord {
             configuration: config.digests(),
             certificates: self.certificates(config),
             clock: self.clock(clock).await,
-            unheard: BTreeSet::new(),
+            unheard: unreachable(&self.store, &self.homes),
             part: Some(Part {
                 spreads: config.cluster.spread,
                 takes: self.settled <= Instant::now(),
                 domains: true,
+                avoids_gaps: true,
                 client_address: config.cluster.client_address.clone(),
             }),
         }
-    }
-
-    /// Members that are up, and that there is no link to now.
-    fn unheard(&self) -> Option<BTreeSet<String>> {
-        let (links, status) = (self.homes.get()?.links(), self.store.status().ok()?);
-        let is_missed = |one: &&MemberStatus| {
-            let run = one.run.filter(|(_, up)| *up && one.member != status.member);
-            run.is_some_and(|(run, _)| links.iter().all(|link| link.peer != run))
-        };
-        let missed = status.members.iter().filter(is_missed);
-        Some(missed.map(|one| one.member.to_string()).collect())
     }
 
     fn certificates(&self, config: &Config) -> BTreeMap<String, Certificate> {

@@ -23,6 +23,10 @@ use crate::stream::Transport;
 
 /// What a wire is for, in its first byte: it carries the channel of another home.
 pub(super) const PARCELS: u8 = b'p';
+/// The same for a home that the sender cannot reach. The receiving run and the sending run follow.
+pub(super) const PARCELS_ONWARD: u8 = b'P';
+/// A forwarded wire is closed after this time, so that its channel returns to the direct link once that works again.
+const FORWARD_LIFETIME: Duration = Duration::from_secs(30);
 /// Between two tries to begin as a home.
 const RETRY: Duration = Duration::from_millis(500);
 /// The key in the Raft store of the last takeover's time, in microseconds. Older versions ignore it.
@@ -36,11 +40,17 @@ pub(super) fn peers(
     homes: &Arc<OnceCell<Arc<Homes>>>,
 ) -> Peers {
     let (homes, own) = (homes.clone(), run.incarnation);
-    let connect = move |to| {
-        let wire = homes
-            .get()?
-            .link(to)?
-            .open(asked::purpose(PARCELS, &own.to_be_bytes()));
+    let connect = move |to: Run| {
+        let (homes, from) = (homes.get()?, own.to_be_bytes());
+        let wire = match homes.link(to) {
+            Some(link) => link.open(asked::purpose(PARCELS, &from)),
+            None => {
+                let runs = [to.to_be_bytes(), from].concat();
+                homes
+                    .detour(to)?
+                    .open(asked::purpose(PARCELS_ONWARD, &runs))
+            }
+        };
         // The channel counts what has arrived by itself.
         wire.relax();
         Some(Box::new(wire) as Box<dyn Pipe>)
@@ -56,6 +66,18 @@ pub(super) fn peers(
 }
 
 impl Member {
+    /// Carries a channel between two members that cannot reach each other. Without a link to the receiver the wire is
+    /// dropped, and the sender tries again.
+    pub(super) async fn forward(&self, mut runs: Bytes, mut sender: End) -> Option<()> {
+        let link = self.homes.get()?.link(runs.try_get_u64().ok()?)?;
+        let mut receiver = link.open(asked::purpose(PARCELS, &runs));
+        sender.relax();
+        receiver.relax();
+        let copying = tokio::io::copy_bidirectional(&mut sender, &mut receiver);
+        let _ = tokio::time::timeout(FORWARD_LIFETIME, copying).await;
+        Some(())
+    }
+
     /// Does work for clients and waits for it. Not where the cluster's own work is done: that would hold up its heartbeats.
     async fn with_clients<T: Send + 'static>(
         &self,
@@ -250,6 +272,9 @@ impl Serving for Member {
             None => Standing::Older,
             Some(part) if !part.spreads => Standing::Together,
             // Homes that do not hear each other cannot serve people who talk.
+            Some(_) if !about.unheard.is_empty() && about::all_avoid_gaps(&self.store) => {
+                Standing::Partitioned
+            }
             Some(part) if part.takes && about.unheard.is_empty() => Standing::Takes,
             Some(_) => Standing::Waits,
         }

@@ -19,7 +19,7 @@ use super::clients::Redirects;
 use super::core::{Core, secret};
 use super::failed_logins::{self, FAILED_LOGINS};
 use super::guests::{COMPONENT, SERVER, SERVER_HANDED};
-use super::housing::{self, PARCELS};
+use super::housing::{self, PARCELS, PARCELS_ONWARD};
 use super::joining::join;
 use super::machine::Machine;
 use super::operating::Operating;
@@ -442,6 +442,7 @@ impl Member {
                 }
             }
             SERVER | SERVER_HANDED | COMPONENT => _ = self.meet_relayed(kind, &said, asker).await,
+            PARCELS_ONWARD => _ = self.forward(said, asker).await,
             PARCELS => {
                 if let Some(run) = said.first_chunk() {
                     self.peers

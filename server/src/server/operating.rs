@@ -205,7 +205,7 @@ impl Operating {
             pinned: pinned(member.member),
         });
         let cluster = status.belonging.cluster;
-        ClusterStatus {
+        let mut seen = ClusterStatus {
             cluster: cluster.map(|id| id.to_string()).unwrap_or_default(),
             member: status.member.to_string(),
             home: home.map(|member| member.member.to_string()),
@@ -213,7 +213,13 @@ impl Operating {
             deaths_borne: up.saturating_sub(majority) as u32,
             next: status.next_step.clone(),
             members: members.collect(),
-        }
+        };
+        // Two voters that cannot reach each other do not count together toward a majority.
+        let is_voter = |one: &ClusterMember| one.role == role(Role::Voter);
+        let gaps = seen.gaps().into_iter();
+        let gaps = gaps.filter(|(one, other)| is_voter(one) && is_voter(other));
+        seen.deaths_borne = seen.deaths_borne.saturating_sub(gaps.count() as u32);
+        seen
     }
 }
 

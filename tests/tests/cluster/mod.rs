@@ -3,6 +3,7 @@
 mod copies;
 mod domains;
 mod homes;
+mod partitions;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

@@ -58,7 +58,7 @@ const UNHEARD: Kind = Kind {
     severity: Severity::Error,
     symptom: Symptom::Members,
     what: "the members {member} and {other} are up, and do not hear each other",
-    effect: "cannot log in at the one while the other serves the accounts",
+    effect: "are served by the other members meanwhile, but the cluster may not survive a failure",
     remedy: "let the two machines reach each other on the ports of these addresses (firewall, routes); then: eider check",
 };
 
@@ -165,24 +165,9 @@ fn judge(status: &ClusterStatus) -> Vec<Finding> {
         let members = up.len() + down.len();
         findings.push(NO_DEATH_BORNE.found(&[("up", &up.len()), ("members", &members)]));
     }
-    findings.extend(unheard(&up));
-    findings
-}
-
-/// Pairs that have no way to each other, as either says.
-fn unheard(up: &[&ClusterMember]) -> Vec<Finding> {
-    let hears = |one: &ClusterMember, other: &ClusterMember| {
-        let about = one.about.as_ref();
-        about.is_none_or(|about| !about.unheard.contains(&other.member))
-    };
     let name = |one: &ClusterMember| format!("{} ({})", one.member, one.address);
-    let mut findings = Vec::new();
-    for (place, one) in up.iter().enumerate() {
-        for other in &up[place + 1..] {
-            if !hears(one, other) || !hears(other, one) {
-                findings.push(UNHEARD.found(&[("member", &name(one)), ("other", &name(other))]));
-            }
-        }
+    for (one, other) in status.gaps() {
+        findings.push(UNHEARD.found(&[("member", &name(one)), ("other", &name(other))]));
     }
     findings
 }

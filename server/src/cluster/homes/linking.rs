@@ -9,7 +9,7 @@ use raft_store::ids::{Incarnation, MemberId};
 use raft_store::{Channel, Peer, Role};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::super::link::Carrier;
+use super::super::link::{Carrier, Link};
 use super::{Home, Homes, PATIENCE, RETRY, needed};
 
 /// The channel of a link.
@@ -18,6 +18,23 @@ const CHANNEL: &str = "wires";
 const HEAL: Duration = Duration::from_secs(5);
 
 impl Homes {
+    /// The members that are up, but to whose runs there has been no link for at least `time`.
+    pub fn unlinked(&self, time: Duration) -> Vec<(MemberId, Incarnation)> {
+        let unlinked = self.unlinked.lock();
+        let lasting = unlinked
+            .iter()
+            .filter(|(_, (_, since))| since.elapsed() >= time);
+        lasting.map(|(run, (member, _))| (*member, *run)).collect()
+    }
+
+    /// The link to the leader, if the link to `run` has been given up. The leader reaches every run that holds a lease.
+    pub fn detour(&self, run: u64) -> Option<Arc<Link>> {
+        let given_up = self.unlinked(HEAL);
+        given_up.iter().find(|(_, other)| other.0 == run)?;
+        let leader = self.store.status().ok()?.leader?;
+        self.links.borrow().get(&leader).cloned()
+    }
+
     /// Keeps a link to every other run.
     pub(super) async fn know_peers(self: Arc<Self>, home: Arc<dyn Home>) {
         let mut peers = self.store.peers();
@@ -76,6 +93,7 @@ impl Homes {
         }
         self.unlink(member, run);
         self.linked.lock().remove(&run);
+        self.unlinked.lock().remove(&run);
         self.unheard.lock().remove(&run);
     }
 
@@ -84,6 +102,7 @@ impl Homes {
         let opened = Arc::new(move |purpose, end| home.clone().opened(purpose, end));
         let mut kept: Option<Carrier> = None;
         for number in 1.. {
+            self.unlinked.lock().insert(run, (member, Instant::now()));
             let mut connecting = pin!(self.connect(member, run));
             let mut channel = tokio::select! {
                 biased;
@@ -98,6 +117,7 @@ impl Homes {
                 None => Carrier::new(run, number, opened.clone()),
             };
             self.linked.lock().insert(run);
+            self.unlinked.lock().remove(&run);
             let link = carrier.link().clone();
             self.links
                 .send_modify(|links| drop(links.insert(member, link)));
