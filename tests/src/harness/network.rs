@@ -177,6 +177,13 @@ impl Network {
         )
     }
 
+    /// From now on the hosts' connections to this port of [`DATABASE`] break, and none is made.
+    pub fn refuse(&self, port: u16) -> Result<()> {
+        let rule = format!("-A INPUT -p tcp -d {DATABASE} --dport {port} -j REJECT");
+        let rules = format!("*filter\n{rule} --reject-with tcp-reset\nCOMMIT\n");
+        run("iptables-restore", &rules)
+    }
+
     /// Where this program finds a file of a host.
     pub fn inside(&self, host: usize, file: &Path) -> Result<PathBuf> {
         let root = format!("/proc/{}/root", self.hosts[host].kept.0.id());

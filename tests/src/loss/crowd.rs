@@ -9,6 +9,7 @@ use anyhow::{Result, ensure};
 use tokio::task::JoinSet;
 
 use super::channel::{self, Doors, Manner};
+use super::contacts::{self, Comparison, Contacts};
 use super::receiver::{Habit, Receiver};
 use super::record::Record;
 use super::rooms::{self, Rooms};
@@ -35,7 +36,7 @@ const LOGIN: Duration = Duration::from_secs(1);
 
 /// All accounts; the last are in rooms.
 pub fn accounts(options: &Options) -> u32 {
-    chatting(options) + rooms::accounts(options)
+    chatting(options) + contacts::accounts(options) + rooms::accounts(options)
 }
 
 /// Whether an account is at the other server, where there is one: one sender, and all but the first of those who receive.
@@ -75,6 +76,7 @@ pub struct Crowd {
     receiving: JoinSet<()>,
     stop_receiving: Arc<AtomicBool>,
     rooms: Option<Rooms>,
+    contacts: Option<Contacts>,
     /// Whether the run is meant to lose messages, so that waiting for them is pointless.
     expects_loss: bool,
 }
@@ -99,8 +101,13 @@ impl Crowd {
             ensure!(!is_late, "only {} receivers have logged in", record.came());
             tokio::time::sleep(LOOK).await;
         }
+        let contacts = match options.checks_presence() {
+            true => Some(Contacts::begin(options, doors, chatting(options)).await?),
+            false => None,
+        };
+        let first_occupant = chatting(options) + contacts::accounts(options);
         let rooms = match options.rooms {
-            true => Some(Rooms::begin(options, doors, chatting(options)).await?),
+            true => Some(Rooms::begin(options, doors, first_occupant).await?),
             false => None,
         };
         Ok(Crowd {
@@ -112,6 +119,7 @@ impl Crowd {
             receiving,
             stop_receiving,
             rooms,
+            contacts,
             expects_loss: options.no_sync,
         })
     }
@@ -142,6 +150,10 @@ impl Crowd {
     /// Senders stop first, then receivers take what they are owed. What all saw, and who they are.
     pub async fn end(self) -> Result<Seen> {
         self.stop_sending.store(true, Ordering::Relaxed);
+        let presence = match self.contacts {
+            Some(contacts) => contacts.end().await,
+            None => Comparison::default(),
+        };
         self.senders.join_all().await;
         let rooms = match self.rooms {
             Some(rooms) => Some(rooms.end().await?),
@@ -161,6 +173,7 @@ impl Crowd {
             record: self.record,
             accounts: self.accounts,
             rooms,
+            presence,
         })
     }
 }

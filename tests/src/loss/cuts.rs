@@ -1,6 +1,7 @@
 //! Ways that are cut for a time, between members and to their database, and disks that are full.
 
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -9,9 +10,10 @@ use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use super::Moment;
+use super::crowd::Crowd;
 use super::members::kill;
-use crate::harness::Cluster;
 use crate::harness::network::{DATABASE, Network};
+use crate::harness::{Cluster, Server};
 
 /// What does not get through. Clients reach all members all the time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -33,7 +35,7 @@ pub enum Cut {
 }
 
 /// What happens to the network and to disks.
-pub const BLOWS: [Moment; 9] = [
+pub const BLOWS: [Moment; 12] = [
     Moment::Cut(Cut::Members),
     Moment::Cut(Cut::ToHome),
     Moment::Cut(Cut::FromHome),
@@ -41,11 +43,20 @@ pub const BLOWS: [Moment; 9] = [
     Moment::Cut(Cut::Apart),
     Moment::Cut(Cut::Database),
     Moment::Cut(Cut::All),
+    Moment::Partition { of_keeper: true },
+    Moment::Partition { of_keeper: false },
+    Moment::Outage,
     Moment::FullHome,
     Moment::FullOther,
 ];
 /// Until a member that is cut off has left the service.
 const LEFT: Duration = Duration::from_secs(60);
+/// Under a partial partition, all senders must be answered again within this time.
+const SERVICE_RETURNS: Duration = Duration::from_secs(30);
+/// How much longer a partial partition lasts once service has returned.
+const PARTITION_LASTS: Duration = Duration::from_secs(10);
+/// The shortest outage of the database.
+const OUTAGE: Duration = Duration::from_secs(3);
 /// So long a disk is full.
 const FULL: Duration = Duration::from_secs(20);
 /// What is cut stays so for some time longer, up to this.
@@ -142,6 +153,54 @@ pub fn cut(cluster: &Cluster, cut: Cut, random: &Seeded) -> Result<()> {
     left(cluster, leaves, home)?;
     std::thread::sleep(Duration::from_millis(random.below(LONGER_MS)));
     network(cluster)?.cut(&[])
+}
+
+/// Separates two members that do not lead. Their slots must move to the others in time, and return afterwards.
+pub fn partition(cluster: &Cluster, crowd: &Crowd, of_keeper: bool) -> Result<()> {
+    let keeper = home(cluster, !of_keeper)?;
+    cluster.spread()?;
+    let leader = leader(cluster)?;
+    let mut followers = cluster.running();
+    followers.retain(|member| Some(*member) != leader);
+    followers.sort_by_key(|member| *member != keeper);
+    ensure!(followers.len() >= 2, "a partition needs three members");
+    let [one, other] = [0, 1].map(|index| &cluster.members[followers[index]]);
+    let exits = || one.ended_itself() + other.ended_itself();
+    let (before, began) = (exits(), Instant::now());
+    crowd.meets("the partition begins");
+    network(cluster)?.cut(&[(one.address, other.address), (other.address, one.address)])?;
+    let has_slots = |member: &serde_json::Value| {
+        let address = member["address"].as_str().unwrap_or_default();
+        let is_at = |side: &&Arc<Server>| address.starts_with(&format!("{}:", side.address));
+        [one, other].iter().any(is_at) && member["slots"] != 0
+    };
+    loop {
+        let status = Handle::current().block_on(cluster.status(leader.context("no leader")?))?;
+        let members = status["members"].as_array().context("no members")?;
+        if !members.iter().any(has_slots) {
+            break;
+        }
+        ensure!(began.elapsed() < LEFT, "slots stay at the gap: {status}");
+        std::thread::sleep(25 * LOOK);
+    }
+    Handle::current().block_on(crowd.talks())?;
+    let took = began.elapsed();
+    println!("    service has returned after {} ms", took.as_millis());
+    ensure!(took < SERVICE_RETURNS, "service returned too late");
+    std::thread::sleep(PARTITION_LASTS);
+    ensure!(exits() == before, "a member exited during the partition");
+    network(cluster)?.cut(&[])?;
+    cluster.spread().map(drop)
+}
+
+/// Resets the members' connections to the database, and refuses new ones for a few seconds.
+pub fn outage(cluster: &Cluster, random: &Seeded) -> Result<()> {
+    network(cluster)?.refuse(cluster.database.port)?;
+    std::thread::sleep(OUTAGE + Duration::from_millis(random.below(LONGER_MS)));
+    network(cluster)?.cut(&[])?;
+    // Otherwise consecutive outages would be a single one.
+    std::thread::sleep(OUTAGE);
+    Ok(())
 }
 
 /// Fills the disk of a member for a while. All that clients need lies in the database, and the store has its next file

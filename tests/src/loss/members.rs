@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::channel::Doors;
 use super::crowd::{self, Crowd};
+use super::delay::Proxies;
 use super::remote::{self, Remote};
 use super::run::Options;
 use super::verdict::Verdict;
@@ -43,7 +44,7 @@ const ENDS: Duration = Duration::from_secs(20);
 
 /// Clients talk while members meet the moments one after another; then everything is looked at.
 pub async fn one(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verdict)> {
-    if options.cuts == 0 {
+    if !options.needs_network() {
         return meet(options, moments).await;
     }
     let apart = || {
@@ -78,12 +79,16 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
         let cluster = match options.scale {
             Some(_) => scale::begin(options.members, &extra),
             None if options.upgrade => upgrade::begin(options.members, &extra),
-            None if options.cuts > 0 => Cluster::start_apart(options.members, &extra),
+            None if options.needs_network() => Cluster::start_apart(options.members, &extra),
             None => Cluster::start(options.members, &extra),
         }?;
         cluster.stands_a_death()?;
         anyhow::Ok(cluster)
     })?;
+    let proxies = match options.delays {
+        Some(_) => Some(Proxies::start(&cluster).await?),
+        None => None,
+    };
     let accounts: Vec<String> = (0..crowd::accounts(options)).map(localpart).collect();
     cluster.members[0].add_accounts(&accounts, PASSWORD).await?;
     let mut doors = doors(&cluster)?;
@@ -104,6 +109,10 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
             Moment::InTurn => in_turn(&cluster, &crowd, Duration::from_secs(60) * times, random)?,
             Moment::Upgrade => upgrade::replace_all(&cluster, &crowd, options).await?,
             Moment::Scaled => scale::many(&cluster, times).await?,
+            Moment::Delay(delayed) => {
+                let proxies = proxies.as_ref().context("no proxies")?;
+                proxies.delay((&cluster, &crowd), delayed, times).await?
+            }
             Moment::OtherServer | Moment::NoWay => {
                 remote
                     .as_ref()
@@ -207,6 +216,8 @@ fn blow(
             Moment::Rolling => all.iter().try_for_each(|member| restart(cluster, *member)),
             Moment::Frozen => freeze(cluster, home),
             Moment::Cut(cut) => cuts::cut(cluster, cut, random),
+            Moment::Partition { of_keeper } => cuts::partition(cluster, crowd, of_keeper),
+            Moment::Outage => cuts::outage(cluster, random),
             Moment::FullHome => cuts::fill(cluster, home),
             Moment::FullOther => cuts::fill(cluster, other),
             _ => anyhow::bail!("{} is not for members", moment.name()),

@@ -11,8 +11,10 @@
 
 mod administrator;
 mod channel;
+mod contacts;
 mod crowd;
 mod cuts;
+mod delay;
 mod founders;
 mod members;
 mod occupant;
@@ -69,6 +71,15 @@ pub enum Moment {
     Scaled,
     /// Something does not get through for a time.
     Cut(cuts::Cut),
+    /// Two members cannot reach each other for longer than the cluster needs to react. Both reach the leader.
+    Partition {
+        /// Whether the keeper is one of the two.
+        of_keeper: bool,
+    },
+    /// No member reaches the database for a few seconds.
+    Outage,
+    /// Connections are delayed by 300 ms each way.
+    Delay(delay::Delayed),
     /// The disk of the home is full for a time.
     FullHome,
     /// The disk of a member that only holds sockets is.
@@ -111,6 +122,10 @@ impl Moment {
             Moment::Frozen => "home frozen",
             Moment::Scaled => "grown, all replaced",
             Moment::Cut(cut) => cut.name(),
+            Moment::Partition { of_keeper: true } => "partition with keeper",
+            Moment::Partition { of_keeper: false } => "partition of others",
+            Moment::Outage => "database outage",
+            Moment::Delay(delayed) => delayed.name(),
             Moment::FullHome => "home's disk full",
             Moment::FullOther => "other's disk full",
             Moment::OtherServer => "other server killed",

@@ -30,6 +30,9 @@ pub struct Occupant {
     pub account: u32,
     /// Whether it comes and goes; half the time it resumes, half the time it enters anew.
     pub flaps: bool,
+    /// Whether it always tries to resume instead. A client that abandons its session misses the errors queued there, and sends
+    /// a refused message again after later ones have been stored.
+    pub always_resumes: bool,
     /// Its random choices.
     pub random: Seeded,
     /// Whether its messages carry an origin-id.
@@ -276,7 +279,7 @@ impl Occupant {
             }
             broke = Some(Instant::now());
             old = channel.connection.management.take();
-            if self.flaps && self.random.below(2) == 0 {
+            if self.flaps && !self.always_resumes && self.random.below(2) == 0 {
                 old = None;
             }
         }

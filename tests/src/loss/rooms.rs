@@ -78,6 +78,7 @@ impl Rooms {
                 doors: doors.clone(),
                 account,
                 flaps,
+                always_resumes: options.has_lasting_faults(),
                 random: options.random(&format!("occupant {account}")),
                 // What is sent again by who has not tried to resume is known by them alone.
                 origin_ids: flaps || account < first + WITH_ORIGIN_IDS,
@@ -138,7 +139,7 @@ impl Rooms {
 }
 
 /// A room that outlasts its occupants.
-async fn make(doors: &Doors, owner: u32, room: &str) -> Result<()> {
+pub async fn make(doors: &Doors, owner: u32, room: &str) -> Result<()> {
     let manner = Manner {
         resource: "owner",
         management: false,

@@ -14,7 +14,7 @@ use super::crowd::{self, Crowd};
 use super::powercut::PowerCut;
 use super::remote::{self, Remote};
 use super::verdict::Verdict;
-use super::{Moment, cuts, founders, members, outside, points, rooms, table, upgrade};
+use super::{Moment, cuts, delay, founders, members, outside, points, rooms, table, upgrade};
 use crate::harness::{NAMED, temporary_directory};
 use crate::load::certs;
 use crate::load::postgres::Postgres;
@@ -90,6 +90,19 @@ pub struct Options {
     /// So often the home of a cluster is cut off, each way that this can happen, and a disk is full, for 20 s each. As root.
     #[arg(long, default_value_t = 0)]
     pub cuts: u32,
+    /// Partial partitions of a cluster: two members reach the leader, but not each other. Needs root. Implies `--presence`.
+    #[arg(long, default_value_t = 0, conflicts_with_all = ["remote", "address"])]
+    pub partitions: u32,
+    /// Outages of a cluster's database, of 3 to 6 s each. Needs root. Implies `--presence`.
+    #[arg(long, default_value_t = 0, conflicts_with_all = ["remote", "address"])]
+    pub outages: u32,
+    /// Run only this, so many times: 300 ms of delay each way between the members, to the database, and both, each with a kill
+    /// of one member. Needs root and `--members`. Implies `--presence`.
+    #[arg(long, value_name = "TIMES", conflicts_with_all = ["remote", "address", "upgrade", "scale", "cuts", "partitions", "outages"])]
+    pub delays: Option<u32>,
+    /// Contacts also come and go, and share a room. At the end each must see exactly who is online and in the room.
+    #[arg(long, conflicts_with_all = ["remote", "address"])]
+    pub presence: bool,
     /// Nothing but all of that at random, for so many minutes.
     #[arg(long, value_name = "MINUTES")]
     pub minutes: Option<u32>,
@@ -137,6 +150,21 @@ impl Options {
     /// not change what they draw.
     pub(super) fn random(&self, name: &str) -> Seeded {
         Seeded::new(self.seed, name)
+    }
+
+    /// Whether each member needs a network namespace of its own.
+    pub(super) fn needs_network(&self) -> bool {
+        self.cuts > 0 || self.has_lasting_faults()
+    }
+
+    /// Whether presence and occupant lists are checked at the end.
+    pub(super) fn checks_presence(&self) -> bool {
+        self.presence || self.has_lasting_faults()
+    }
+
+    /// Whether the run has faults under which the service stays up, but may refuse messages.
+    pub(super) fn has_lasting_faults(&self) -> bool {
+        self.partitions > 0 || self.outages > 0 || self.delays.is_some()
     }
 
     /// What is done, and how often.
@@ -191,7 +219,12 @@ impl Options {
         if let Some(times) = self.scale {
             return vec![(Moment::Scaled, times)];
         }
+        if let Some(times) = self.delays {
+            return delay::ROWS.map(|moment| (moment, times)).into();
+        }
         let times = |moment| match moment {
+            Moment::Partition { .. } => self.partitions,
+            Moment::Outage => self.outages,
             Moment::Rolling => self.drains,
             Moment::Frozen => self.freezes,
             Moment::Cut(_) | Moment::FullHome | Moment::FullOther => self.cuts,
@@ -242,6 +275,10 @@ async fn run_seeded(options: &Options) -> Result<()> {
         // Cluster members and the remote server are started by the harness.
         NAMED.get_or_init(|| binary.clone());
     }
+    ensure!(
+        options.members > 1 || !options.has_lasting_faults(),
+        "--partitions, --outages and --delays need a cluster: add --members 3"
+    );
     if options.upgrade {
         upgrade::check_preconditions(options)?;
     }

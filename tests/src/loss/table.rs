@@ -6,12 +6,12 @@ use crate::load::server::Engine;
 
 /// Names of the columns.
 pub const HEAD: &str = "engine    archive  moment                kills   sent  acknowledged  refused  copies  again  missing  \
-                    undelivered  twice  repeated  disordered  unlike archive  removed      undone  longest away  longest wait  resumed";
+                    undelivered  twice  repeated  disordered  unlike archive  removed      undone   stale  longest away  longest wait  resumed";
 
 /// One row.
 fn line(options: &Options, name: &str, killed: u32, verdict: &Verdict) -> String {
     format!(
-        "{:<9} {:<7}  {name:<21} {killed:>5}  {:>5}  {:>12}  {:>7}  {:>6}  {:>5}  {:>7}  {:>11}  {:>5}  {:>8}  {:>10}  {:>14}  {:>7}  {:>10}  {:>9} ms  {:>9} ms  {}/{}",
+        "{:<9} {:<7}  {name:<21} {killed:>5}  {:>5}  {:>12}  {:>7}  {:>6}  {:>5}  {:>7}  {:>11}  {:>5}  {:>8}  {:>10}  {:>14}  {:>7}  {:>10}  {:>6}  {:>9} ms  {:>9} ms  {}/{}",
         match options.members {
             // The service is one of several members, and shares their database.
             _ if options.service.is_some() => Engine::Postgres.name().to_owned(),
@@ -32,6 +32,7 @@ fn line(options: &Options, name: &str, killed: u32, verdict: &Verdict) -> String
         verdict.unlike_archive,
         verdict.removed,
         format!("{}/{}", verdict.undone, verdict.changed),
+        format!("{}/{}", verdict.stale, verdict.lists),
         verdict.longest_away.as_millis(),
         verdict.longest_wait.as_millis(),
         verdict.returned - verdict.anew.len(),

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use eider_storage::{AccountId, ArchiveFilter, Direction, PageRequest, Storage};
 
+use super::contacts::Comparison;
 use super::record::{Client, Fate, Message, Record, Wait, Way};
 use super::remote::FAR;
 use super::rooms::Heard;
@@ -21,6 +22,8 @@ pub struct Verdict {
     pub refused: usize,
     /// Changes of affiliations in rooms that were answered with success.
     pub changed: usize,
+    /// Contact and occupant lists that were checked at the end.
+    pub lists: usize,
     /// Carbon copies that came.
     pub copies: usize,
     /// How often a client came back with a session to resume.
@@ -51,6 +54,8 @@ pub struct Verdict {
     pub removed: usize,
     /// Affiliations in a room that were changed, as was answered, and are not what they were changed to.
     pub undone: usize,
+    /// Entries of contact and occupant lists that were wrong or missing at the end.
+    pub stale: usize,
     /// The first findings, told one by one.
     pub findings: Vec<String>,
 }
@@ -70,6 +75,7 @@ impl Verdict {
             self.unlike_archive,
             self.removed,
             self.undone,
+            self.stale,
         ];
         broken.iter().sum::<usize>() == 0
     }
@@ -145,6 +151,8 @@ pub struct Seen {
     pub accounts: Accounts,
     /// What was heard in rooms.
     pub rooms: Option<Heard>,
+    /// The check of presence and occupant lists.
+    pub presence: Comparison,
 }
 
 /// What the archives have. `far`: the storage of the other server, where there is one.
@@ -178,11 +186,13 @@ pub async fn verdict(
         record,
         accounts,
         rooms,
+        presence,
     } = seen;
     let sent = record.all_sent();
     let received = record.all_received();
     let orders = record.all_orders();
     let mut verdict = Verdict {
+        lists: presence.lists,
         again: record.again(),
         repeated: record.all_repeated().len(),
         ..Verdict::default()
@@ -228,6 +238,9 @@ pub async fn verdict(
     }
     if let Some(rooms) = rooms {
         rooms.judge(&mut verdict, storage).await?;
+    }
+    for finding in &presence.wrong {
+        verdict.stale += verdict.find(finding.clone());
     }
     Ok(verdict)
 }

@@ -1,0 +1,177 @@
+//! Network delay between members, and between them and the database.
+//!
+//! Their connections are redirected through proxies, because not every kernel has netem.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc;
+use tokio::task::{JoinSet, block_in_place};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::crowd::Crowd;
+use super::{Moment, members};
+use crate::harness::Cluster;
+use crate::harness::network::{self, DATABASE};
+
+/// In each direction.
+const DELAY: Duration = Duration::from_millis(300);
+/// How long clients talk under the delay before a member is killed: more than three leases.
+const DURATION: Duration = Duration::from_secs(20);
+/// Reads that may be under way in one direction of a connection, and the size of each.
+const CHUNKS_MAX: usize = 4_096;
+const CHUNK_BYTES: usize = 16 * 1024;
+
+/// Which connections are delayed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Delayed {
+    /// Those between members.
+    Members,
+    /// Those to the database.
+    Database,
+    /// Both kinds.
+    Both,
+}
+
+/// The rows of `--delays`.
+pub const ROWS: [Moment; 3] = [
+    Moment::Delay(Delayed::Members),
+    Moment::Delay(Delayed::Database),
+    Moment::Delay(Delayed::Both),
+];
+
+impl Delayed {
+    /// Its name in the table.
+    pub fn name(self) -> &'static str {
+        match self {
+            Delayed::Members => "members 300 ms apart",
+            Delayed::Database => "database 300 ms away",
+            Delayed::Both => "300 ms everywhere",
+        }
+    }
+}
+
+/// The proxies of one cluster. They stop when this is dropped.
+#[derive(Default)]
+pub struct Proxies {
+    delays_members: Arc<AtomicBool>,
+    delays_database: Arc<AtomicBool>,
+    tasks: JoinSet<()>,
+}
+
+impl Proxies {
+    /// Starts them without a delay, and restarts all members so that every connection passes through one.
+    pub async fn start(cluster: &Cluster) -> Result<Proxies> {
+        let mut proxies = Proxies::default();
+        let status = cluster.status(0).await?;
+        for member in status["members"].as_array().context("no members")? {
+            let address = member["address"].as_str().context("no address")?.parse()?;
+            let is_on = proxies.delays_members.clone();
+            proxies.redirect(address, address, is_on).await?;
+        }
+        let (port, is_on) = (cluster.database.port, proxies.delays_database.clone());
+        let (dialled, target) = ((DATABASE, port), (Ipv4Addr::LOCALHOST, port));
+        proxies
+            .redirect(dialled.into(), target.into(), is_on)
+            .await?;
+        block_in_place(|| {
+            members::kill(cluster, &cluster.running())?;
+            cluster.spread()
+        })?;
+        Ok(proxies)
+    }
+
+    async fn redirect(
+        &mut self,
+        dialled: SocketAddr,
+        target: SocketAddr,
+        is_on: Arc<AtomicBool>,
+    ) -> Result<()> {
+        let listener = TcpListener::bind((DATABASE, 0)).await?;
+        let (ip, port, proxy) = (dialled.ip(), dialled.port(), listener.local_addr()?);
+        let rule = format!("-p tcp -d {ip} --dport {port} -j DNAT --to {proxy}");
+        network::run(&format!("iptables -t nat -A PREROUTING {rule}"), "")?;
+        self.tasks.spawn(async move {
+            let mut connections = JoinSet::new();
+            while let Ok((from, _)) = listener.accept().await {
+                connections.spawn(proxy_connection(from, target, is_on.clone()));
+                while connections.try_join_next().is_some() {}
+            }
+        });
+        Ok(())
+    }
+
+    fn set(&self, members: bool, database: bool) {
+        self.delays_members.store(members, Ordering::Relaxed);
+        self.delays_database.store(database, Ordering::Relaxed);
+    }
+
+    /// Under the delay no member may exit, and one that is killed must be replaced and start again. Returns `times`.
+    pub async fn delay(
+        &self,
+        (cluster, crowd): (&Cluster, &Crowd),
+        delayed: Delayed,
+        times: u32,
+    ) -> Result<u32> {
+        let exits = || -> u32 { cluster.members.iter().map(|one| one.ended_itself()).sum() };
+        for time in 0..times as usize {
+            let (before, killed) = (exits(), time % cluster.members.len());
+            crowd.meets(delayed.name());
+            self.set(delayed != Delayed::Database, delayed != Delayed::Members);
+            sleep(DURATION).await;
+            ensure!(exits() == before, "{}: a member exited", delayed.name());
+            crowd.talks().await.context(delayed.name())?;
+            crowd.meets(&format!("member {killed} is killed"));
+            block_in_place(|| members::kill(cluster, &[killed])).context(delayed.name())?;
+            crowd.talks().await.context("after a kill under delay")?;
+            let name = delayed.name();
+            ensure!(exits() == before, "{name}: a member exited after a kill");
+            self.set(false, false);
+            crowd.meets("the delay ends");
+        }
+        Ok(times)
+    }
+}
+
+fn current(is_on: &AtomicBool) -> Duration {
+    DELAY * u32::from(is_on.load(Ordering::Relaxed))
+}
+
+async fn proxy_connection(from: TcpStream, target: SocketAddr, is_on: Arc<AtomicBool>) {
+    // The round trip of the TCP handshake.
+    sleep(2 * current(&is_on)).await;
+    let Ok(to) = TcpStream::connect(target).await else {
+        return;
+    };
+    let _ = (from.set_nodelay(true), to.set_nodelay(true));
+    let (from, to) = (from.into_split(), to.into_split());
+    tokio::join!(copy(from.0, to.1, &is_on), copy(to.0, from.1, &is_on));
+}
+
+async fn copy(mut source: OwnedReadHalf, mut sink: OwnedWriteHalf, is_on: &AtomicBool) {
+    let (queue, mut queued) = mpsc::channel::<(Instant, Vec<u8>)>(CHUNKS_MAX);
+    let read = async move {
+        let mut buffer = vec![0; CHUNK_BYTES];
+        while let Ok(length @ 1..) = source.read(&mut buffer).await {
+            let chunk = (Instant::now() + current(is_on), buffer[..length].to_vec());
+            if queue.send(chunk).await.is_err() {
+                return;
+            }
+        }
+    };
+    let write = async move {
+        while let Some((due, chunk)) = queued.recv().await {
+            sleep_until(due).await;
+            if sink.write_all(&chunk).await.is_err() {
+                return;
+            }
+        }
+    };
+    tokio::join!(read, write);
+}
