@@ -5,15 +5,17 @@ use std::sync::{Arc, Weak};
 use eider_storage::{RoomGone, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
-use eider_xmpp::stanza::Stanza;
+use eider_xmpp::stanza::{Stanza, error_reply};
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
+use super::here;
 use super::room::Event;
 use super::service::{Rooms, Shared};
 use super::task::{Job, What};
 use crate::account::presence::{RoomChange, RoomOrder, RoomPresence};
 use crate::account::writer::Stored;
+use crate::errors::unconfirmed;
 use crate::peers::payload::Order;
 use crate::peers::{handled, parcel};
 use crate::sessions::SessionHandle;
@@ -105,9 +107,12 @@ impl RoomPresence for Weak<Shared> {
                         stanza,
                     };
                     let answer = sessions.peers.ask(slot, &parcel);
-                    match enters {
-                        true => _ = answer.get().await,
-                        false => handled([answer]).await,
+                    if !enters {
+                        handled([answer]).await;
+                    } else if answer.get().await.is_none()
+                        && let Some(error) = error_reply(&parcel.stanza, &unconfirmed())
+                    {
+                        here::answer(from, error);
                     }
                 }
             }
