@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::sight::{Look, Sight};
-use super::step::{Next, Step, next_step};
+use super::step::{Next, Step, may_vote, next_step};
 use super::view::{Rules, View};
 use crate::entry::Close;
 use crate::hand_over::HandOver;
@@ -63,6 +63,8 @@ struct Board {
     leaving: BTreeMap<MemberId, Duration>,
     /// The last change has failed: the next one waits until then.
     pause: Duration,
+    /// This member is passing its vote on, and must not take it back meanwhile.
+    is_passing_vote: bool,
     /// A change that is under way, and the term it was begun in.
     running: Option<(u64, oneshot::Receiver<()>)>,
 }
@@ -133,6 +135,37 @@ impl Reconciler {
         seen.is_some_and(|seen| !seen.is_in_membership(member) && seen.is_going(member, rules))
     }
 
+    /// If this member is the only voter: one of `candidates` that is a learner and has caught up.
+    pub(crate) fn successor(&self, candidates: &[MemberId]) -> Option<MemberId> {
+        let view = self.seen()?;
+        let is_alone = self.0.core.membership().all_voters().len() == 1;
+        let is_fit = |id: &MemberId| {
+            may_vote(&view, &self.0.rules, *id) && !view.members[id].steady.is_zero()
+        };
+        candidates.iter().copied().filter(|_| is_alone).find(is_fit)
+    }
+
+    /// Makes `to` a second voter and then the leader. Its reconciler takes this member's vote away.
+    pub(crate) async fn pass_vote(&self, to: MemberId, deadline: Instant) {
+        let core = &self.0.core;
+        self.0.board.lock().is_passing_vote = true;
+        let passing = async {
+            while core.is_leading() {
+                let voters = BTreeSet::from([core.member(), to]);
+                let is_voter = core.membership().voters == [voters.clone()];
+                if (is_voter || core.replace_voters(voters).await.is_ok())
+                    && self.0.hand_over.run(Some(to), deadline).await.is_ok()
+                {
+                    break;
+                }
+                self.sleep().await;
+            }
+        };
+        // A joint configuration that is left behind is finished by the next leader.
+        let _ = tokio::time::timeout_at(deadline, passing).await;
+        self.0.board.lock().is_passing_vote = false;
+    }
+
     /// Runs until the store has closed.
     pub(crate) async fn run(self, waiters: Waiters) {
         let work = async {
@@ -201,7 +234,7 @@ impl Reconciler {
             board.running = None;
         }
         let pauses = self.0.core.clock().now() < board.pause;
-        runs || pauses || self.0.hand_over.is_under_way()
+        runs || pauses || board.is_passing_vote || self.0.hand_over.is_under_way()
     }
 
     async fn take(&self, step: &Step, term: u64) {

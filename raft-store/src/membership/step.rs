@@ -5,6 +5,7 @@
 //! 2. Voters: 1, 3 or 5, in one change. Three when there are three fit members, five from eight members, back to three
 //!    below six. Lost and leaving ones give their place to learners that are caught up; zones are spread.
 //!    Never fewer voters that answer than a majority of the last resting number. The leader hands over before it leaves.
+//!    Two voters exist only while a lone voter passes its vote on; whoever leads then keeps it alone.
 //! 3. Learners that go leave the membership, then their run ends, then they get their tombstone; registered members come
 //!    in as learners.
 //! 4. The cluster's format rises when everybody reads the next one.
@@ -143,7 +144,7 @@ fn worth(view: &View, rules: &Rules, id: MemberId) -> Option<Worth> {
 }
 
 /// A learner that may become a voter when it has been steady for long enough.
-fn may_vote(view: &View, rules: &Rules, id: MemberId) -> bool {
+pub(super) fn may_vote(view: &View, rules: &Rules, id: MemberId) -> bool {
     let Some(seen) = view.members.get(&id) else {
         return false;
     };
@@ -173,6 +174,7 @@ fn wanted(view: &View, rules: &Rules) -> (usize, &'static str) {
     let goes = voters.iter().any(|id| view.is_going(*id, rules));
     match voters.len() {
         0..=2 if answering >= 3 => (3, "three members are fit to vote"),
+        2 => (1, "the vote is passed on"),
         4 if answering < 5 => (3, "the number of voters is odd"),
         3..=4 if answering >= 5 && view.present(rules.steady, rules) >= FIVE_FROM => {
             (5, "there are eight members and more")
@@ -234,7 +236,11 @@ fn of_voters(view: &View, rules: &Rules) -> Next {
         reason = "voters are spread over more zones";
     }
     let alive = view.alive(&next);
-    if next.len().is_multiple_of(2) || alive < majority(now.len()) || alive < majority(next.len()) {
+    let keeps_majority = match now.len() {
+        2 => view.alive(now) == 2,
+        voters => alive >= majority(voters),
+    };
+    if next.len().is_multiple_of(2) || !keeps_majority || alive < majority(next.len()) {
         return Next::Waits("a change of voters would leave too few that answer");
     }
     match heir {

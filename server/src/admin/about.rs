@@ -44,6 +44,9 @@ pub struct Part {
     /// Whether it moves all slots, pinned ones too, away from members that cannot reach another member.
     #[serde(default)]
     pub avoids_gaps: bool,
+    /// Whether it can take over the vote of a lone voter that stops.
+    #[serde(default)]
+    pub takes_vote: bool,
     /// Where clients reach it.
     #[serde(default)]
     pub client_address: Option<String>,

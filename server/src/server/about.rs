@@ -146,6 +146,7 @@ impl OwnRecord {
                 spreads: config.cluster.spread,
                 takes: self.settled <= Instant::now(),
                 domains: true,
+                takes_vote: true,
                 avoids_gaps: true,
                 client_address: config.cluster.client_address.clone(),
             }),

@@ -399,6 +399,7 @@ impl Member {
             homes.give_away().await;
             spread.end().await;
             self.records.leave().await;
+            self.pass_vote(spread).await;
             if let Err(error) = store.drain(tokio::time::Instant::now() + LEADERSHIP).await {
                 tracing::warn!(
                     "this member led, and the others have to choose who does next: {error}"
@@ -408,6 +409,21 @@ impl Member {
         no_majority.run_until_cancelled(hand_over).await;
         watching.abort();
         store.shutdown().await;
+    }
+
+    /// A cluster of two has one voter. Without its vote the other member would lose its lease.
+    async fn pass_vote(&self, spread: &Spread) {
+        let mut candidates = spread.staying();
+        candidates.retain(|member| {
+            let part = about::of(&self.store, *member).and_then(|about| about.part);
+            part.is_some_and(|part| part.takes_vote)
+        });
+        let deadline = tokio::time::Instant::now() + LEADERSHIP;
+        if !candidates.is_empty() && !self.store.pass_vote(&candidates, deadline).await {
+            tracing::warn!(
+                "no other member has taken this member's vote: the cluster is down until this member is back"
+            );
+        }
     }
 
     /// Once no member is left to take over, sessions stop waiting for answers from other homes.

@@ -35,6 +35,22 @@ pub async fn sessions_outlast_a_stop(cluster: &Cluster) -> Result<()> {
     kept.barrier().await
 }
 
+/// Only one of two members votes. It passes the vote on when it stops.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn either_of_two_members_can_be_stopped() -> Result<()> {
+    let cluster = Cluster::start(2, "")?;
+    let leader = cluster.status(0).await?["leader"].clone();
+    let first = usize::from(leader != id_of(&cluster, 0).await?);
+    for stopped in [first, 1 - first] {
+        let code = block_in_place(|| cluster.members[stopped].terminate())?;
+        ensure!(code == Some(0), "exit code {code:?}");
+        let status = cluster.status(1 - stopped).await?;
+        ensure!(status["leader"] == status["member"], "{status}");
+        block_in_place(|| cluster.run(&[stopped]).and_then(|()| cluster.spread()))?;
+    }
+    Ok(())
+}
+
 /// The id of a member.
 async fn id_of(cluster: &Cluster, member: usize) -> Result<String> {
     let status = cluster.status(member).await?;
