@@ -165,7 +165,8 @@ async fn database_findings(global: &Global, config: &Config) -> Vec<Finding> {
     let request = Request::UserList {
         host: None,
         search: None,
-        limit: 10_000,
+        // One more shows whether the list is complete.
+        limit: database::ACCOUNTS_MAX + 1,
     };
     let accounts: Vec<AccountInfo> = match ask(global, request).await {
         Ok(accounts) => accounts,
@@ -176,15 +177,18 @@ async fn database_findings(global: &Global, config: &Config) -> Vec<Finding> {
         }
         Err(failure) => return vec![database::unreachable(&failure)],
     };
-    let has_accounts = |host: &str| {
+    let count = |host: &str| {
         accounts
             .iter()
-            .any(|a| a.account.split_once('@').is_some_and(|(_, of)| of == host))
+            .filter(|a| a.account.split_once('@').is_some_and(|(_, of)| of == host))
+            .count()
     };
+    let hosts = config.hosts.iter();
+    findings.extend(hosts.filter_map(|h| database::check_complete(&h.name, count(&h.name))));
     let hosts = config
         .hosts
         .iter()
-        .filter(|h| !h.anonymous && !has_accounts(&h.name));
+        .filter(|h| !h.anonymous && count(&h.name) == 0);
     let empty: Vec<_> = hosts.map(|h| h.name.clone()).collect();
     let disabled: Vec<_> = accounts
         .iter()

@@ -127,6 +127,15 @@ const DISABLED: Kind = Kind {
     remedy: "eider user enable ACCOUNT",
 };
 
+const NOT_ALL_CHECKED: Kind = Kind {
+    id: "accounts-not-all-checked",
+    severity: Severity::Note,
+    symptom: Symptom::Authentication,
+    what: "only the first {count} accounts of {host} were checked",
+    effect: "other disabled accounts of this host are not reported",
+    remedy: "list all accounts with eider user list --host {host} --limit NUMBER",
+};
+
 /// Every kind of this area.
 pub const KINDS: &[&Kind] = &[
     &UNREACHABLE,
@@ -142,7 +151,18 @@ pub const KINDS: &[&Kind] = &[
     &ENGINE,
     &NO_ACCOUNTS,
     &DISABLED,
+    &NOT_ALL_CHECKED,
 ];
+
+/// The number of accounts of each host that are checked.
+pub const ACCOUNTS_MAX: u32 = 10_000;
+
+/// Notes that a host has more than [`ACCOUNTS_MAX`] accounts, if `listed` says so.
+pub fn check_complete(host: &str, listed: usize) -> Option<Finding> {
+    let count = ACCOUNTS_MAX.to_string();
+    (listed > ACCOUNTS_MAX as usize)
+        .then(|| NOT_ALL_CHECKED.found(&[("host", &host), ("count", &count)]))
+}
 
 /// A database that does not answer.
 pub fn unreachable(failure: &Failure) -> Finding {
@@ -332,6 +352,16 @@ mod tests {
         let found = check(&crowded, Standby::Visible);
         assert_eq!(found[0].id, "database-connections");
         assert!(found[0].remedy.contains("max_connections = 202"));
+    }
+
+    #[test]
+    fn notes_accounts_that_were_not_checked() {
+        assert!(check_complete("a", 10_000).is_none());
+        let found = check_complete("a", 10_001).unwrap();
+        assert_eq!(
+            found.what,
+            "only the first 10000 accounts of a were checked"
+        );
     }
 
     #[test]
