@@ -85,6 +85,11 @@ pub(super) fn needed(home: &Arc<dyn Home>, work: impl Future<Output = ()> + Send
 }
 
 impl Homes {
+    /// The Raft store of this member.
+    pub fn store(&self) -> &Store {
+        &self.store
+    }
+
     /// Of the member whose run this is. To be called, and to run, where the store does.
     pub fn start(store: Store, runs: Arc<dyn Runs>, run: Run, home: Arc<dyn Home>) -> Arc<Homes> {
         let homes = Arc::new(Homes {

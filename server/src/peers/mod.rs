@@ -17,6 +17,7 @@ mod reply;
 mod talkers;
 #[cfg(test)]
 mod tests;
+mod versions;
 #[cfg(test)]
 mod wire_tests;
 
@@ -95,6 +96,8 @@ struct Shared {
     talkers: Mutex<Talkers>,
     rejections: Mutex<Rejections>,
     taker: OnceLock<Weak<dyn Taker>>,
+    /// See [`Peers::has_older_member`].
+    version_check: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     /// See [`Source::repeated`].
     repeated: AtomicI64,
     /// See [`Peers::inherited`].
@@ -234,6 +237,7 @@ impl Peers {
             talkers: Mutex::new(Talkers::new(Instant::now())),
             rejections: Mutex::default(),
             taker: OnceLock::new(),
+            version_check: OnceLock::new(),
             repeated: AtomicI64::new(0),
             inherited: Mutex::default(),
             ending: CancellationToken::new(),

@@ -106,7 +106,8 @@ impl Extensions {
             policy: parts.policy.clone(),
             metrics: parts.metrics.clone(),
         }));
-        let bookmarks = Arc::new(Bookmarks::new(storage.clone(), pep.clone()));
+        let peers = parts.sessions.peers.clone();
+        let bookmarks = Arc::new(Bookmarks::new(storage.clone(), pep.clone(), peers));
         let mut routes = plain_routes(parts);
         routes.extend(Pep::routes(&bookmarks, &avatars));
         routes.extend(xep::private::routes(&storage, &bookmarks));

@@ -39,6 +39,13 @@ pub(super) fn peers(
     run: eider_storage::Run,
     homes: &Arc<OnceCell<Arc<Homes>>>,
 ) -> Peers {
+    let started = homes.clone();
+    // The version that added this flag also added the features that older members would damage.
+    let has_older = move || {
+        started
+            .get()
+            .is_some_and(|homes| !about::all_avoid_gaps(homes.store()))
+    };
     let (homes, own) = (homes.clone(), run.incarnation);
     let connect = move |to: Run| {
         let (homes, from) = (homes.get()?, own.to_be_bytes());
@@ -56,13 +63,15 @@ pub(super) fn peers(
         Some(Box::new(wire) as Box<dyn Pipe>)
     };
     let (config, metrics) = (begun.reloader.watch(), begun.metrics.clone());
-    Peers::new(
+    let peers = Peers::new(
         own,
         slots::key(run.cluster),
         config,
         metrics,
         Box::new(connect),
-    )
+    );
+    peers.set_version_check(has_older);
+    peers
 }
 
 impl Member {

@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 use crate::config::Feature;
+use crate::peers::Peers;
 use crate::sessions::SessionHandle;
 use crate::xep::pep::Pep;
 use crate::xep::{Answer, Request, Spec, Status, Target};
@@ -47,6 +48,7 @@ pub const PRIVATE_SPEC: Spec = Spec {
 pub struct Bookmarks {
     storage: Arc<dyn Storage>,
     pep: Arc<Pep>,
+    peers: Peers,
     /// One request at a time for each account, because a change is several writes.
     locks: Mutex<HashMap<AccountId, Weak<tokio::sync::Mutex<()>>>>,
 }
@@ -62,18 +64,23 @@ struct Locked<'a> {
 
 impl Bookmarks {
     /// Creates the service.
-    pub fn new(storage: Arc<dyn Storage>, pep: Arc<Pep>) -> Bookmarks {
+    pub fn new(storage: Arc<dyn Storage>, pep: Arc<Pep>, peers: Peers) -> Bookmarks {
         Bookmarks {
             storage,
             pep,
+            peers,
             locks: Mutex::default(),
         }
     }
 
     /// Locks and merges the requester's own bookmarks. Returns `None` if the stores cannot be unified: for another account's
     /// request, without PEP, and while the merged list exceeds a limit. Each store then works by itself, and nothing is lost.
+    ///
+    /// The same holds beside an older member of the cluster. It would delete a bookmark from one store only, and the next merge
+    /// would restore it from a copy.
     async fn lock<'a>(&'a self, request: &'a Request) -> Result<Option<Locked<'a>>, StanzaError> {
-        let applies = request.is_own() && request.host().has(Feature::Pep);
+        let applies =
+            request.is_own() && request.host().has(Feature::Pep) && !self.peers.has_older_member();
         let session = request.session.as_deref().filter(|_| applies);
         let Some((session, account)) = session.and_then(|one| Some((one, one.account?))) else {
             return Ok(None);

@@ -1,12 +1,14 @@
 //! What a room's task has written: messages, lasting changes, and the end of what nobody is shown any more.
 
 use eider_storage::Keep;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::Stanza;
 use tokio::sync::oneshot;
 
 use super::change::{Change, Lasting};
+use super::config::RoomConfig;
 use super::moderation::Burial;
 use super::room::{Effects, Event};
 use super::task::{Committing, Known, Task};
@@ -14,9 +16,39 @@ use crate::account::message::{Message, Row};
 use crate::account::writer::{SERVICE_WEIGHT, Stored};
 use crate::errors::storage_error;
 use crate::fault::{self, Point};
+use crate::peers::Peers;
 
 /// Rows deleted in one step.
 const TRIM_ROWS: u32 = 500;
+
+/// Refuses a change that an older member of the cluster would neither enforce nor keep if the room moved there. That member
+/// would show the senders of anonymous messages, or let strangers read the archive.
+pub(super) fn check_upgraded(
+    before: &RoomConfig,
+    after: &RoomConfig,
+    peers: &Peers,
+) -> Result<(), StanzaError> {
+    let hides_archive = |config: &RoomConfig| {
+        config.is_open
+            && config.archived
+            && !config.public_log
+            && !config.members_only
+            && config.password.is_none()
+    };
+    let text = if before.is_open && after.shows_jids && !before.shows_jids {
+        "a room cannot be made non-anonymous until all members of the cluster are upgraded"
+    } else if hides_archive(after) && !hides_archive(before) {
+        "an open room must have a public log until all members of the cluster are upgraded"
+    } else {
+        return Ok(());
+    };
+    if !peers.has_older_member() {
+        return Ok(());
+    }
+    Err(StanzaError::new(StanzaCondition::ResourceConstraint)
+        .kind(ErrorType::Wait)
+        .text(text))
+}
 
 impl Task {
     /// Gives a message to the archive's writer, which commits all rooms' and accounts' together, and with it what it takes back.
@@ -58,6 +90,13 @@ impl Task {
         let Known::Room(room) = &self.known else {
             return Effects::default();
         };
+        if let (Lasting::Config(config, _), Some(by)) = (&*lasting, lasting.by())
+            && let Err(error) = check_upgraded(&room.config, config, &self.shared.sessions.peers)
+        {
+            let mut out = Effects::default();
+            out.refuse(by, &error);
+            return out;
+        }
         let (id, storage) = (room.id(), &self.shared.storage);
         let stored = match change {
             Change::Set(settings, affiliations) => {

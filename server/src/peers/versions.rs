@@ -1,0 +1,21 @@
+//! Whether a rolling upgrade is under way, for features whose data an older member would damage.
+
+use super::Peers;
+
+impl Peers {
+    /// Sets the function that answers [`Peers::has_older_member`]. Only the first call has an effect.
+    pub fn set_version_check(&self, check: impl Fn() -> bool + Send + Sync + 'static) {
+        if let Some(shared) = &self.0 {
+            let _ = shared.version_check.set(Box::new(check));
+        }
+    }
+
+    /// Whether a running member ignores the privacy settings of rooms and the copies of bookmarks.
+    pub fn has_older_member(&self) -> bool {
+        let check = self
+            .0
+            .as_ref()
+            .and_then(|shared| shared.version_check.get());
+        check.is_some_and(|check| check())
+    }
+}
