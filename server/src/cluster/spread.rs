@@ -416,7 +416,8 @@ impl Spread {
         let giving = async {
             let sight = self.sight().filter(Sight::is_spread);
             let leaves = |table: &mut Table| _ = table.leaving.insert(self.run);
-            if sight.is_some_and(|sight| sight.living.len() > 1) && self.change(TURN, leaves).await
+            if sight.is_some_and(|sight| sight.living.len() > 1)
+                && self.change(PATIENCE, leaves).await
             {
                 while Instant::now() < deadline && self.give().await.is_some() {}
             }
