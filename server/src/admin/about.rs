@@ -26,6 +26,9 @@ pub struct About {
     /// Members that are up, and that it has no way to.
     #[serde(default)]
     pub unheard: BTreeSet<String>,
+    /// Why it is not ready, for example because it cannot store messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub degraded: Option<String>,
     /// Its part in the work; `None`: it is of a version that knows no slots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub part: Option<Part>,
@@ -47,7 +50,7 @@ pub struct Part {
     /// Whether it can take over the vote of a lone voter that stops.
     #[serde(default)]
     pub takes_vote: bool,
-    /// Where clients reach it.
+    /// Where clients reach it; `None` also while it is degraded or stopping.
     #[serde(default)]
     pub client_address: Option<String>,
 }

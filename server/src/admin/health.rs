@@ -24,11 +24,20 @@ const TRIAL_KEY: &str = "written";
 const TRIAL_BYTES: usize = 32 * 1024;
 
 /// What is wrong with reading or writing, if anything.
-async fn trouble(storage: &dyn Storage, writer: &Pulse) -> Option<String> {
+pub async fn trouble(storage: &dyn Storage, writer: &Pulse) -> Option<String> {
     match storage.ping().await {
         Ok(_) => {}
         Err(error @ (Error::InUse(_) | Error::Fenced)) => return Some(error.to_string()),
         Err(error) => return Some(format!("the database does not answer: {error}")),
+    }
+    let own = storage
+        .pools()
+        .into_iter()
+        .find(|pool| pool.name == "writer");
+    if let Some(problem) = own.and_then(|pool| pool.problem) {
+        return Some(format!(
+            "messages cannot be stored, the archive writer has no connection: {problem}"
+        ));
     }
     let trouble = writer.trouble(Instant::now())?;
     // Where nobody is sent to a server that is not ready, no other commit would show that it can write again.

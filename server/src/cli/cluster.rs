@@ -258,6 +258,16 @@ fn show_next(status: &ClusterStatus) {
     }
 }
 
+/// Why a running member is not ready.
+fn degraded(member: &ClusterMember) -> Option<&str> {
+    member
+        .about
+        .as_ref()
+        .filter(|_| member.up)?
+        .degraded
+        .as_deref()
+}
+
 fn show(status: &ClusterStatus) {
     let name = |member: &Option<String>| {
         let found = status
@@ -275,6 +285,14 @@ fn show(status: &ClusterStatus) {
         0 => output::line("may end     none: nobody would serve the accounts any more"),
         borne => output::line(format_args!("may end     {borne} more at once")),
     }
+    for member in &status.members {
+        if let Some(reason) = degraded(member) {
+            output::line(format_args!(
+                "degraded    {} ({}): {reason}",
+                member.member, member.address
+            ));
+        }
+    }
     show_next(status);
     let row = |member: &ClusterMember| {
         let own = if member.member == status.member {
@@ -282,7 +300,11 @@ fn show(status: &ClusterStatus) {
         } else {
             ""
         };
-        let up = if member.up { "up" } else { "down" };
+        let up = match member.up {
+            true if degraded(member).is_some() => "degraded",
+            true => "up",
+            false => "down",
+        };
         vec![
             format!("{}{own}", member.member),
             member.address.clone(),

@@ -5,17 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_storage::{Members, Timestamp};
+use futures_util::FutureExt as _;
 use raft_store::ids::MemberId;
 use raft_store::{Expect, Store};
-use tokio::sync::OnceCell;
+use tokio::sync::{OnceCell, watch};
 use tokio::time::{Instant, sleep};
-use tokio_util::sync::CancellationToken;
 
 use crate::admin::about::{About, Certificate, Clock, Part};
 use crate::admin::accounts::date;
 use crate::clock;
 use crate::cluster::Homes;
 use crate::config::{Config, ConfigWatch};
+use crate::lifecycle::Readiness;
 use crate::stream::StreamParts;
 use crate::tls::{self, TlsContext};
 
@@ -41,6 +42,7 @@ struct OwnRecord {
     config: ConfigWatch,
     tls: Arc<TlsContext>,
     homes: Arc<OnceCell<Arc<Homes>>>,
+    readiness: watch::Receiver<Readiness>,
     /// From then on it takes its share.
     settled: Instant,
 }
@@ -51,17 +53,23 @@ pub fn keep(
     members: &Arc<Members>,
     streams: &StreamParts,
     homes: &Arc<OnceCell<Arc<Homes>>>,
+    readiness: watch::Receiver<Readiness>,
 ) {
-    let record = OwnRecord {
+    let mut record = OwnRecord {
         store: store.clone(),
         members: members.clone(),
         config: streams.config.clone(),
         tls: streams.tls.clone(),
         homes: homes.clone(),
+        readiness,
         settled: Instant::now()
             + Duration::from_secs(streams.config.borrow().cluster.settle_seconds.into()),
     };
-    tokio::spawn(record.keep(streams.stop.clone()));
+    let stop = streams.stop.clone();
+    tokio::spawn(async move {
+        stop.run_until_cancelled(record.keep()).await;
+        record.withdraw_address().await;
+    });
 }
 
 fn key(member: MemberId) -> Vec<u8> {
@@ -91,11 +99,12 @@ fn unreachable(store: &Store, homes: &OnceCell<Arc<Homes>>) -> BTreeSet<String> 
 }
 
 impl OwnRecord {
-    async fn keep(mut self, stop: CancellationToken) {
+    async fn keep(&mut self) {
         let mut told = About::default();
         loop {
             let config = self.config.borrow_and_update().clone();
             let about = self.look(&config, told.clock).await;
+            let is_degraded = about.degraded.is_some();
             let waits = about.part.as_ref().is_some_and(|part| !part.takes);
             let settles = self.settled.saturating_duration_since(Instant::now());
             let mut pause = if waits { LOOK.min(settles) } else { LOOK };
@@ -116,12 +125,30 @@ impl OwnRecord {
                     }
                 }
             };
+            // The reason alone can change every second, and waits for the next round.
+            let has_changed = |now: &Readiness| now.reason().is_some() != is_degraded;
             tokio::select! {
                 () = sleep(pause) => {}
                 () = links_change => {}
                 Ok(()) = self.config.changed() => {}
-                () = stop.cancelled() => return,
+                true = self.readiness.wait_for(has_changed).map(|seen| seen.is_ok()) => {}
             }
+        }
+    }
+
+    /// The listeners are closed, so other members must stop redirecting clients here.
+    async fn withdraw_address(&self) {
+        let own = self.store.status().ok();
+        let Some(mut about) = own.and_then(|own| of(&self.store, own.member)) else {
+            return;
+        };
+        let address = about
+            .part
+            .as_mut()
+            .and_then(|part| part.client_address.take());
+        if address.is_some() {
+            // Without a majority this must not delay the stop.
+            let _ = tokio::time::timeout(RETRY, self.tell(&about)).await;
         }
     }
 
@@ -136,11 +163,13 @@ impl OwnRecord {
     }
 
     async fn look(&self, config: &Config, clock: Option<Clock>) -> About {
+        let clock = self.clock(clock).await;
+        let degraded = self.readiness.borrow().reason().map(str::to_owned);
         About {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             configuration: config.digests(),
             certificates: self.certificates(config),
-            clock: self.clock(clock).await,
+            clock,
             unheard: unreachable(&self.store, &self.homes),
             part: Some(Part {
                 spreads: config.cluster.spread,
@@ -148,8 +177,13 @@ impl OwnRecord {
                 domains: true,
                 takes_vote: true,
                 avoids_gaps: true,
-                client_address: config.cluster.client_address.clone(),
+                client_address: config
+                    .cluster
+                    .client_address
+                    .clone()
+                    .filter(|_| degraded.is_none()),
             }),
+            degraded,
         }
     }
 

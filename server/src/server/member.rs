@@ -87,7 +87,8 @@ pub(super) async fn run(begun: Begun) -> Result<(), Error> {
     };
     let (member, streams, bound) = compose(begun, &joined).await?;
     member.answer();
-    about::keep(&joined.store, &members, &streams, &member.homes);
+    let readiness = member.begun.lifecycle.readiness();
+    about::keep(&joined.store, &members, &streams, &member.homes, readiness);
     let (store, home) = (joined.store.clone(), member.clone());
     let started = async move {
         let homes = Homes::start(store, members, joined.run, home.clone());
@@ -328,10 +329,13 @@ impl Member {
                     false => tracing::warn!("{NOT_SERVED}: listeners for clients are closed"),
                 }
             }
-            lifecycle.set_readiness(match self.storage.ping().await {
+            let Some(pulse) = self.core().map(|core| core.parts.writer.pulse()) else {
+                return;
+            };
+            lifecycle.set_readiness(match health::trouble(&*self.storage, &pulse).await {
                 _ if !is_served => Readiness::Closed(NOT_SERVED.to_owned()),
-                Ok(_) => Readiness::Ready,
-                Err(error) => Readiness::Degraded(format!("the database does not answer: {error}")),
+                None => Readiness::Ready,
+                Some(trouble) => Readiness::Degraded(trouble),
             });
         }
     }

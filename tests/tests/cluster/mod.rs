@@ -1,6 +1,7 @@
 //! Several members are one service, whichever of them clients connect to, and whichever ends.
 
 mod copies;
+mod degraded;
 mod domains;
 mod homes;
 mod partitions;

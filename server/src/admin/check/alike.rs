@@ -221,6 +221,7 @@ mod tests {
         });
         About {
             part: None,
+            degraded: None,
             version: version.to_owned(),
             configuration: [("limits", limits), ("hosts", "1")]
                 .map(|(name, digest)| (name.to_owned(), digest.to_owned()))
