@@ -86,9 +86,92 @@ impl Cluster {
     }
 }
 
+/// The port of a `cluster.client_address`, or why no client could connect to it.
+pub(super) fn client_port(address: &str) -> Result<u16, &'static str> {
+    let (host, port) = match address.rsplit_once(':') {
+        Some((host, port)) if !address.ends_with(']') => (host, port.parse().ok()),
+        _ => (address, Some(5222)),
+    };
+    let ip = match host
+        .strip_prefix('[')
+        .and_then(|host| host.strip_suffix(']'))
+    {
+        Some(bracketed) => bracketed.parse().ok().map(IpAddr::V6),
+        None => host.parse().ok().map(IpAddr::V4),
+    };
+    let is_label = |label: &str| {
+        !label.is_empty()
+            && label
+                .chars()
+                .all(|c| c.is_alphanumeric() || "-_".contains(c))
+    };
+    let is_name = host
+        .strip_suffix('.')
+        .unwrap_or(host)
+        .split('.')
+        .all(is_label);
+    match port {
+        _ if ip.is_some_and(|ip| ip.is_unspecified() || ip.is_multicast()) => Err(
+            "must be an address that clients can connect to, not a wildcard or multicast address",
+        ),
+        Some(port @ 1..) if ip.is_some() || is_name => Ok(port),
+        _ => Err(
+            "must be a host and a port, for example xmpp1.example.org:5222 or [2001:db8::1]:5222",
+        ),
+    }
+}
+
+impl super::Listeners {
+    /// Whether clients begin TLS with STARTTLS at a member's `client_address`. Members have the same listeners; a port that
+    /// none of them has is taken to be forwarded to a STARTTLS listener.
+    pub fn expect_starttls(&self, client_address: &str) -> bool {
+        let port = client_port(client_address).ok();
+        let direct = self
+            .c2s
+            .iter()
+            .filter(|one| one.tls == super::TlsMode::Direct);
+        let mut ports = direct
+            .map(|one| one.port)
+            .chain(self.web.iter().map(|one| one.port));
+        !ports.any(|direct| Some(direct) == port)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn client_addresses_must_be_usable() {
+        for good in [
+            "a.example",
+            "a.example.:5222",
+            "192.0.2.1:5222",
+            "[::1]:5222",
+            "[::1]",
+        ] {
+            assert_eq!(client_port(good), Ok(5222), "{good}");
+        }
+        for bad in [
+            "",
+            ":5222",
+            "*:5222",
+            "0.0.0.0:5222",
+            "[::]:5222",
+            "2001:db8::1",
+            "a:0",
+            "a:70000",
+            "a:",
+            "a b:1",
+            "xmpp://a:1",
+        ] {
+            assert!(client_port(bad).is_err(), "{bad}");
+        }
+        let listeners = crate::config::Listeners::default();
+        let starttls = ["a:5222", "a:5223", "a:5443", "a:15222"]
+            .map(|address| listeners.expect_starttls(address));
+        assert_eq!(starttls, [true, false, false, true]);
+    }
 
     #[test]
     fn the_members_port_is_narrowed_only_on_request() {

@@ -520,6 +520,13 @@ fn cluster<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         let what = "must be an IP address of this machine, for example 10.0.0.5";
         found.add("cluster.listen_address", &cluster.listen_address, what);
     }
+    if let Some(Err(what)) = cluster
+        .client_address
+        .as_deref()
+        .map(super::cluster::client_port)
+    {
+        found.add("cluster.client_address", &cluster.client_address, what);
+    }
     let listens = match cluster.bind_ip(own.and_then(Result::ok)) {
         Some(one) => vec![one],
         None => vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()],

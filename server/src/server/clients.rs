@@ -191,7 +191,8 @@ impl Member {
     /// Where a client is sent instead of being passed on to this run.
     fn redirect(&self, client: &Authenticated, home: Run) -> Option<String> {
         let is_new = client.transport.is_socket() && client.goes_on.is_none();
-        if !self.begun.reloader.current().cluster.redirect || !is_new {
+        let config = self.begun.reloader.current();
+        if !config.cluster.redirect || !is_new {
             return None;
         }
         let members = self.store.status().ok()?.members;
@@ -202,7 +203,10 @@ impl Member {
         let address = about::of(&self.store, member.member)?
             .part?
             .client_address?;
-        let may = !client.identity.anonymous && self.redirects.once(&client.identity.account);
+        // The client will begin TLS there as it did here.
+        let fits = config.listeners.expect_starttls(&address) == client.tls.by_starttls;
+        let may =
+            fits && !client.identity.anonymous && self.redirects.once(&client.identity.account);
         may.then_some(address)
     }
 

@@ -218,6 +218,7 @@ impl TlsFacts {
             server_name: None,
             client_certificate: None,
             client_certificate_error: None,
+            by_starttls: false,
         }
     }
 }

@@ -238,11 +238,15 @@ impl<'a> Negotiation<'a> {
         else {
             return Err(End::Gone);
         };
+        let by_starttls = matches!(kind, TlsKind::Starttls { .. });
         let done = handshake(self.parts, socket, self.peer, kind).await;
         let (stream, facts, bindings) = done.ok_or(End::Gone)?;
         self.connection.socket = Socket::Secured(Secured::Tls(stream));
         self.bindings = bindings;
-        self.tls = Some(facts);
+        self.tls = Some(TlsFacts {
+            by_starttls,
+            ..facts
+        });
         Ok(())
     }
 

@@ -67,6 +67,8 @@ pub struct TlsFacts {
     pub client_certificate: Option<CertificateDer<'static>>,
     /// What is wrong with the one it showed else.
     pub client_certificate_error: Option<rustls::Error>,
+    /// Whether a client of this process began TLS with `<starttls/>`.
+    pub by_starttls: bool,
 }
 
 impl TlsFacts {
@@ -78,6 +80,7 @@ impl TlsFacts {
             server_name: None,
             client_certificate: None,
             client_certificate_error: None,
+            by_starttls: false,
         }
     }
 }
@@ -181,6 +184,7 @@ fn facts(
         server_name,
         client_certificate: certificate,
         client_certificate_error: error,
+        by_starttls: false,
     }
 }
 
