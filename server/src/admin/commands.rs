@@ -295,6 +295,11 @@ impl Commands {
         let readiness = live.lifecycle.readiness().borrow().clone();
         let directory = std::path::absolute(&config.data_directory);
         let stubborn = live.attempts.stubborn(Instant::now()).into_iter();
+        let replica = self
+            .storage
+            .pools()
+            .into_iter()
+            .find(|pool| pool.name == "reader");
         Ok(Status {
             state: readiness.as_str().to_owned(),
             reason: readiness.reason().map(str::to_owned),
@@ -310,6 +315,7 @@ impl Commands {
             files_max: getrlimit(Resource::Nofile).current,
             log_levels: live.log.levels(),
             wrong_passwords: stubborn.map(WrongPasswords::from).collect(),
+            replica_problem: replica.and_then(|pool| pool.problem),
         })
     }
 

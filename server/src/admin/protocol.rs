@@ -375,6 +375,9 @@ pub struct Status {
     /// Accounts for which wrong passwords come again and again, worst first.
     #[serde(default)]
     pub wrong_passwords: Vec<WrongPasswords>,
+    /// Why the configured read replica is not used.
+    #[serde(default)]
+    pub replica_problem: Option<String>,
 }
 
 /// Wrong passwords for one account from one address.
@@ -503,6 +506,9 @@ pub struct DatabaseInfo {
     pub size_bytes: u64,
     /// One round trip.
     pub latency_us: u64,
+    /// Why the configured read replica is not used.
+    #[serde(default)]
+    pub replica_problem: Option<String>,
     /// What the engine itself finds wrong: problem, effect, remedy.
     pub findings: Vec<(String, String, String)>,
 }
@@ -530,6 +536,7 @@ impl From<eider_storage::Description> for DatabaseInfo {
             role: d.role,
             size_bytes: d.size_bytes,
             latency_us: d.latency_us,
+            replica_problem: d.replica_problem,
             findings,
         }
     }

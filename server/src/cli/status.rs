@@ -32,6 +32,9 @@ pub async fn run(global: &Global) -> Result<(), Failure> {
         output::line(format_args!("listener    {listener}"));
     }
     output::line(format_args!("database    {}", status.engine));
+    if let Some(problem) = &status.replica_problem {
+        output::line(format_args!("replica     not used: {problem}"));
+    }
     output::line(format_args!(
         "data        {}",
         status.data_directory.display()

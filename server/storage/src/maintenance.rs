@@ -38,6 +38,8 @@ pub struct Description {
     pub size_bytes: u64,
     /// One round trip, in microseconds.
     pub latency_us: u64,
+    /// Why the configured read replica cannot be used.
+    pub replica_problem: Option<String>,
     pub findings: Vec<Finding>,
 }
 

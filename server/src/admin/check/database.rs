@@ -90,6 +90,15 @@ const SLOW: Kind = Kind {
     remedy: "ping the database's machine; put both into one place",
 };
 
+const REPLICA: Kind = Kind {
+    id: "database-replica-unused",
+    severity: Severity::Warning,
+    symptom: Symptom::Messages,
+    what: "the read replica is not used: {reason}",
+    effect: "nothing, but archive queries load the primary",
+    remedy: "check storage.reader_dsn, and pg_stat_replication on the primary",
+};
+
 const CONNECTIONS: Kind = Kind {
     id: "database-connections",
     severity: Severity::Error,
@@ -147,6 +156,7 @@ pub const KINDS: &[&Kind] = &[
     &PRIMARY_ALONE,
     &PRIMARY_NOT_ALONE,
     &SLOW,
+    &REPLICA,
     &CONNECTIONS,
     &ENGINE,
     &NO_ACCOUNTS,
@@ -212,6 +222,9 @@ pub fn check(info: &DatabaseInfo, standby: Standby) -> Vec<Finding> {
     ];
     let found = conditions.into_iter().filter(|(holds, _)| *holds);
     let mut findings: Vec<_> = found.map(|(_, kind)| kind.found(&values)).collect();
+    if let Some(reason) = &info.replica_problem {
+        findings.push(REPLICA.found(&[("reason", reason)]));
+    }
     for (problem, effect, remedy) in &info.findings {
         findings.push(ENGINE.found(&[
             ("problem", problem),
@@ -259,6 +272,7 @@ mod tests {
             role: "eider".to_owned(),
             size_bytes: 1,
             latency_us: 300,
+            replica_problem: None,
             findings: Vec::new(),
         }
     }

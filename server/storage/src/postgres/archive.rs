@@ -1,15 +1,10 @@
 //! XEP-0313 on PostgreSQL.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use async_trait::async_trait;
-use sqlx::AssertSqlSafe;
-use sqlx::postgres::PgRow;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::accounts::delete_rows;
-use super::pool::{Lease, Pool};
+use super::pool::Lease;
 use super::{Postgres, archive_query, get, scalar};
 use crate::{
     AccountId, Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, Commit, CommitError, DebtPage,
@@ -17,67 +12,25 @@ use crate::{
     SentRow, Timestamp, Unknown, Watermark,
 };
 
-const LAST_POSITION: &str = "SELECT greatest(pos_floor, acked_up_to,
+pub(super) const LAST_POSITION: &str = "SELECT greatest(pos_floor, acked_up_to,
     (SELECT max(pos) FROM archive WHERE owner = $1)) FROM archive_owner WHERE owner = $1";
-
-/// How long a page waits for the reader, and how long none asks it after it failed.
-const READER_PATIENCE: Duration = Duration::from_millis(500);
-const READER_PAUSE: Duration = Duration::from_secs(10);
 
 /// Accounts looked at in one step of forgetting what is paid.
 const FORGET_STEP_ACCOUNTS: usize = 64;
 
 impl Postgres {
-    /// The reader failed a page: a standby cancels what stands in the way of its replay, and the primary is asked. Where it
-    /// took all the time, not every page is to wait for it.
-    fn note_reader_failure(&self, deadline: Instant) {
-        if Instant::now() >= deadline {
-            *self.reader_failed.lock() = Some(Instant::now());
+    /// A connection to the read replica, if there is one and it has all of this owner's archive.
+    async fn replica_lease(&self, owner: AccountId) -> Option<Lease> {
+        self.replica.as_ref()?.lease(owner).await
+    }
+
+    /// Notes a query that failed on the replica. A standby quickly cancels queries that block its replay, which is no fault.
+    fn note_replica_failure(&self, error: &Error, began: Instant) {
+        let is_cancelled =
+            matches!(error, Error::Unavailable(_)) && began.elapsed() < self.config.deadline;
+        if let Some(replica) = self.replica.as_ref().filter(|_| !is_cancelled) {
+            replica.fail(error);
         }
-    }
-
-    /// The reader's connection, if it has all that this owner's archive has.
-    async fn reader_connection(&self, owner: AccountId) -> Result<Option<Lease>, Error> {
-        if let Some(reader) = self.reader.as_ref().filter(|_| self.reader_may_answer()) {
-            let sql = format!("SELECT ({LAST_POSITION}), pg_current_wal_lsn()::text");
-            let statement = sqlx::query(AssertSqlSafe(sql)).bind(owner.0);
-            if let Some(row) = self.optional(statement).await? {
-                match timeout(READER_PATIENCE, self.fresh_reader(reader, owner, &row)).await {
-                    Ok(Ok(lease)) => return Ok(lease),
-                    // As good as one that is behind; and not every page is to wait for it.
-                    Ok(Err(_)) | Err(_) => *self.reader_failed.lock() = Some(Instant::now()),
-                }
-            }
-        }
-        Ok(None)
-    }
-
-    fn reader_may_answer(&self) -> bool {
-        let failed = *self.reader_failed.lock();
-        failed.is_none_or(|at| at.elapsed() >= READER_PAUSE)
-    }
-
-    /// A connection to the reader if it has this owner's newest row, and besides (deletions and tombstones show no newer
-    /// row) everything that the primary had written, or all that is older than the bound. An idle primary sends nothing.
-    async fn fresh_reader(
-        &self,
-        reader: &Arc<Pool>,
-        owner: AccountId,
-        primary: &PgRow,
-    ) -> Result<Option<Lease>, Error> {
-        let (newest, written): (Option<i64>, String) = (get(primary, 0)?, get(primary, 1)?);
-        let mut lease = reader.acquire().await?;
-        let sql = format!(
-            "SELECT ({LAST_POSITION}) IS NOT DISTINCT FROM $2 AND (pg_last_wal_replay_lsn() >= $3::pg_lsn
-             OR now() - pg_last_xact_replay_timestamp() <= $4 * interval '1 millisecond')"
-        );
-        let statement = sqlx::query(AssertSqlSafe(sql))
-            .bind(owner.0)
-            .bind(newest)
-            .bind(written)
-            .bind(self.config.reader_staleness_max.as_millis() as f64);
-        let fresh = scalar::<Option<bool>>(lease.optional(statement).await?)?;
-        Ok((fresh.flatten() == Some(true)).then_some(lease))
     }
 }
 
@@ -133,14 +86,14 @@ impl Archive for Postgres {
         filter: &ArchiveFilter,
         page: &PageRequest,
     ) -> Result<ArchivePage, Error> {
-        let deadline = Instant::now() + self.config.deadline;
-        if let Some(mut lease) = self.reader_connection(owner).await? {
+        let began = Instant::now();
+        if let Some(mut lease) = self.replica_lease(owner).await {
             match archive_query::page(&mut lease, owner, filter, page).await {
-                Err(Error::Unavailable(_)) => self.note_reader_failure(deadline),
+                Err(error) => self.note_replica_failure(&error, began),
                 done => return done,
             }
         }
-        let mut lease = self.archive.acquire_until(deadline).await?;
+        let mut lease = self.archive.acquire().await?;
         archive_query::page(&mut lease, owner, filter, page).await
     }
 
@@ -163,14 +116,14 @@ impl Archive for Postgres {
     }
 
     async fn archive_metadata(&self, owner: AccountId) -> Result<ArchiveMetadata, Error> {
-        let deadline = Instant::now() + self.config.deadline;
-        if let Some(mut lease) = self.reader_connection(owner).await? {
+        let began = Instant::now();
+        if let Some(mut lease) = self.replica_lease(owner).await {
             match metadata(&mut lease, owner).await {
-                Err(Error::Unavailable(_)) => self.note_reader_failure(deadline),
+                Err(error) => self.note_replica_failure(&error, began),
                 done => return done,
             }
         }
-        metadata(&mut self.archive.acquire_until(deadline).await?, owner).await
+        metadata(&mut self.archive.acquire().await?, owner).await
     }
 
     async fn archive_retain(

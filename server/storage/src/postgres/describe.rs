@@ -71,6 +71,7 @@ pub(super) async fn describe(
         role: get(row, 11)?,
         size_bytes: get::<i64>(row, 4)? as u64,
         latency_us,
+        replica_problem: None,
         findings: Vec::new(),
         durability: durability.clone(),
     };

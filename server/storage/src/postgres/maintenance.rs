@@ -26,7 +26,7 @@ impl Postgres {
     /// Connections that all pools together may open.
     pub(super) fn connections_wanted(&self) -> u32 {
         let config = &self.config;
-        let archive = if self.reader.is_some() { 2 } else { 1 } * config.archive_connections;
+        let archive = if self.replica.is_some() { 2 } else { 1 } * config.archive_connections;
         let members = config.run.map_or(0, |_| members::CONNECTIONS + 1);
         // The writer's, and one for a backup; a member's own, and one for its turn of upkeep.
         config.login_connections + archive + config.console_connections + 2 + members
@@ -69,7 +69,12 @@ impl Maintenance for Postgres {
 
     async fn describe(&self) -> Result<Description, Error> {
         let latency_us = self.ping().await?;
-        describe(self, &mut self.console.acquire().await?, latency_us).await
+        let mut description =
+            describe(self, &mut self.console.acquire().await?, latency_us).await?;
+        if let Some(replica) = &self.replica {
+            description.replica_problem = replica.check().await?;
+        }
+        Ok(description)
     }
 
     fn pools(&self) -> Vec<PoolState> {
@@ -79,12 +84,16 @@ impl Maintenance for Postgres {
             self.archive.state(),
             self.console.state(),
         ];
-        pools.extend(self.reader.as_ref().map(|reader| reader.state()));
+        pools.extend(self.replica.as_ref().map(|replica| replica.state()));
         pools
     }
 
     async fn claim(&self) -> Result<(), Error> {
-        self.writer.claim().await
+        self.writer.claim().await?;
+        if let Some(replica) = &self.replica {
+            replica.monitor();
+        }
+        Ok(())
     }
 
     async fn release(&self) -> Result<(), Error> {
@@ -149,7 +158,7 @@ impl Maintenance for Postgres {
         self.writer.close().await;
         for pool in [&self.login, &self.archive, &self.console]
             .into_iter()
-            .chain(&self.reader)
+            .chain(self.replica.as_ref().map(|replica| &replica.pool))
         {
             pool.close().await;
         }

@@ -21,6 +21,7 @@ mod pubsub;
 mod pubsub_changes;
 mod pubsub_collections;
 mod pubsub_events;
+mod replica;
 mod reports;
 mod rooms;
 mod roster;
@@ -35,7 +36,6 @@ mod writer_lock;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use sqlx::postgres::PgRow;
 use sqlx::{Decode, Postgres as Engine, Row, Type};
 use tokio::time::Instant;
@@ -44,6 +44,7 @@ use crate::{Error, PostgresConfig};
 use connection::{Setup, error};
 use fence::Membership;
 use pool::{Lease, Pool, Statement};
+use replica::Replica;
 use writer::Writer;
 
 /// The engine behind `dyn Storage`.
@@ -54,9 +55,7 @@ pub(crate) struct Postgres {
     /// Pages of the archive, which may be slow.
     archive: Arc<Pool>,
     /// The same on a read replica.
-    reader: Option<Arc<Pool>>,
-    /// When it last could not be asked.
-    reader_failed: Mutex<Option<Instant>>,
+    replica: Option<Arc<Replica>>,
     /// What takes its time: counts, dumps, checks.
     console: Arc<Pool>,
     writer: Writer,
@@ -91,28 +90,28 @@ impl Postgres {
         }
         migrate::run(&mut lease).await?;
         drop(lease);
-        let reader = match &config.reader_url {
+        let login = Pool::new("login", quick.clone(), config.login_connections, deadline);
+        let replica = match &config.reader_url {
             Some(url) => {
                 let setup = Setup::new(config, url, deadline, false)?;
-                Some(Pool::new(
-                    "reader",
-                    setup,
-                    config.archive_connections,
-                    deadline,
+                let pool = Pool::new("reader", setup, config.archive_connections, deadline);
+                Some(Replica::new(
+                    pool,
+                    login.clone(),
+                    config.reader_staleness_max,
                 ))
             }
             None => None,
         };
         Ok(Postgres {
-            login: Pool::new("login", quick.clone(), config.login_connections, deadline),
+            login,
             archive: Pool::new(
                 "archive",
                 quick.clone(),
                 config.archive_connections,
                 deadline,
             ),
-            reader,
-            reader_failed: Mutex::default(),
+            replica,
             console,
             writer,
             config: config.clone(),

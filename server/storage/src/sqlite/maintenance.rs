@@ -219,6 +219,7 @@ fn describe(
         role: String::new(),
         size_bytes: size("") + size("-wal"),
         latency_us,
+        replica_problem: None,
         findings,
     })
 }

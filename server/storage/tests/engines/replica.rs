@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::conformance::archive::{BOB, forward, say};
 use crate::conformance::{account, bury};
 use crate::server::Postgres;
-use crate::waiting::TIMEOUT;
+use crate::waiting::{TIMEOUT, until};
 use eider_storage::{AccountId, ArchiveFilter, Config, PageRequest, PostgresConfig, Storage};
 
 const BOUND: Duration = Duration::from_millis(400);
@@ -96,6 +96,52 @@ async fn pages_come_from_a_fresh_replica() {
     let page = s.archive_query(alice, &filter, &request).await;
     assert_eq!(page.expect("the primary answers").rows.len(), 2);
     s.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unusable_replica_is_reported_and_fails_no_query() {
+    let primary = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    let mut config = PostgresConfig::new(primary.database("eider").expect("makes"));
+    let standby = primary.standby().expect("a standby starts");
+    // This role passes the test for freshness, and may not read the messages.
+    let limited = standby.url("eider").replace("postgres@", "limited@");
+    let replicas = [
+        (limited, "permission denied"),
+        (standby.url("nowhere"), "nowhere"),
+        (primary.url("eider"), "not a standby"),
+    ];
+    for (number, (url, reason)) in replicas.into_iter().enumerate() {
+        config.reader_url = Some(url);
+        let s = eider_storage::open(&Config::Postgres(config.clone()))
+            .await
+            .expect("opens");
+        let owner = account(&s, &format!("user{number}")).await;
+        say(&s, owner, BOB, "one", 0).await;
+        if number == 0 {
+            let grant =
+                "CREATE ROLE limited LOGIN; GRANT SELECT ON archive, archive_owner TO limited";
+            primary.sql("eider", grant).expect("grants");
+            let sql = "SELECT count(*) FROM pg_roles WHERE rolname = 'limited'";
+            until("the standby has the role", async || {
+                standby.sql("eider", sql).expect("reads") == "1"
+            })
+            .await;
+        }
+        assert_eq!(page(&s, &standby, owner).await.0.len(), 1, "{reason}");
+        let problem = s.describe().await.expect("describes").replica_problem;
+        assert!(
+            problem.as_ref().is_some_and(|text| text.contains(reason)),
+            "{problem:?}"
+        );
+        s.claim().await.expect("nobody has it");
+        until("it is reported", async || {
+            s.pools()
+                .iter()
+                .any(|pool| pool.name == "reader" && pool.problem.is_some())
+        })
+        .await;
+        s.close().await;
+    }
 }
 
 /// A standby ends whatever stands in the way of its replay: nobody who asked for a page is to notice.
