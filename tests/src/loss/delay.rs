@@ -24,6 +24,8 @@ use crate::harness::network::{self, DATABASE};
 const DELAY: Duration = Duration::from_millis(300);
 /// How long clients talk under the delay before a member is killed: more than three leases.
 const DURATION: Duration = Duration::from_secs(20);
+/// A start needs over a hundred round trips to the database, which takes longer than the harness normally waits.
+const START_TIMEOUT: Duration = Duration::from_secs(180);
 /// Reads that may be under way in one direction of a connection, and the size of each.
 const CHUNKS_MAX: usize = 4_096;
 const CHUNK_BYTES: usize = 16 * 1024;
@@ -128,7 +130,7 @@ impl Proxies {
             ensure!(exits() == before, "{}: a member exited", delayed.name());
             crowd.talks().await.context(delayed.name())?;
             crowd.meets(&format!("member {killed} is killed"));
-            block_in_place(|| members::kill(cluster, &[killed])).context(delayed.name())?;
+            block_in_place(|| restart(cluster, killed)).context(delayed.name())?;
             crowd.talks().await.context("after a kill under delay")?;
             let name = delayed.name();
             ensure!(exits() == before, "{name}: a member exited after a kill");
@@ -137,6 +139,22 @@ impl Proxies {
         }
         Ok(times)
     }
+}
+
+fn restart(cluster: &Cluster, number: usize) -> Result<()> {
+    let member = &cluster.members[number];
+    member.kill();
+    cluster.agreed()?;
+    member.begin()?;
+    let began = Instant::now();
+    while !member.listens() {
+        let is_starting = member.runs() && began.elapsed() < START_TIMEOUT;
+        ensure!(is_starting, "no start: {}", member.log_of_run());
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    let ms = began.elapsed().as_millis();
+    println!("    member {number} has started again after {ms} ms");
+    cluster.agreed().map(drop)
 }
 
 fn current(is_on: &AtomicBool) -> Duration {
