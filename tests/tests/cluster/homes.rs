@@ -160,9 +160,18 @@ async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Re
     }
     cluster.members[2].kill();
     let moves = async {
-        for member in [0, 1].into_iter().cycle() {
-            pin(&cluster, lost.jid.trim_end_matches("/phone"), member).await?;
-            tokio::time::sleep(Duration::from_secs(2)).await;
+        let jid = [format!("{}@localhost", users[0])];
+        let survivors = [id_of(&cluster, 0).await?, id_of(&cluster, 1).await?];
+        let successor = loop {
+            let home = cluster.homes_of(&jid).await?.remove(0);
+            if let Some(member) = survivors.iter().position(|id| *id == home) {
+                break member;
+            }
+        };
+        // The account is at another member when the successor's timer expires.
+        for member in [1 - successor, successor].into_iter().cycle() {
+            pin(&cluster, &jid[0], member).await?;
+            tokio::time::sleep(Duration::from_millis(3_500)).await;
         }
         anyhow::Ok(())
     };
