@@ -24,7 +24,6 @@ async fn nginx() -> Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs Caddy: tests/run proxies"]
 async fn caddy() -> Result<()> {
     let (server, ports, _caddy) = start(Front::caddy)?;
     challenges_are_forwarded(ports).await?;
@@ -32,7 +31,6 @@ async fn caddy() -> Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "needs Traefik: tests/run proxies"]
 async fn traefik() -> Result<()> {
     let (server, ports, _traefik) = start(Front::traefik)?;
     challenges_are_forwarded(ports).await?;

@@ -4,8 +4,6 @@
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::postgres::free_port;
 use eider_tests::harness::{Cluster, Kind, Server};
-use eider_tests::scripts::client::{Client, Way};
-use eider_tests::scripts::run::PASSWORD;
 use rustls::pki_types::ServerName;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
