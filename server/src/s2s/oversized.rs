@@ -31,7 +31,11 @@ impl Oversized {
     pub fn refuse(&self, metrics: &Metrics) -> Refusal {
         let (head, limit) = (&self.head, self.limit);
         metrics.refused(limit);
-        tracing::info!(from = head.from().map(Jid::as_str), limit, "dropped a relayed stanza that exceeds a limit");
+        tracing::info!(
+            from = head.from().map(Jid::as_str),
+            limit,
+            "dropped a relayed stanza that exceeds a limit"
+        );
         let (Some(_), Some(to)) = (head.from(), head.to()) else {
             return Refusal::Silent;
         };

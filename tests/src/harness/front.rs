@@ -141,7 +141,7 @@ impl Front {
             &format!("tls {certificate} {certificate}"),
         );
         let options = format!(
-            "admin off\nauto_https off\ndefault_bind 127.0.0.1\nhttp_port {http}\nhttps_port {https}"
+            "admin off\ngrace_period 1s\nauto_https off\ndefault_bind 127.0.0.1\nhttp_port {http}\nhttps_port {https}"
         );
         let file = directory.join("Caddyfile");
         std::fs::write(&file, format!("{{\n{options}\n}}\n{sites}"))?;
