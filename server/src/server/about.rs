@@ -68,7 +68,7 @@ pub fn keep(
     let stop = streams.stop.clone();
     tokio::spawn(async move {
         stop.run_until_cancelled(record.keep()).await;
-        record.withdraw_address().await;
+        record.withdraw().await;
     });
 }
 
@@ -136,17 +136,18 @@ impl OwnRecord {
         }
     }
 
-    /// The listeners are closed, so other members must stop redirecting clients here.
-    async fn withdraw_address(&self) {
+    /// The listeners are closed, so other members must neither redirect clients here nor pass their vote here.
+    async fn withdraw(&self) {
         let own = self.store.status().ok();
         let Some(mut about) = own.and_then(|own| of(&self.store, own.member)) else {
             return;
         };
-        let address = about
-            .part
-            .as_mut()
-            .and_then(|part| part.client_address.take());
-        if address.is_some() {
+        let Some(part) = about.part.as_mut() else {
+            return;
+        };
+        // Where slots are spread, the slot table tells the voter that this member is leaving.
+        if part.client_address.take().is_some() || !part.spreads {
+            part.takes_vote = false;
             // Without a majority this must not delay the stop.
             let _ = tokio::time::timeout(RETRY, self.tell(&about)).await;
         }

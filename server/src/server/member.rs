@@ -50,6 +50,8 @@ const NOT_SERVED: &str = "no member that serves the accounts can be reached from
 const LAST_ANSWERS: Duration = Duration::from_secs(2);
 /// Until another member leads.
 const LEADERSHIP: Duration = Duration::from_secs(5);
+/// Passing the only vote on takes about ten round trips.
+const PASS_VOTE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// See the module's documentation.
 pub(super) struct Member {
@@ -422,7 +424,7 @@ impl Member {
             let part = about::of(&self.store, *member).and_then(|about| about.part);
             part.is_some_and(|part| part.takes_vote)
         });
-        let deadline = tokio::time::Instant::now() + LEADERSHIP;
+        let deadline = tokio::time::Instant::now() + PASS_VOTE_TIMEOUT;
         if !candidates.is_empty() && !self.store.pass_vote(&candidates, deadline).await {
             tracing::warn!(
                 "no other member has taken this member's vote: the cluster is down until this member is back"
