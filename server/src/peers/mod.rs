@@ -39,7 +39,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use channel::Pipe;
 pub use doors::Stay;
-pub use protocol::{Handle, PeerMessage};
+pub use protocol::{Encode, Handle, PeerMessage};
 pub use receiving::{Arrival, Push, Receipt, Source, Taker};
 pub use reply::{ReplyKind, Verdict};
 
@@ -53,7 +53,7 @@ use doors::{Doors, State};
 use frame::Frame;
 use gates::{Gates, Waiter, Waiting, Ways};
 use lanes::{Held, Lanes};
-use protocol::{Encode, Route};
+use protocol::Route;
 use receiving::{Ask, Reading, Rejections};
 use reply::Reply;
 use talkers::Talkers;

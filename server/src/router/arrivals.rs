@@ -18,6 +18,7 @@ use crate::account::writer::SERVICE_WEIGHT;
 use crate::config::Config;
 use crate::destination::Destination;
 use crate::peers::parcel::{self, Doubt};
+use crate::peers::{Encode as _, handled};
 use crate::sessions::SessionHandle;
 use crate::sessions::elsewhere::{Arrivals, Outbound, StreamNews};
 use crate::slots::{Run, Slot};
@@ -62,7 +63,11 @@ impl Arrivals for Router {
                         stanza: stanza.clone(),
                         doubt,
                     };
-                    if peers.ask(slot, &parcel).get().await.is_none() {
+                    let answer = peers.ask(slot, &parcel);
+                    if parcel.route().is_lasting {
+                        // It can wait for its home without limit, and must not block the stream meanwhile.
+                        handled([answer]).await;
+                    } else if answer.get().await.is_none() {
                         self.unconfirmed(&self.outside.visitor(from), &stanza);
                     }
                 }
