@@ -425,13 +425,13 @@ fn one_becomes_three_and_three_five() {
     assert_eq!(fewer.voters_next(), Some(ids(1..=3)));
 }
 
-/// A leader that has just begun has seen nobody for ten seconds: five do not become three because of that.
 #[test]
 fn of_two_voters_the_leader_keeps_the_vote() {
     assert_eq!(view(2, 0).voters_next(), Some(ids([1])));
     assert_eq!(view(2, 1).voters_next(), Some(ids(1..=3)));
 }
 
+/// A leader that has just begun has seen nobody for ten seconds: five do not become three because of that.
 #[test]
 fn a_new_leader_waits_for_learners_to_be_steady() {
     let mut view = view(5, 4);

@@ -13,6 +13,8 @@ mod run {
     use super::*;
 
     /// Members join, lose their leader and take it back as a new run. One of them is a learner.
+    ///
+    /// Leases are checked before the crash only: at this delay an election can outlast one (DESIGN.md).
     pub async fn a_slow_network_costs_nobody_a_lease(world: &World) {
         let delay = Duration::from_millis(300);
         world.network.set_latency(delay, delay);
@@ -21,6 +23,11 @@ mod run {
         let stores: Vec<_> = stores.collect();
         sleep(Duration::from_secs(10)).await;
         world.draw_ms(1_500).await;
+        for (number, store) in stores {
+            if !store.lease().is_held() {
+                world.trace.violated(format!("{number} has lost its lease"));
+            }
+        }
         let (leader, _) = world.leads().expect("somebody leads");
         world.kill(leader, true).await;
         world.commits().await;
@@ -31,10 +38,5 @@ mod run {
                 .is_some_and(|up| up.store.lease().is_held())
         };
         world.must("the leader is back", SOON, is_back).await;
-        for (number, store) in stores {
-            if number != leader && !store.lease().is_held() {
-                world.trace.violated(format!("{number} has lost its lease"));
-            }
-        }
     }
 }
