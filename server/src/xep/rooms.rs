@@ -52,7 +52,7 @@ pub const OCCUPANT_ID_SPEC: Spec = Spec {
     name: "Occupant identifiers for semi-anonymous MUCs",
     version: "1.0.1",
     status: Status::Complete,
-    note: "",
+    note: "a room's ids change when its anonymity changes",
     features: &[(TARGET, ns::OCCUPANT_ID)],
     switch: Some(Feature::Rooms),
 };
