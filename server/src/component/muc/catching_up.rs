@@ -52,8 +52,14 @@ async fn read(storage: &dyn Storage, room: AccountId, after: Position) -> Result
         .archive_query(room, &ArchiveFilter::default(), &page)
         .await?
         .rows;
-    // Behind the rows: what was deleted before they were read is below it.
-    let floor = storage.archive_floor(room).await?;
+    // A page without a gap needs no floor. During that second query a busy room would move on, and the client would never
+    // catch up.
+    let last = rows.last().map(|row| row.pos.0);
+    let floor = match last == Some(after.0 + rows.len() as i64) {
+        true => Position::default(),
+        // Behind the rows: what was deleted before they were read is below it.
+        false => storage.archive_floor(room).await?,
+    };
     Ok(Lacked { rows, floor })
 }
 
@@ -250,7 +256,8 @@ impl Task {
         });
     }
 
-    /// Tells a client what was read for it.
+    /// Tells a client what was read for it. Rows that the room has not announced yet are left out: their commits are still
+    /// pending here, and the client gets them with everybody else or from the next page.
     pub(super) async fn tell_read(&mut self, to: &Arc<SessionHandle>, lacked: Lacked) -> Effects {
         let Known::Room(room) = &mut self.known else {
             return Effects::default();
@@ -262,8 +269,12 @@ impl Task {
         if lacked.floor.0 > had {
             return self.apply(Event::Lost(to.clone()));
         }
-        let mut refused = None;
+        let (mut refused, announced) = (None, room.now().position);
         for row in lacked.rows.iter().filter(|row| row.pos.0 > had) {
+            if row.pos.0 > announced {
+                heard.position = heard.position.max(announced);
+                break;
+            }
             let told = match room.told_later(row) {
                 Some(stanza) => here::tell_one(to, (stanza, row.pos.0), &self.shared.facts).await,
                 None => Ok(()),
@@ -274,7 +285,7 @@ impl Task {
             }
             heard.position = row.pos.0;
         }
-        if refused.is_none() && heard.position >= room.now().position {
+        if refused.is_none() && heard.position >= announced {
             // How it is seen itself may have changed too.
             let own = room.own_presence(to.key).map(|own| (own, 0));
             return match self.tell_news(to, heard, own).await {

@@ -209,11 +209,13 @@ impl Task {
     }
 
     /// Whether it may be looked at while others wait for their commit: what is said to all, but for the subject, and what takes
-    /// back something. What may have been said before may still be among those.
+    /// back something. What may have been said before may still be among those. A page for a client that is behind needs no
+    /// wait either: see [`Task::tell_read`].
     fn overlaps(&self, what: &What) -> bool {
         let ask = match what {
             What::Event(Event::Asked(ask, _)) => ask,
             What::Again(ask, _, failed) if self.earlier.contains_key(&sayer(ask, failed)) => ask,
+            What::Read(..) => return true,
             _ => return false,
         };
         ask.stanza.kind() == Kind::Message
