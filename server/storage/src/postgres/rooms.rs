@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
-use super::pool::Lease;
+use super::pool::{Lease, Statement};
 use super::{Postgres, flag, get, ids, scalar};
 use crate::rooms::NO_ROOM;
 use crate::tables::check_key;
@@ -207,29 +207,26 @@ async fn destroy(lease: &mut Lease, room: i64, gone: Option<&RoomGone>) -> Resul
     Ok(true)
 }
 
-async fn set_occupants(
-    lease: &mut Lease,
-    room: i64,
-    occupants: &[RoomOccupant],
-) -> Result<(), Error> {
-    let sql = "DELETE FROM room_occupant WHERE room = $1";
-    lease.execute(sqlx::query(sql).bind(room)).await?;
+/// One statement, because the room handles nothing else until it is done.
+fn set_occupants(room: i64, occupants: &[RoomOccupant]) -> Statement<'_> {
     let column = |of: fn(&RoomOccupant) -> &str| occupants.iter().map(of).collect::<Vec<_>>();
     let presences: Vec<&[u8]> = occupants.iter().map(|new| &new.presence[..]).collect();
     let heard: Vec<i64> = occupants.iter().map(|new| new.heard.0).collect();
     let live: Vec<i16> = occupants.iter().map(|new| new.live.into()).collect();
-    let sql = "INSERT INTO room_occupant (room, jid, nick, role, presence, heard, live)
+    let sql = "WITH gone AS (DELETE FROM room_occupant WHERE room = $1 AND jid NOT IN (SELECT unnest($2::text[])))
+               INSERT INTO room_occupant (room, jid, nick, role, presence, heard, live)
                SELECT r.id, u.* FROM room r,
-               unnest($2::text[], $3::text[], $4::text[], $5::bytea[], $6::bigint[], $7::smallint[]) u WHERE r.id = $1";
-    let statement = sqlx::query(sql)
+               unnest($2::text[], $3::text[], $4::text[], $5::bytea[], $6::bigint[], $7::smallint[]) u WHERE r.id = $1
+               ON CONFLICT (room, jid) DO UPDATE SET nick = excluded.nick, role = excluded.role,
+               presence = excluded.presence, heard = excluded.heard, live = excluded.live";
+    sqlx::query(sql)
         .bind(room)
         .bind(column(|new| &new.jid))
         .bind(column(|new| &new.nick))
         .bind(column(|new| &new.role))
         .bind(presences)
         .bind(heard)
-        .bind(live);
-    lease.execute(statement).await.map(drop)
+        .bind(live)
 }
 
 #[async_trait]
@@ -320,9 +317,7 @@ impl Rooms for Postgres {
         room: AccountId,
         occupants: &[RoomOccupant],
     ) -> Result<(), Error> {
-        let mut lease = self.begin().await?;
-        let result = set_occupants(&mut lease, room.0, occupants).await;
-        lease.end(result).await
+        self.write(set_occupants(room.0, occupants)).await.map(drop)
     }
 
     async fn room_list(

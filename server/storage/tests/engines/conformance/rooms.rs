@@ -148,6 +148,19 @@ pub async fn changes_are_whole(bench: &mut Bench) {
     assert_eq!(there(s, "coven").await.2, inside);
     s.room_occupants_set(coven, &inside[1..]).await.unwrap();
     assert_eq!(there(s, "coven").await.2, inside[1..]);
+    let renamed = [RoomOccupant {
+        nick: "thirdwitch".into(),
+        role: "participant".into(),
+        presence: Bytes::new(),
+        heard: Position(8),
+        live: false,
+        ..occupant("bob@example.org/b")
+    }];
+    s.room_occupants_set(coven, &renamed).await.unwrap();
+    assert_eq!(there(s, "coven").await.2, renamed);
+    s.room_occupants_set(coven, &[]).await.unwrap();
+    assert!(there(s, "coven").await.2.is_empty());
+    s.room_occupants_set(coven, &inside).await.unwrap();
     assert!(s.room_destroy(coven, None).await.unwrap());
     let late = s.room_change(coven, Some(&new), &changes).await;
     assert!(matches!(late, Err(Error::Conflict(_))));
