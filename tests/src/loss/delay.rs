@@ -24,7 +24,7 @@ use crate::harness::network::{self, DATABASE};
 const DELAY: Duration = Duration::from_millis(300);
 /// How long clients talk under the delay before a member is killed: more than three leases.
 const DURATION: Duration = Duration::from_secs(20);
-/// A start needs over a hundred round trips to the database, which takes longer than the harness normally waits.
+/// A start needs about eighty round trips to the database, which is close to what the harness normally waits.
 const START_TIMEOUT: Duration = Duration::from_secs(180);
 /// Reads that may be under way in one direction of a connection, and the size of each.
 const CHUNKS_MAX: usize = 4_096;

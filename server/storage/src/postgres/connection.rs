@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use sqlx::postgres::{PgConnection, PgDatabaseError, PgSeverity};
+use sqlx::postgres::{PgConnection, PgDatabaseError, PgRow, PgSeverity};
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Row};
 use tokio::time::Instant;
 
@@ -21,6 +21,8 @@ const STATEMENTS_MAX: usize = 250;
 /// take, each pool says itself. Not every version has all of them.
 const TIMEOUTS_OFF: &str = "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN
      ('idle_session_timeout', 'idle_in_transaction_session_timeout', 'lock_timeout', 'transaction_timeout');";
+
+const IS_STANDBY: &str = "SELECT pg_is_in_recovery()";
 
 /// What is wrong where statements of one connection meet different backends, or several connections one backend.
 pub(crate) const POOLED: &str = "a pooler in transaction mode stands before the database; \
@@ -147,13 +149,11 @@ impl Setup {
     /// Applies the settings to a new connection, and refuses a standby if a primary is needed.
     pub(super) async fn prepare(&self, connection: &mut PgConnection) -> Result<(), Error> {
         let began = Instant::now();
-        sqlx::raw_sql(AssertSqlSafe(self.settings.clone()))
-            .execute(&mut *connection)
-            .await
-            .map_err(error)?;
+        let sql = format!("{} {IS_STANDBY}", self.settings);
+        let rows = script(connection, sql).await?;
         self.latency().record(began.elapsed());
         if self.primary {
-            check_primary(connection).await?;
+            refuse_standby(&rows)?;
         }
         Ok(())
     }
@@ -186,12 +186,29 @@ pub(super) async fn backend_id(connection: &mut PgConnection) -> Result<i32, Err
     row.try_get(0).map_err(error)
 }
 
+/// Runs statements without parameters in one round trip, and returns the rows of all. The first use of a prepared statement
+/// takes two.
+pub(super) async fn script(
+    connection: &mut PgConnection,
+    sql: String,
+) -> Result<Vec<PgRow>, Error> {
+    let rows = sqlx::raw_sql(AssertSqlSafe(sql)).fetch_all(connection);
+    rows.await.map_err(error)
+}
+
+/// The boolean in a row that a [`script`] has to return.
+pub(super) fn is_true(row: Option<&PgRow>) -> Result<bool, Error> {
+    let row = row.ok_or_else(|| Error::Corrupt("a query returned no row".into()))?;
+    row.try_get(0).map_err(error)
+}
+
 pub(super) async fn check_primary(connection: &mut PgConnection) -> Result<(), Error> {
-    let row = sqlx::query("SELECT pg_is_in_recovery()")
-        .fetch_one(connection)
-        .await
-        .map_err(error)?;
-    if row.try_get(0).map_err(error)? {
+    refuse_standby(&script(connection, IS_STANDBY.to_owned()).await?)
+}
+
+/// `rows` end with the answer to [`IS_STANDBY`].
+fn refuse_standby(rows: &[PgRow]) -> Result<(), Error> {
+    if is_true(rows.last())? {
         return Err(Error::Unavailable("the server is a standby".into()));
     }
     Ok(())

@@ -9,11 +9,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use sqlx::Row;
 use sqlx::postgres::PgConnection;
 use tokio::time::Instant;
 
-use super::connection::error;
+use super::connection::{is_true, script};
 use super::pool::Lease;
 use super::{lock, scalar};
 use crate::tables::{Cell, row_digest};
@@ -51,29 +50,32 @@ impl Membership {
 
     /// What a new connection does before anything else.
     pub(super) async fn enter(&self, connection: &mut PgConnection) -> Result<(), Error> {
-        if !lock::share(connection, lock::DATABASE).await? {
+        let mut sql = lock::share_sql(lock::DATABASE);
+        if let Some(run) = self.run {
+            sql.push_str(&lock::share_run_sql(key(run)));
+            // A statement of its own: one that takes a lock sees the tables as they were before it had that. Under READ
+            // COMMITTED, which every connection is set to, each statement of a script gets a new snapshot.
+            sql.push_str(&format!(
+                "SELECT EXISTS (SELECT 1 FROM member_fence WHERE cluster = decode('{:032x}', 'hex') AND run = {} AND dead)",
+                u128::from_be_bytes(run.cluster),
+                number(run)
+            ));
+        }
+        let rows = script(connection, sql).await?;
+        if !is_true(rows.first())? {
             let holder = lock::holder(connection, lock::DATABASE).await?;
             let gone = || Error::Unavailable("another server has just let go of it".into());
             return Err(holder.map_or_else(gone, Error::InUse));
         }
-        let Some(run) = self.run else {
+        if self.run.is_none() {
             return Ok(());
-        };
-        let locked = lock::share_run(connection, key(run)).await?;
-        // By itself: a statement that takes a lock sees the tables as they were before it had that.
-        let row = sqlx::query(
-            "SELECT EXISTS (SELECT 1 FROM member_fence WHERE cluster = $1 AND run = $2 AND dead)",
-        )
-        .bind(&run.cluster[..])
-        .bind(number(run))
-        .fetch_one(connection)
-        .await
-        .map_err(error)?;
-        if row.try_get(0).map_err(error)? {
+        }
+        let (is_locked, is_dead) = (is_true(rows.get(1))?, is_true(rows.get(2))?);
+        if is_dead {
             self.dead.store(true, Ordering::Relaxed);
             return Err(Error::Fenced);
         }
-        if locked {
+        if is_locked {
             return Ok(());
         }
         Err(Error::Unavailable("the lock of this run is held".into()))

@@ -3,7 +3,7 @@
 use sqlx::postgres::PgConnection;
 use sqlx::{AssertSqlSafe, Row};
 
-use super::connection::error;
+use super::connection::{error, is_true, script};
 use super::pool::Lease;
 use super::{get, scalar};
 use crate::{Error, Run};
@@ -46,23 +46,17 @@ pub(super) async fn take(connection: &mut PgConnection, lock: i32) -> Result<Opt
 
 /// Takes a lock beside others that share it; false: somebody has it alone.
 pub(super) async fn share(connection: &mut PgConnection, lock: i32) -> Result<bool, Error> {
-    let row = sqlx::query("SELECT pg_try_advisory_lock_shared($1, $2)")
-        .bind(CLASS)
-        .bind(lock)
-        .fetch_one(connection)
-        .await
-        .map_err(error)?;
-    row.try_get(0).map_err(error)
+    is_true(script(connection, share_sql(lock)).await?.first())
 }
 
-/// The same of a run's lock.
-pub(super) async fn share_run(connection: &mut PgConnection, key: i64) -> Result<bool, Error> {
-    let row = sqlx::query("SELECT pg_try_advisory_lock_shared($1)")
-        .bind(key)
-        .fetch_one(connection)
-        .await
-        .map_err(error)?;
-    row.try_get(0).map_err(error)
+/// The statement that does so.
+pub(super) fn share_sql(lock: i32) -> String {
+    format!("SELECT pg_try_advisory_lock_shared({CLASS}, {lock});")
+}
+
+/// The same for a run's lock.
+pub(super) fn share_run_sql(key: i64) -> String {
+    format!("SELECT pg_try_advisory_lock_shared({key});")
 }
 
 /// Whether no connection has a run's lock.

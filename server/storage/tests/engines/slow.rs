@@ -13,7 +13,7 @@ use crate::server::Postgres;
 use crate::waiting::until;
 
 /// With these, setting up a connection takes longer than the deadline, and so does the first commit on it.
-const ROUND_TRIP: Duration = Duration::from_millis(250);
+const ROUND_TRIP: Duration = Duration::from_millis(350);
 const DEADLINE: Duration = Duration::from_secs(1);
 
 async fn forward(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, delay: Duration) {
