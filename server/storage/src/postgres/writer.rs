@@ -539,10 +539,11 @@ impl Task {
         if self.connection.is_none() {
             self.connect().await?;
         }
-        if !self.claimed {
+        // `Members::open` has checked that for a member, whose first slots wait for this.
+        if !self.claimed && !self.setup.is_members() {
             self.setup.check_apart(self.backend).await?;
-            self.claimed = true;
         }
+        self.claimed = true;
         Ok(())
     }
 
