@@ -265,6 +265,9 @@ protocol::messages! {
 
     /// Lists the names that cause most of a run's traffic to other members, with their messages per second.
     41 => Talkers {} -> Json<Vec<(String, f64)>>;
+
+    /// For the heir of a room: the occupant `address` has come or gone, which may not be stored yet.
+    42 => OccupantChanged { address: Jid } -> ();
 }
 
 /// As it travels.

@@ -247,6 +247,9 @@ fn rooms(lines: &mut Lines) {
         address: jid("r@m/n"),
         position: 2,
     });
+    lines.acked(parcel::OccupantChanged {
+        address: jid("r@m/n"),
+    });
     lines.acked(parcel::Missed {
         room: bare("r@m"),
         visitor: jid("b@far/2"),

@@ -5,6 +5,7 @@ mod degraded;
 mod domains;
 mod homes;
 mod partitions;
+mod presence;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

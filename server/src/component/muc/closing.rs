@@ -135,7 +135,7 @@ impl Inside {
                 Hearing::Behind(heard) => heard.position,
                 Hearing::Live | Hearing::Dozing(_) => now.position,
             }),
-            live: client.hearing == Hearing::Live,
+            live: client.hearing == Hearing::Live && client.handle.mailbox.lost_since().is_none(),
         })
     }
 }

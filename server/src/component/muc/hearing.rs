@@ -168,7 +168,12 @@ impl Room {
         // Nobody needs to hear that somebody went whom it never saw. Of one that has come back nobody knows whom it saw.
         let is_back = (own.clients.iter()).any(|one| one.handle.key == session && one.is_back);
         let saw = |note: &Note| {
-            note.since <= since || (is_back && note.forms.open.from() != Some(&own.jid.to_jid()))
+            if !is_back {
+                return note.since <= since;
+            }
+            // The others may have been told that it had left, but it must not be told so itself.
+            let stanza = &note.forms.open;
+            !(is_farewell(stanza) && stanza.from() == Some(&own.jid.to_jid()))
         };
         let notes = notes.filter(|note| note.step > since && saw(note));
         let all = self.occupants.iter().map(|(_, occupant)| occupant);
@@ -223,22 +228,34 @@ impl Room {
     /// session will be found.
     pub fn gone_unheard(&self) -> impl Iterator<Item = RoomOccupant> {
         let clients = self.occupants.clients();
-        let heard = clients.map(|(_, client)| match client.hearing {
-            Hearing::Live => u64::MAX,
-            Hearing::Dozing(step) | Hearing::Behind(Heard { step, .. }) => step,
+        let heard = clients.map(|(_, client)| {
+            let step = match client.hearing {
+                Hearing::Live => u64::MAX,
+                Hearing::Dozing(step) | Hearing::Behind(Heard { step, .. }) => step,
+            };
+            // What was sent last to a session that has left its home may not have arrived.
+            match client.handle.mailbox.lost_since() {
+                Some(_) => step.min(self.notes.lately()),
+                None => step,
+            }
         });
         let since = heard.min().unwrap_or(u64::MAX);
         let notes = self.notes.kept.iter().filter(|note| note.step > since);
         let gone = notes.filter(|note| is_farewell(&note.forms.open));
         let gone = gone.filter_map(|note| note.forms.open.from()?.to_full());
         let gone: BTreeSet<FullJid> = gone.collect();
-        gone.into_iter().map(|address| RoomOccupant {
-            jid: address.as_str().to_owned(),
-            nick: address.resource().to_owned(),
-            role: Role::Participant.as_str().to_owned(),
-            presence: Bytes::new(),
-            heard: Position::default(),
-            live: true,
-        })
+        gone.into_iter().map(|address| departed(&address))
+    }
+}
+
+/// A stored occupant of whom only the address in the room is known. Loading the room reports it as gone.
+pub(super) fn departed(address: &FullJid) -> RoomOccupant {
+    RoomOccupant {
+        jid: address.as_str().to_owned(),
+        nick: address.resource().to_owned(),
+        role: Role::Participant.as_str().to_owned(),
+        presence: Bytes::new(),
+        heard: Position::default(),
+        live: true,
     }
 }

@@ -33,6 +33,7 @@ mod owner;
 mod pace;
 mod presence;
 mod reach;
+mod recent;
 mod requests;
 mod returning;
 mod role;

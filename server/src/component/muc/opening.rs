@@ -93,6 +93,8 @@ impl Task {
         let (jid, ids) = (self.jid.clone(), self.shared.ids.clone());
         let mut room = Room::new(jid, &record, &affiliations, last, bounds, ids);
         read_history(&*storage, &mut room).await?;
+        let unstored = self.take_unstored(&occupants);
+        occupants.extend(unstored);
         if !occupants.is_empty() {
             occupants.append(&mut self.survivors());
             // Whatever becomes of this write, they are not forgotten.

@@ -21,6 +21,7 @@ use tokio_util::task::TaskTracker;
 use super::away::WhoWasAway;
 use super::config::RoomConfig;
 use super::pace::Pace;
+use super::recent::Recent;
 use super::room::{Ask, Bounds, Event, Ids};
 use super::task::{Job, Task, What};
 use super::{deserted, here, mentions};
@@ -95,6 +96,7 @@ pub struct Shared {
     rooms: Mutex<HashMap<BareJid, mpsc::Sender<Job>, RandomState>>,
     /// New rooms of each account.
     pub(super) pace: Mutex<Pace>,
+    pub(super) recent: Mutex<Recent>,
     pub(super) tasks: TaskTracker,
 }
 
@@ -152,6 +154,7 @@ impl Rooms {
             routes: OnceLock::new(),
             rooms: Mutex::default(),
             pace: Mutex::default(),
+            recent: Mutex::default(),
             tasks: TaskTracker::new(),
         }))
     }

@@ -495,6 +495,7 @@ impl Task {
 
     /// Tells everybody inside.
     async fn tell(&mut self, frame: &Frame) -> Effects {
+        self.inform_heir(frame);
         let Known::Room(room) = &mut self.known else {
             return Effects::default();
         };

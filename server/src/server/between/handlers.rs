@@ -389,3 +389,11 @@ impl Handle<Between> for parcel::Talkers {
         receipt.answer(here.parts.sessions.peers.talkers());
     }
 }
+
+impl Handle<Between> for parcel::OccupantChanged {
+    async fn handle(self, here: Arc<Between>, source: Source, receipt: Receipt) {
+        let rooms = here.parts.router.rooms();
+        rooms.occupant_changed(source.run, &self.address);
+        receipt.done();
+    }
+}

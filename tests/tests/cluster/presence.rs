@@ -1,0 +1,68 @@
+//! Presence and occupant lists stay correct when homes move or fail.
+
+use anyhow::{Result, bail, ensure};
+use eider_tests::harness::Cluster;
+use eider_tests::scripts::client::{Client, PATIENCE, Received};
+use eider_tests::scripts::run::PASSWORD;
+use tokio::task::block_in_place;
+
+use super::homes::{at_home, pin};
+use super::log_in;
+
+/// Logs in a new account at each of two different members, which is also its home.
+async fn log_in_at_homes(cluster: &Cluster, members: [usize; 2]) -> Result<[Client; 2]> {
+    let users = [
+        at_home(cluster, members[0], 1).await?,
+        at_home(cluster, members[1], 1).await?,
+    ]
+    .concat();
+    cluster.members[0].add_accounts(&users, PASSWORD).await?;
+    Ok([
+        log_in(&cluster.members[members[0]], &users[0], PASSWORD).await?,
+        log_in(&cluster.members[members[1]], &users[1], PASSWORD).await?,
+    ])
+}
+
+/// The room's home dies with the newcomer's session, normally before it has stored the occupants.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_occupant_who_joined_just_before_a_crash_is_reported_as_gone() -> Result<()> {
+    let cluster = Cluster::start(3, "")?;
+    block_in_place(|| cluster.stands_a_death())?;
+    block_in_place(|| cluster.spread())?;
+    let room = "hall@conference.localhost";
+    pin(&cluster, room, 2).await?;
+    let [mut watcher, mut newcomer] = log_in_at_homes(&cluster, [0, 2]).await?;
+    let join = |nick: &str| {
+        format!(
+            "<presence to='{room}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+        )
+    };
+    watcher.send(join("watcher").as_bytes()).await?;
+    watcher.until(|node| node.name == "presence").await?;
+    let unlock = format!(
+        "<iq type='set' id='unlock' to='{room}'><query xmlns='http://jabber.org/protocol/muc#owner'>\
+         <x xmlns='jabber:x:data' type='submit'/></query></iq>"
+    );
+    watcher.send(unlock.as_bytes()).await?;
+    let answer = watcher
+        .until(|node| node.attr("id") == Some("unlock"))
+        .await?;
+    ensure!(answer.attr("type") == Some("result"), "{answer}");
+    newcomer.send(join("newcomer").as_bytes()).await?;
+    let address = format!("{room}/newcomer");
+    let from = Some(address.as_str());
+    watcher.until(|node| node.attr("from") == from).await?;
+    newcomer.barrier().await?;
+    cluster.members[2].kill();
+    loop {
+        // If the newcomer was stored after all, the room first waits for it to return.
+        match watcher.read(4 * PATIENCE).await? {
+            Received::Node(node) if node.attr("from") == from => {
+                ensure!(node.attr("type") == Some("unavailable"), "{node}");
+                return Ok(());
+            }
+            Received::Node(_) => {}
+            other => bail!("the newcomer is still shown: {other:?}"),
+        }
+    }
+}
