@@ -1,10 +1,13 @@
 //! Presence and occupant lists stay correct when homes move or fail.
 
+use std::time::Duration;
+
 use anyhow::{Result, bail, ensure};
 use eider_tests::harness::Cluster;
 use eider_tests::scripts::client::{Client, PATIENCE, Received};
 use eider_tests::scripts::run::PASSWORD;
 use tokio::task::block_in_place;
+use tokio::time::timeout;
 
 use super::homes::{at_home, pin};
 use super::log_in;
@@ -21,6 +24,10 @@ async fn log_in_at_homes(cluster: &Cluster, members: [usize; 2]) -> Result<[Clie
         log_in(&cluster.members[members[0]], &users[0], PASSWORD).await?,
         log_in(&cluster.members[members[1]], &users[1], PASSWORD).await?,
     ])
+}
+
+fn bare_jid(client: &Client) -> String {
+    client.jid.split('/').next().unwrap_or_default().to_owned()
 }
 
 /// The room's home dies with the newcomer's session, normally before it has stored the occupants.
@@ -63,6 +70,40 @@ async fn an_occupant_who_joined_just_before_a_crash_is_reported_as_gone() -> Res
             }
             Received::Node(_) => {}
             other => bail!("the newcomer is still shown: {other:?}"),
+        }
+    }
+}
+
+/// Each arrival of the contact also clears the cached rosters at its new home.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn initial_presence_shows_a_contact_that_is_moving() -> Result<()> {
+    let cluster = Cluster::start(2, "")?;
+    block_in_place(|| cluster.spread())?;
+    let [mut viewer, mut contact] = log_in_at_homes(&cluster, [0, 1]).await?;
+    let account = bare_jid(&contact);
+    let request = format!("<presence type='subscribe' to='{account}'/>");
+    let approval = format!("<presence type='subscribed' to='{}'/>", bare_jid(&viewer));
+    contact.send(b"<presence/>").await?;
+    contact.barrier().await?;
+    viewer.send(request.as_bytes()).await?;
+    contact
+        .until(|node| node.attr("type") == Some("subscribe"))
+        .await?;
+    contact.send(approval.as_bytes()).await?;
+    contact.barrier().await?;
+    let mut moves = Box::pin(async {
+        for member in [0, 1, 0, 1] {
+            pin(&cluster, &account, member).await?;
+        }
+        anyhow::Ok(())
+    });
+    let from = Some(contact.jid.as_str());
+    loop {
+        viewer.send(b"<presence/>").await?;
+        viewer.until(|node| node.attr("from") == from).await?;
+        viewer.send(b"<presence type='unavailable'/>").await?;
+        if let Ok(moved) = timeout(Duration::from_millis(2), &mut moves).await {
+            return moved;
         }
     }
 }

@@ -13,12 +13,16 @@ use crate::account::facts::Facts;
 use crate::peers::{Answer, handled, parcel};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::{Delivery, Missed};
+use crate::slots::Slot;
 
 /// What one presence may have under way to other homes: all accounts share the room for that.
 const APART_BYTES: usize = 256 * 1024;
 
 /// Contacts told in one go before others get their turn on this thread.
 const CONTACTS_AT_ONCE: usize = 128;
+
+/// How often a contact's roster is read before its presence is deferred. Arriving slots clear the cache, also during a read.
+const LOAD_ATTEMPTS: usize = 8;
 
 /// What is said of a contact before its presence.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -82,6 +86,11 @@ impl Presence {
         let Some(from) = stanza.from() else { return };
         let (mut unknown, mut told) = (Vec::new(), Vec::new());
         let is_current = |session: &SessionHandle| session.presence().as_ref() == Some(stanza);
+        let peers = &self.sessions.peers;
+        let presence = |to: &BareJid| parcel::Presence {
+            to: to.clone(),
+            stanza: stanza.clone(),
+        };
         let subscribed = own.contacts.iter().filter(|contact| contact.state.from());
         for (number, contact) in subscribed.enumerate() {
             if number % CONTACTS_AT_ONCE == CONTACTS_AT_ONCE - 1 {
@@ -94,19 +103,24 @@ impl Presence {
             if own.blocks(&to) || !while_current.is_none_or(is_current) {
                 continue;
             }
-            let presence = || parcel::Presence {
-                to: to.bare(),
-                stanza: stanza.clone(),
-            };
-            match self.ask_apart(&to, presence) {
-                Some(answer) => told.push(answer),
-                None if self.tell(&contact.jid, from, stanza, while_current) => {}
-                None => unknown.push(&contact.jid),
+            match peers.enter(&to) {
+                Ok(_stay) if self.tell(&contact.jid, from, stanza, while_current) => {}
+                Ok(_) => unknown.push(&contact.jid),
+                Err(slot) => told.push(peers.ask(slot, &presence(&contact.jid))),
             }
         }
         for contact in unknown {
-            self.load_and_tell(contact, from, stanza, while_current)
-                .await;
+            // The contact may have moved by now, and must not move while the database is read.
+            match peers.enter(&contact.to_jid()) {
+                Ok(_stay) => {
+                    self.load_and_tell(contact, from, stanza, while_current)
+                        .await
+                }
+                Err(slot) if while_current.is_none_or(is_current) => {
+                    told.push(peers.ask(slot, &presence(contact)));
+                }
+                Err(_) => {}
+            }
         }
         handled(told).await;
     }
@@ -176,34 +190,52 @@ impl Presence {
                 handled(asked.drain(..)).await;
                 tokio::task::yield_now().await;
             }
-            match self.show_apart(&contact.jid, viewer, Before::Nothing) {
-                Some(answer) => asked.push(answer),
-                None if self.show(&contact.jid, viewer, own, Before::Nothing) => {}
-                None => unknown.push(&contact.jid),
+            match self.sessions.peers.enter(&contact.jid.to_jid()) {
+                Ok(_stay) if self.show(&contact.jid, viewer, own, Before::Nothing) => {}
+                Ok(_) => unknown.push(&contact.jid),
+                Err(slot) => {
+                    asked.push(self.show_apart(slot, &contact.jid, viewer, Before::Nothing))
+                }
             }
             viewer.mailbox.taken().await;
         }
         handled(asked).await;
         for contact in unknown {
-            self.load_and_show(contact, viewer, own, Before::Nothing)
+            self.show_contact(contact, viewer, own, Before::Nothing)
                 .await;
             viewer.mailbox.taken().await;
         }
     }
 
-    /// Has the home of a contact show its presence, where that is another one.
-    fn show_apart(
+    /// Shows a contact's presence, wherever its home is now. A contact that is here cannot move while the database is read.
+    async fn show_contact(
         &self,
         contact: &BareJid,
         viewer: &Arc<SessionHandle>,
+        own: &Own,
         before: Before,
-    ) -> Option<Answer> {
-        let show = || parcel::Show {
+    ) {
+        match self.sessions.peers.enter(&contact.to_jid()) {
+            Ok(_stay) if self.show(contact, viewer, own, before) => {}
+            Ok(_stay) => self.load_and_show(contact, viewer, own, before).await,
+            Err(slot) => handled([self.show_apart(slot, contact, viewer, before)]).await,
+        }
+    }
+
+    /// Asks the home of a contact's slot to show its presence.
+    fn show_apart(
+        &self,
+        slot: Slot,
+        contact: &BareJid,
+        viewer: &Arc<SessionHandle>,
+        before: Before,
+    ) -> Answer {
+        let show = parcel::Show {
             viewer: self.sessions.who(viewer),
             contact: contact.clone(),
             before: before as u8,
         };
-        self.ask_apart(&contact.to_jid(), show)
+        self.sessions.peers.ask(slot, &show)
     }
 
     /// The presence of the account's other resources.
@@ -263,28 +295,31 @@ impl Presence {
                 if to.priority().is_none() {
                     break;
                 }
-                if let Some(asked) = this.show_apart(&contact.jid, &to, gone_before) {
-                    handled([asked]).await;
-                } else if !this.show(&contact.jid, &to, &own, gone_before) {
-                    this.load_and_show(&contact.jid, &to, &own, gone_before)
-                        .await;
-                }
+                this.show_contact(&contact.jid, &to, &own, gone_before)
+                    .await;
             }
             to.mailbox.gone_are_told(gone.more);
         });
     }
 
+    /// Reads what [`Presence::show`] needs. If that fails, the contact's presence is broadcast again later.
     pub(super) async fn load_and_show(
         &self,
         contact: &BareJid,
         viewer: &SessionHandle,
         own: &Own,
-        before: Before,
+        mut before: Before,
     ) {
-        match self.own(contact).await {
-            Ok(_) => drop(self.show(contact, viewer, own, before)),
-            Err(_) => self.defer_account(contact.as_str()),
+        for _ in 0..LOAD_ATTEMPTS {
+            if self.own(contact).await.is_err() {
+                break;
+            }
+            if self.show(contact, viewer, own, before) {
+                return;
+            }
+            before = Before::Nothing;
         }
+        self.defer_account(contact.as_str());
     }
 
     /// Shows a contact's presence, where the contact's own roster lets it be seen. False where that is not in

@@ -107,13 +107,14 @@ impl Presence {
         if self.outside.has(to) {
             return self.outside.tell(stanza.rewrite().to(to.clone()).build());
         }
-        let directed = || parcel::Directed {
-            to: to.clone(),
-            stanza: stanza.clone(),
-        };
-        match self.ask_apart(to, directed) {
-            Some(answer) => handled([answer]).await,
-            None => self.deliver_here(to, stanza).await,
+        let peers = &self.sessions.peers;
+        match peers.enter(to) {
+            Ok(_stay) => self.deliver_here(to, stanza).await,
+            Err(slot) => {
+                let (to, stanza) = (to.clone(), stanza.clone());
+                let answer = peers.ask(slot, &parcel::Directed { to, stanza });
+                handled([answer]).await;
+            }
         }
     }
 

@@ -254,6 +254,8 @@ impl Presence {
             let is_seen = session.is_some_and(|session| {
                 session.has_directed(to.bare_str()) || (is_contact && session.presence().is_some())
             });
+            // Its slot may have left since the caller looked; then the session lives on at the next home.
+            let is_seen = is_seen || !self.is_served(jid);
             let (peers, gone) = (&self.sessions.peers, unavailable_of(jid));
             if !is_seen && self.outside.has(&to) {
                 self.outside.tell(gone.rewrite().to(to).build());
