@@ -131,7 +131,7 @@ protocol::messages! {
 
     /// A stanza that manages a subscription. The reply is `None` if the recipient ignores it.
     8 => Subscription { stanza: Stanza } -> Json<Option<payload::Follows>>,
-        route: |m| Route::by(m.stanza.from()).to(m.stanza.to());
+        route: |m| Route::by(m.stanza.from()).to(m.stanza.to()).lasting();
 
     /// Shows the presence of one account to another.
     9 => Shown {

@@ -103,6 +103,13 @@ fn decoding_tells_unknown_messages_from_invalid_ones() {
     assert_eq!(error(b"\x11\x03a@h and more"), None);
 }
 
+/// The sender's roster has changed already, so a client cannot repeat an approval that timed out.
+#[test]
+fn subscription_stanzas_do_not_time_out() {
+    let message = parcel::Subscription { stanza: stanza() };
+    assert!(super::protocol::Encode::route(&message).is_lasting);
+}
+
 #[test]
 fn frames_keep_their_bytes() {
     let address = Address {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use eider_tests::harness::Cluster;
 use eider_tests::scripts::client::{Client, PATIENCE, Received};
 use eider_tests::scripts::run::PASSWORD;
@@ -106,4 +106,18 @@ async fn initial_presence_shows_a_contact_that_is_moving() -> Result<()> {
             return moved;
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_subscription_request_that_another_home_cannot_store_is_returned() -> Result<()> {
+    let cluster = Cluster::start(2, "")?;
+    let [mut sender, contact] = log_in_at_homes(&cluster, [0, 1]).await?;
+    let database = cluster.dsn.rsplit('/').next().context("no database")?;
+    let refuse = "ALTER TABLE pending_request ADD CHECK (false) NOT VALID";
+    block_in_place(|| cluster.database.sql(database, refuse))?;
+    let request = format!("<presence type='subscribe' to='{}'/>", bare_jid(&contact));
+    sender.send(request.as_bytes()).await?;
+    let error = sender.until(|node| node.name == "presence").await?;
+    ensure!(error.to_string().contains("it may have arrived"), "{error}");
+    Ok(())
 }

@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use eider_storage::AccountId;
@@ -14,6 +15,8 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::blocking::blocked_error;
 use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
+use tokio::time::timeout;
 
 use super::{Presence, push, refuses};
 use crate::account::roster::{Limits, Removal};
@@ -21,11 +24,14 @@ use crate::account::subscription::{Deliver, Entry, Kept, Presence as Shown, Requ
 use crate::clock;
 use crate::config::Config;
 use crate::destination::Destination;
-use crate::errors::storage_error;
+use crate::errors::{storage_error, unconfirmed};
 use crate::peers::parcel;
 use crate::peers::payload::Follows;
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Delivery;
+
+/// How long the sender waits for another home. After that the stanza stays queued, and the sender goes on.
+const HOME_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// What is still to be done between two accounts, in order.
 #[derive(Default)]
@@ -180,7 +186,9 @@ impl Presence {
         if decision.presence == Shown::Current {
             effects.show(&from, &to, decision.presence);
         }
-        self.carry_out(config, effects).await;
+        if !self.carry_out(config, effects).await {
+            return Err(unconfirmed());
+        }
         Ok(decision.route)
     }
 
@@ -230,9 +238,10 @@ impl Presence {
         effects
     }
 
-    /// Carries out effects and what follows from them. What storage fails to take is logged: the
-    /// two sides of a subscription can differ, and meet again with the next request.
-    pub async fn carry_out(self: &Arc<Self>, config: &Arc<Config>, mut effects: Effects) {
+    /// Carries out effects and what follows from them. Returns false if a stanza for a local account
+    /// failed: the two sides of a subscription can then differ, and meet again with the next request.
+    pub async fn carry_out(self: &Arc<Self>, config: &Arc<Config>, mut effects: Effects) -> bool {
+        let mut is_complete = true;
         while let Some(effect) = effects.0.pop_front() {
             match effect {
                 Effect::Shown { from, to, gone } => self.shown_to(&from, &to, gone, true).await,
@@ -255,39 +264,67 @@ impl Presence {
                     stanza,
                 } => {
                     let told = self.tell_account(config, (&from, &to), request, &stanza);
-                    if let Some(follows) = told.await {
-                        effects.follow(&from, &to, follows);
+                    match told.await {
+                        Ok(Some(follows)) => effects.follow(&from, &to, follows),
+                        Ok(None) => {}
+                        Err(error) => {
+                            tracing::warn!(error, "a subscription stanza may be lost");
+                            is_complete = false;
+                        }
                     }
                 }
             }
         }
+        is_complete
     }
 
-    /// Gives a subscription stanza to an account of ours, wherever its home is.
+    /// Gives a subscription stanza to an account of ours, wherever its home is. `None` if nothing follows from it now.
     async fn tell_account(
-        &self,
+        self: &Arc<Self>,
         config: &Arc<Config>,
         (from, to): (&BareJid, &BareJid),
         request: Request,
         stanza: &Stanza,
-    ) -> Option<Follows> {
+    ) -> Result<Option<Follows>, String> {
         let peers = &self.sessions.peers;
-        let follows = match peers.enter(&to.to_jid()) {
+        let slot = match peers.enter(&to.to_jid()) {
             Ok(_stay) => {
                 let received = self.receive(config, from, to, request, stanza).await;
-                received.map_err(|error| error.to_string())
+                return received.map_err(|error| error.to_string());
             }
-            Err(slot) => {
-                let stanza = stanza.clone();
-                let answer = peers.ask(slot, &parcel::Subscription { stanza });
-                let reply = answer.get().await;
-                reply.ok_or_else(|| "its home has failed".to_owned())
-            }
+            Err(slot) => slot,
         };
-        follows.unwrap_or_else(|error| {
-            tracing::warn!(error, "a subscription stanza is lost");
-            None
-        })
+        let stanza = stanza.clone();
+        let answer = peers.ask(slot, &parcel::Subscription { stanza });
+        let mut reply: BoxFuture<'static, Option<Option<Follows>>> = Box::pin(answer.get());
+        let waited = timeout(HOME_TIMEOUT, &mut reply).await;
+        let Ok(answered) = waited else {
+            self.follow_later(from.clone(), to.clone(), reply);
+            return Ok(None);
+        };
+        answered.ok_or_else(|| "its home has failed".to_owned())
+    }
+
+    /// Carries out what follows from a stanza of `from` once the home of `to` has taken it. The gates limit how many wait.
+    fn follow_later(
+        self: &Arc<Self>,
+        from: BareJid,
+        to: BareJid,
+        reply: BoxFuture<'static, Option<Option<Follows>>>,
+    ) {
+        let this = self.clone();
+        tokio::spawn(async move {
+            match reply.await {
+                Some(Some(follows)) => {
+                    let mut effects = Effects::default();
+                    effects.follow(&from, &to, follows);
+                    let config = this.config.borrow().clone();
+                    this.carry_out(&config, effects).await;
+                }
+                Some(None) => {}
+                None => tracing::warn!(%from, %to, "a delayed subscription stanza may be lost"),
+            }
+        });
     }
 
     /// RFC 6121 §A.3: a subscription stanza for an account of ours; `None` where it is ignored.
