@@ -430,7 +430,7 @@ impl Outgoing<'_> {
         Ok(self.stamped(stanza))
     }
 
-    /// `from` is stamped always, `to` made explicit; elements that the sender may not assert go (ARCHITECTURE.md, "What only its owner may assert").
+    /// `from` is stamped always, `to` made explicit; elements that the sender may not assert go (docs/invariants.md, "Elements that only their owner may set").
     fn stamped(&self, stanza: &Stanza) -> Stanza {
         let strip = |child: &Child<'_>| self.forged(child);
         stanza

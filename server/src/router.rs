@@ -437,7 +437,7 @@ impl Router {
         self.delivery.bounce_here(reply);
     }
 
-    /// What happens to a stanza that its session could not take any more (ARCHITECTURE.md, "When a session ends").
+    /// What happens to a stanza that its session could not take any more (docs/invariants.md, "When a session ends").
     pub fn undelivered(&self, delivery: &Delivery) {
         if delivery.debt.is_some() || delivery.origin != crate::sessions::mailbox::Origin::Direct {
             return;

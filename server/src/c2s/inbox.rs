@@ -1,4 +1,4 @@
-//! The bounded FIFO of everything read from one client (ARCHITECTURE.md, "Order").
+//! The bounded FIFO of everything read from one client (docs/invariants.md, "Order").
 //!
 //! Items begin in order and end in order. Only messages overlap: a message may begin while
 //! others wait for their commit, so that a flood shares commits.

@@ -31,7 +31,7 @@ const TAKEN_BYTES: usize = 32 * 1024;
 pub const GONE_MAX: usize = 256;
 
 /// How a stanza came to this session; decides what happens to it when the session has no room for
-/// it or ends unread (ARCHITECTURE.md, "When a session ends").
+/// it or ends unread (docs/invariants.md, "When a session ends").
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
     /// Sent by someone to this resource or its account.

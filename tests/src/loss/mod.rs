@@ -1,4 +1,4 @@
-//! The loss test (`server/ARCHITECTURE.md`, "Promises"): what was acknowledged is archived once, delivered, and in order,
+//! The loss test (`docs/invariants.md`, "Core invariants"): what was acknowledged is archived once, delivered, and in order,
 //! whatever moment the server is killed at.
 //!
 //! Senders and receivers of every kind talk at a fixed rate while the server is killed at named

@@ -1,4 +1,4 @@
-//! The end of a session: contacts told, what was not taken passed on, last bytes written: ARCHITECTURE.md, "When a session ends".
+//! The end of a session: contacts told, what was not taken passed on, last bytes written: docs/invariants.md, "When a session ends".
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
