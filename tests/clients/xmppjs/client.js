@@ -23,9 +23,19 @@ export function within(promise, what) {
   return Promise.race([promise, late]).finally(() => clearTimeout(timer));
 }
 
+/**
+ * xmpp.js 0.14 listens for the server's stream header only after its own write has completed. With TLS the answer can be
+ * read before that, and `start()` then times out although the client is online. So listen before the write.
+ */
+function listenBeforeOpening(one) {
+  const open = one.open.bind(one);
+  one.open = (options) => Promise.race([new Promise((done) => one.once("open", done)), open(options)]);
+}
+
 export function make(jid, resource, service = `xmpp://127.0.0.1:${env.EIDER_PORT}`) {
   const [username, domain] = jid.split("@");
   const made = client({ service, domain, username, resource, password: env.EIDER_PASSWORD });
+  listenBeforeOpening(made);
   made.seen = [];
   made.waiting = [];
   made.on("stanza", (stanza) => {
