@@ -1,5 +1,7 @@
 //! Ban lists: pubsub nodes, here or elsewhere, whose items have as their ids the SHA-256 of banned addresses. This is what was
-//! read of them last; `component/ban_lists.rs` follows them.
+//! read of them last; `ban_lists/subscriber.rs` follows them.
+
+pub mod subscriber;
 
 use std::collections::{HashMap, HashSet};
 use std::iter::successors;

@@ -7,7 +7,7 @@ use crate::spec::Component;
 
 /// Whether other servers find an address here: at a host, a service, or an external component.
 pub fn is_served(config: &Config, jid: &Jid) -> bool {
-    let is_elsewhere = matches!(Destination::of(config, jid), Destination::Elsewhere);
+    let is_elsewhere = matches!(Destination::of(config, jid), Destination::Remote);
     !is_elsewhere || config.component(jid.domain()).is_some()
 }
 
@@ -21,7 +21,7 @@ pub enum Destination<'c> {
     /// A service of that host.
     Component(Component, &'c Host),
     /// Another server, or an external component: their people have no sessions here.
-    Elsewhere,
+    Remote,
 }
 
 impl<'c> Destination<'c> {
@@ -30,7 +30,7 @@ impl<'c> Destination<'c> {
         match config.host(to.domain()) {
             None => match Component::of(config, to.domain()) {
                 Some((component, host)) => Destination::Component(component, host),
-                None => Destination::Elsewhere,
+                None => Destination::Remote,
             },
             Some(host) if to.localpart().is_none() => Destination::Server(host),
             Some(host) => Destination::Account(host),
@@ -43,7 +43,7 @@ impl<'c> Destination<'c> {
             Destination::Server(host)
             | Destination::Account(host)
             | Destination::Component(_, host) => Some(host),
-            Destination::Elsewhere => None,
+            Destination::Remote => None,
         }
     }
 }

@@ -12,10 +12,10 @@ use eider_xmpp::stanza::{Child, MessageType, Stanza, error_reply};
 use smallvec::SmallVec;
 use tokio::time::Instant;
 
+use crate::account::cache::{AccountCache, Bound, CachedAccount, Counted, Known};
 use crate::account::delivery::{Takers, Verdict, message_verdict};
-use crate::account::facts::{AccountFacts, Bound, Counted, Facts, Known};
+use crate::account::federation::RemoteDomains;
 use crate::account::message::{Message, Outward, Row};
-use crate::account::outside::Outside;
 use crate::account::presence::forged_delay;
 use crate::account::roster::Rosters;
 use crate::config::{ArchiveDefault, ArchiveForce, Config, Feature, Host};
@@ -51,7 +51,7 @@ pub enum Next {
     /// Goes to a room, with what the sender's account keeps of it once the room has taken it.
     Room(Message),
     /// Goes to the home of its recipient; this is what the sender's account keeps of it once that has taken it.
-    Apart(Message),
+    CrossMember(Message),
     /// Ends here, with or without an answer for the sender.
     End(Option<Stanza>),
 }
@@ -59,24 +59,24 @@ pub enum Next {
 /// The stages of messages. Holds what they read.
 pub struct Pipeline {
     sessions: Arc<Sessions>,
-    facts: Arc<AccountFacts>,
+    facts: Arc<AccountCache>,
     rosters: Arc<Rosters>,
-    outside: Arc<Outside>,
+    remote_domains: Arc<RemoteDomains>,
 }
 
 impl Pipeline {
     /// Stages that look at these.
     pub fn new(
         sessions: Arc<Sessions>,
-        facts: Arc<AccountFacts>,
+        facts: Arc<AccountCache>,
         rosters: Arc<Rosters>,
-        outside: Arc<Outside>,
+        remote_domains: Arc<RemoteDomains>,
     ) -> Pipeline {
         Pipeline {
             sessions,
             facts,
             rosters,
-            outside,
+            remote_domains,
         }
     }
 
@@ -118,10 +118,10 @@ impl Pipeline {
     /// The sender's side of a message whose recipient's side is at another home.
     fn to_home(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
         let Some(host) = out.config.host(out.from.domain()) else {
-            return Next::Apart(Message::new(stanza, out.from.clone(), out.to.clone()));
+            return Next::CrossMember(Message::new(stanza, out.from.clone(), out.to.clone()));
         };
         match self.rows(host, out, None, &stanza, false) {
-            Ok(rows) => Next::Apart(self.own_side(host, out, rows, stanza)),
+            Ok(rows) => Next::CrossMember(self.own_side(host, out, rows, stanza)),
             Err(account) => Next::LoadContacts(account),
         }
     }
@@ -156,7 +156,7 @@ impl Pipeline {
         let Some(host) = sender else {
             return refuse(&stanza, StanzaCondition::RemoteServerNotFound);
         };
-        if let Some(condition) = self.outside.forbids(out.from, out.to) {
+        if let Some(condition) = self.remote_domains.forbids(out.from, out.to) {
             return refuse(&stanza, condition);
         }
         let rows = match self.rows(host, out, None, &stanza, false) {
@@ -298,7 +298,7 @@ impl Pipeline {
         &self,
         host: &Host,
         out: &Outgoing<'_>,
-        recipient: Option<&Facts>,
+        recipient: Option<&CachedAccount>,
         stanza: &Stanza,
         kept: bool,
     ) -> Result<SmallVec<[Row; 2]>, BareJid> {
@@ -333,7 +333,7 @@ impl Pipeline {
 
     /// Whether an account archives what it exchanges with `peer`, or whose contacts say so and
     /// have to be read first.
-    fn archives(&self, host: &Host, facts: &Facts, peer: &Jid) -> Result<bool, BareJid> {
+    fn archives(&self, host: &Host, facts: &CachedAccount, peer: &Jid) -> Result<bool, BareJid> {
         match archiving(host, facts, peer) {
             Archiving::All => Ok(true),
             Archiving::Nothing => Ok(false),
@@ -379,7 +379,7 @@ fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
 /// bounds the archive of who never comes back.
 fn within_offline_bounds(
     config: &Config,
-    facts: &Facts,
+    facts: &CachedAccount,
     archived: bool,
     stanza: &Stanza,
 ) -> Option<bool> {
@@ -406,7 +406,7 @@ struct Outgoing<'a> {
     config: &'a Config,
     from: &'a Jid,
     to: &'a Jid,
-    sender: Option<&'a Facts>,
+    sender: Option<&'a CachedAccount>,
     ends: Ends,
     is_to_room: bool,
 }
@@ -458,7 +458,7 @@ impl Outgoing<'_> {
 
     fn is_from_elsewhere(&self) -> bool {
         let sender = Destination::of(self.config, self.from);
-        matches!(sender, Destination::Elsewhere)
+        matches!(sender, Destination::Remote)
     }
 
     /// Whether a host or an account itself sends, and not a client: only the server and privileged components (XEP-0356) can.
@@ -504,7 +504,7 @@ enum Archiving {
 }
 
 /// XEP-0441; the host may decide for all.
-fn archiving(host: &Host, facts: &Facts, peer: &Jid) -> Archiving {
+fn archiving(host: &Host, facts: &CachedAccount, peer: &Jid) -> Archiving {
     if !host.archives() {
         return Archiving::Nothing;
     }

@@ -1,13 +1,13 @@
 //! Sends each stanza to its [`Destination`]. Nothing else decides where one goes.
 
-mod apart;
-mod arrivals;
-mod asks;
 mod blocked;
+mod cross_member;
 mod delegated;
+mod duplicates;
+mod inbound;
 mod iq;
+mod pending_requests;
 mod privileged;
-mod sent_again;
 mod write_order;
 
 use std::sync::Arc;
@@ -22,31 +22,31 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::access::{Policy, Subject};
+use crate::account::cache::AccountCache;
 use crate::account::delivery::LocalDelivery;
-use crate::account::facts::AccountFacts;
+use crate::account::federation::RemoteDomains;
 use crate::account::message::Message;
-use crate::account::outside::Outside;
 use crate::account::presence::Presence;
 use crate::account::roster::Rosters;
 use crate::account::writer::{Stored, Writer};
-use crate::component::muc::Rooms;
-use crate::component::post::Post;
-use crate::component::pubsub::PubsubServices;
+use crate::cluster::peers::Stay;
+use crate::cluster::slots::Slot;
 use crate::config::{Action, Config, ConfigWatch};
 use crate::destination::Destination;
 use crate::errors::storage_error;
 use crate::metrics::Metrics;
-use crate::peers::Stay;
+use crate::muc::Rooms;
 use crate::pipeline::{Ends, Next, Pipeline};
+use crate::pubsub::service::PubsubServices;
+use crate::services::messages::Post;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::resends::Resends;
 use crate::sessions::{SessionHandle, Sessions};
-use crate::slots::Slot;
 use crate::spec::Component;
 use crate::xep::pep::{Pep, decides_on_subscription};
 use crate::xep::{Routes, request_kind};
 
-use asks::Asks;
+use pending_requests::PendingRequests;
 
 /// Between two tries to read what a message needs that may be stored already.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
@@ -103,7 +103,7 @@ pub enum After {
 /// See the module's documentation.
 pub struct Router {
     config: ConfigWatch,
-    facts: Arc<AccountFacts>,
+    facts: Arc<AccountCache>,
     sessions: Arc<Sessions>,
     post: Post,
     delivery: Arc<LocalDelivery>,
@@ -116,8 +116,8 @@ pub struct Router {
     resends: Arc<Resends>,
     metrics: Arc<Metrics>,
     policy: Arc<Policy>,
-    outside: Arc<Outside>,
-    asks: Asks,
+    remote_domains: Arc<RemoteDomains>,
+    asks: PendingRequests,
     write_order: Arc<write_order::WriteOrder>,
 }
 
@@ -128,7 +128,7 @@ pub struct RouterParts {
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
     /// Account facts.
-    pub facts: Arc<AccountFacts>,
+    pub facts: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Delivery to local accounts.
@@ -152,7 +152,7 @@ pub struct RouterParts {
     /// Access rules.
     pub policy: Arc<Policy>,
     /// Other servers.
-    pub outside: Arc<Outside>,
+    pub remote_domains: Arc<RemoteDomains>,
 }
 
 impl Router {
@@ -162,7 +162,7 @@ impl Router {
             parts.sessions.clone(),
             parts.facts.clone(),
             parts.rosters.clone(),
-            parts.outside.clone(),
+            parts.remote_domains.clone(),
         );
         let post = Post {
             config: parts.config.clone(),
@@ -189,8 +189,8 @@ impl Router {
             resends: parts.resends,
             metrics: parts.metrics,
             policy: parts.policy,
-            outside: parts.outside,
-            asks: Asks::default(),
+            remote_domains: parts.remote_domains,
+            asks: PendingRequests::default(),
         }
     }
 
@@ -311,7 +311,7 @@ impl Router {
             Next::Deliver(message) => Step::Committing(self.writer.submit(message, from.weight())),
             Next::Commit(message) => self.commit(from, stanza, message),
             Next::Room(message) => self.to_room(from, stanza, message, apart),
-            Next::Apart(own) => {
+            Next::CrossMember(own) => {
                 self.send_apart(from, stanza, (apart.unwrap_or(Slot::KEEPER), own), turn)
             }
             Next::End(reply) => {
@@ -490,7 +490,7 @@ fn may_send(
     };
     // Whoever acts for a host has no resource.
     let is_anonymous = from.account.is_none() && from.full.resource().is_some();
-    let is_outside = matches!(destination, Destination::Elsewhere)
+    let is_outside = matches!(destination, Destination::Remote)
         && (is_anonymous || !policy.allows(Action::SendOutside, &subject()))
         && config.component(to.domain()).is_none();
     let confined_to = is_anonymous.then(|| config.host(from.bare.domain()));

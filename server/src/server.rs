@@ -1,29 +1,13 @@
 //! The composition root, in reading order: configuration, build, run, drain.
 
-mod about;
-mod asked;
-mod authority;
-mod between;
-mod certificates;
-mod clients;
+pub(crate) mod certificates;
 pub mod core;
-mod database;
-mod entrance;
+pub(crate) mod database;
 pub mod extensions;
-mod failed_logins;
 mod first_account;
-mod guests;
-mod housing;
-mod joining;
-mod lost_cluster;
-mod machine;
-mod member;
-mod moving;
-mod operating;
+pub(crate) mod listeners;
 mod probes;
-pub mod recovery;
-mod removal;
-mod shared_records;
+pub(crate) mod session_transfer;
 
 use std::io::Write;
 use std::sync::Arc;
@@ -36,7 +20,6 @@ use eider_xmpp::sasl::DecoySecret;
 use tokio::sync::watch;
 
 use self::core::{Core, Ground};
-use self::guests::Hosts;
 use crate::access::{Admission, Attempts, Policy};
 use crate::account::changes::AccountChanges;
 use crate::admin::commands::{
@@ -44,19 +27,22 @@ use crate::admin::commands::{
 };
 use crate::admin::log::LogControl;
 use crate::admin::reload::Reloader;
-use crate::admin::{components, health, socket, upkeep};
-use crate::blob::Files;
+use crate::admin::{components, health, maintenance, socket};
 use crate::c2s::bind;
 use crate::clock;
+use crate::cluster::member;
+use crate::cluster::member::server_streams::Hosts;
+use crate::cluster::peers::Peers;
 use crate::config::{Config, ConfigWatch, Sources};
 use crate::lifecycle::{self, DataDirectory, Lifecycle, Readiness};
 use crate::metrics::Metrics;
-use crate::peers::Peers;
 use crate::stream::{self, BeforeLogin, PasswordWorkers, Revocations, StreamParts};
 use crate::tls::acme::{Rows, Vault, own_seal};
 use crate::tls::{self, TlsContext};
 use crate::trace::Tracer;
-use crate::web::{self, Bosh, files::Served};
+use crate::uploads::http::Served;
+use crate::uploads::store::Files;
+use crate::web::{self, Bosh};
 use crate::xep::disco;
 
 /// Why the server cannot start.
@@ -94,7 +80,7 @@ impl From<crate::cluster::Error> for Error {
 }
 
 impl Error {
-    fn system(what: impl Into<String>) -> impl FnOnce(std::io::Error) -> Self {
+    pub(crate) fn system(what: impl Into<String>) -> impl FnOnce(std::io::Error) -> Self {
         let what = what.into();
         |source| Self::System { what, source }
     }
@@ -141,18 +127,18 @@ pub struct Start {
 }
 
 /// What a process has before it knows what it serves.
-struct Begun {
-    reloader: Arc<Reloader>,
-    lifecycle: Lifecycle,
-    metrics: Arc<Metrics>,
-    tracer: Tracer,
-    log: LogControl,
-    program: String,
-    started: Instant,
+pub(crate) struct Begun {
+    pub(crate) reloader: Arc<Reloader>,
+    pub(crate) lifecycle: Lifecycle,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) tracer: Tracer,
+    pub(crate) log: LogControl,
+    pub(crate) program: String,
+    pub(crate) started: Instant,
     /// Answers the control socket.
-    commands: watch::Sender<Answers>,
+    pub(crate) commands: watch::Sender<Answers>,
     /// The listeners for operators and balancers, a line for each.
-    probes: Vec<String>,
+    pub(crate) probes: Vec<String>,
     _directory: DataDirectory,
 }
 
@@ -208,7 +194,7 @@ async fn alone(begun: Begun) -> Result<(), Error> {
     let vault = Vault::new(Arc::new(Rows::new(storage.clone())), seal);
     certificates::show(&vault, reloader, &tls).await;
     // Before sessions leave the database for memory: a port that is taken ends the start.
-    let (bound, mut listeners) = entrance::bind(&config)?;
+    let (bound, mut listeners) = listeners::bind(&config)?;
     let files = open_files(&config, &storage, lifecycle).await;
     let shown = (&tls, &policy);
     let core = build(
@@ -235,11 +221,11 @@ async fn alone(begun: Begun) -> Result<(), Error> {
     let parts = core.parts.clone();
     let serve = move |authenticated| bind::serve(parts.clone(), authenticated);
     let always_open = watch::Sender::new(true);
-    let bosh = entrance::bosh(&streams, lifecycle, serve.clone(), None);
+    let bosh = listeners::bosh(&streams, lifecycle, serve.clone(), None);
     let router = begun.pages(&storage, files.as_ref(), bosh, &streams.tls);
     let open = always_open.subscribe();
     let meet = hosts.clone().meet();
-    entrance::accept(bound, &open, &streams, lifecycle, router, (serve, meet));
+    listeners::accept(bound, &open, &streams, lifecycle, router, (serve, meet));
     listeners.extend(begun.probes.clone());
     let changes = core.extensions.changes.clone();
     let seen = (&streams.tls, &streams.attempts, files.as_ref());
@@ -277,7 +263,7 @@ async fn until_stopped(storage: &dyn Storage, lifecycle: &Lifecycle) -> Result<(
 }
 
 /// The core, before it has the sessions of the last run.
-async fn build(
+pub(crate) async fn build(
     begun: &Begun,
     storage: &Arc<dyn Storage>,
     files: Option<&Arc<Files>>,
@@ -310,7 +296,7 @@ async fn build(
 
 impl Begun {
     /// Has the control socket answered. `home`: where commands about accounts go, if not to `accounts`.
-    fn answer(
+    pub(crate) fn answer(
         &self,
         storage: &Arc<dyn Storage>,
         accounts: AccountChanges,
@@ -348,7 +334,7 @@ impl Begun {
     }
 
     /// What browsers are served.
-    fn pages(
+    pub(crate) fn pages(
         &self,
         storage: &Arc<dyn Storage>,
         files: Option<&Arc<Files>>,
@@ -369,7 +355,7 @@ impl Begun {
     }
 
     /// What negotiation reaches.
-    fn streams(
+    pub(crate) fn streams(
         &self,
         (tls, policy): (Arc<TlsContext>, Arc<Policy>),
         storage: Arc<dyn Storage>,
@@ -399,7 +385,7 @@ impl Begun {
 }
 
 /// Watches the database, and does what has to be done now and then: a server of its own does, and in a cluster the keeper.
-fn keep_house(
+pub(crate) fn keep_house(
     reloader: &Arc<Reloader>,
     core: &Core,
     files: Option<&Arc<Files>>,
@@ -421,18 +407,18 @@ fn keep_house(
     });
     let stop = lifecycle.soft_stop().clone();
     if let Some(files) = files {
-        tokio::spawn(upkeep::files::run(
+        tokio::spawn(maintenance::files::run(
             storage.clone(),
             files.clone(),
             reloader.watch(),
             stop.clone(),
         ));
     }
-    tokio::spawn(upkeep::run(storage.clone(), reloader.watch(), stop));
+    tokio::spawn(maintenance::run(storage.clone(), reloader.watch(), stop));
 }
 
 /// Where files of users are, where there is a place for them.
-async fn open_files(
+pub(crate) async fn open_files(
     config: &Config,
     storage: &Arc<dyn Storage>,
     lifecycle: &Lifecycle,
@@ -448,7 +434,12 @@ async fn open_files(
 const LAST_WORDS: Duration = Duration::from_secs(2);
 
 /// Ends everything in order: sessions first, then what they still had to write.
-async fn drain(config: &Config, lifecycle: &Lifecycle, core: Core, storage: &dyn Storage) {
+pub(crate) async fn drain(
+    config: &Config,
+    lifecycle: &Lifecycle,
+    core: Core,
+    storage: &dyn Storage,
+) {
     let grace = Duration::from_secs(config.shutdown.grace_seconds.into());
     let began = Instant::now();
     tokio::select! {
@@ -481,7 +472,7 @@ const CERTIFICATE_READ: Duration = Duration::from_secs(3_600);
 
 /// What every reload changes before anyone sees the new configuration: certificates and access rules. Made of the
 /// valid one, while no reload can come between.
-fn follow(reloader: &Reloader) -> Result<(Arc<TlsContext>, Arc<Policy>), Error> {
+pub(crate) fn follow(reloader: &Reloader) -> Result<(Arc<TlsContext>, Arc<Policy>), Error> {
     reloader.in_turn(|config| {
         let (tls, findings) = TlsContext::load(config, clock::now())?;
         report(&findings);
@@ -497,7 +488,11 @@ fn follow(reloader: &Reloader) -> Result<(Arc<TlsContext>, Arc<Policy>), Error> 
 }
 
 /// Reads certificates again when their files change, and hourly.
-fn look_at_certificates(reloader: &Arc<Reloader>, tls: &Arc<TlsContext>, lifecycle: &Lifecycle) {
+pub(crate) fn look_at_certificates(
+    reloader: &Arc<Reloader>,
+    tls: &Arc<TlsContext>,
+    lifecycle: &Lifecycle,
+) {
     let (reloader, tls) = (reloader.clone(), tls.clone());
     let stop = lifecycle.soft_stop().clone();
     tokio::spawn(async move {
@@ -540,7 +535,7 @@ fn report(findings: &[tls::Error]) {
 }
 
 /// Tells whoever started the server where it listens and what to type next.
-fn announce(config: &Config, listeners: &[String], program: &str) {
+pub(crate) fn announce(config: &Config, listeners: &[String], program: &str) {
     let mut text = String::new();
     let names: Vec<_> = config.hosts.iter().map(|h| h.name.as_str()).collect();
     text += &format!(

@@ -12,9 +12,9 @@ const LOOK: Duration = Duration::from_millis(1);
 
 /// The place of one kind of work beside a session's inbox: one piece at a time, no longer than the session.
 #[derive(Debug, Default)]
-pub struct Errand(Mutex<Option<AbortHandle>>);
+pub struct BackgroundTask(Mutex<Option<AbortHandle>>);
 
-impl Errand {
+impl BackgroundTask {
     /// Starts `work`, which takes the place of what was not done yet. `ended`: the session's end.
     pub fn start(
         &self,
@@ -78,7 +78,7 @@ mod tests {
 
     #[tokio::test]
     async fn there_is_one_piece_of_work_and_none_after_the_end() {
-        let (errand, ended) = (Errand::default(), CancellationToken::new());
+        let (errand, ended) = (BackgroundTask::default(), CancellationToken::new());
         let held = Arc::new(());
         for _ in 0..100 {
             let mine = held.clone();

@@ -158,7 +158,7 @@ class Rights(unittest.TestCase):
     """That a machine may do what the server does, and nothing else."""
 
     def requests(self, service: Service) -> tuple[list[Request], list[Request]]:
-        """What the server asks for (server/src/aws, server/src/blob/bucket.rs), and what it must not get."""
+        """What the server asks for (server/src/aws, server/src/uploads/store/bucket.rs), and what it must not get."""
         options = tomllib.loads(service.cloud_config()["write_files"][0]["content"])
         secrets = [options["first_account"]["password"]]
         needed = [txt_record("_acme-challenge.example.org"), txt_record("_acme-challenge.xmpp.example.org")]

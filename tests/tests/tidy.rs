@@ -30,13 +30,13 @@ const IMPORTS: [(&str, &str); 29] = [
     ("destination", "config spec"),
     ("peers", "config destination slots spec"),
     ("ban_lists", "config"),
-    ("blob", "aws config"),
+    ("uploads", "aws config"),
     ("tls", "aws config https"),
     ("access", "config"),
     ("pubsub", ""),
     ("stream", "access config tls"),
     ("listener", "access config stream"),
-    ("web", "access blob config listener stream tls"),
+    ("web", "access uploads config listener stream tls"),
     ("cluster", "config slots"),
     ("sessions", "peers slots stream"),
     (
@@ -45,7 +45,7 @@ const IMPORTS: [(&str, &str); 29] = [
     ),
     (
         "xep",
-        "access account blob config peers pubsub sessions spec stream",
+        "access account uploads config peers pubsub sessions spec stream",
     ),
     ("pipeline", "account config destination sessions spec"),
     (
@@ -53,12 +53,12 @@ const IMPORTS: [(&str, &str); 29] = [
         "access ban_lists config destination dns peers sessions slots spec stream tls",
     ),
     (
-        "component",
+        "services",
         "access account ban_lists config destination peers pipeline pubsub s2s sessions slots spec stream tls xep",
     ),
     (
         "router",
-        "access account component config destination peers pipeline sessions slots spec xep",
+        "access account services config destination peers pipeline sessions slots spec xep",
     ),
     (
         "c2s",
@@ -66,14 +66,26 @@ const IMPORTS: [(&str, &str); 29] = [
     ),
     (
         "admin",
-        "access account blob component config dns peers s2s sessions stream tls web xep",
+        "access account uploads services config dns peers s2s sessions stream tls web xep",
     ),
     (
         "server",
-        "access account admin aws blob c2s cluster component config listener peers pubsub router s2s sessions slots stream tls web xep",
+        "access account admin aws uploads c2s cluster services config listener peers pubsub router s2s sessions slots stream tls web xep",
     ),
     ("cli", "admin config dns s2s server xep"),
     ("lib", ""),
+];
+/// Modules that are stored with their feature, but belong to another layer of [`IMPORTS`] than their top directory.
+const LAYERS: [(&str, &str); 9] = [
+    ("ban_lists::subscriber", "services"),
+    ("cluster::member", "server"),
+    ("cluster::peers", "peers"),
+    ("cluster::slots", "slots"),
+    ("gateways", "services"),
+    ("muc", "services"),
+    ("pubsub::service", "services"),
+    ("uploads::http", "web"),
+    ("uploads::request", "xep"),
 ];
 /// What knows no other part, and what every part may import.
 const ANYWHERE: &str = "clock errors fault lifecycle metrics sealed_ids tasks text trace";
@@ -257,20 +269,29 @@ fn files_begin_with_what_they_are() {
     report(findings);
 }
 
+/// The entry of [`IMPORTS`] that a module path belongs to.
+fn layer(path: &str) -> &str {
+    let end = |c: char| !c.is_ascii_lowercase() && !c.is_ascii_digit() && c != '_';
+    let is_inside = |module: &str| {
+        path.strip_prefix(module)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with(end))
+    };
+    match LAYERS.iter().find(|(module, _)| is_inside(module)) {
+        Some((_, layer)) => layer,
+        None => path.split(end).next().unwrap_or_default(),
+    }
+}
+
 /// The parts that a line of `server/src` names by `crate::`.
 fn imported(line: &str) -> Vec<&str> {
     let code = line.split("//").next().unwrap_or_default();
-    let end = |c: char| !c.is_ascii_lowercase() && !c.is_ascii_digit() && c != '_';
     let parts = code.split("crate::").skip(1).flat_map(|path| {
         let list = path
             .strip_prefix('{')
             .and_then(|list| list.split('}').next());
         list.map_or(vec![path], |list| list.split(',').map(str::trim).collect())
     });
-    parts
-        .filter_map(|path| path.split(end).next())
-        .filter(|part| !part.is_empty())
-        .collect()
+    parts.map(layer).filter(|part| !part.is_empty()).collect()
 }
 
 #[test]
@@ -280,11 +301,8 @@ fn parts_import_only_what_they_may() {
         let Some(path) = source.name.strip_prefix("server/src/") else {
             continue;
         };
-        let part = path
-            .split('/')
-            .next()
-            .unwrap_or_default()
-            .trim_end_matches(".rs");
+        let module = path.replace('/', "::");
+        let part = layer(&module);
         if path.contains("tests") || part == "main" {
             continue;
         }

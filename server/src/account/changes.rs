@@ -13,16 +13,16 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::sasl;
 use tokio::sync::watch;
 
-use crate::account::facts::AccountFacts;
+use crate::account::cache::AccountCache;
+use crate::account::federation::RemoteDomains;
 use crate::account::leftovers;
-use crate::account::outside::Outside;
 use crate::account::presence::{Presence, RoomChange, RoomOrder};
 use crate::account::roster::Rosters;
+pub use crate::cluster::peers::payload::Change;
+use crate::cluster::peers::payload::Told;
+use crate::cluster::peers::{Peers, messages};
 use crate::config::Config;
 use crate::metrics::Metrics;
-pub use crate::peers::payload::Change;
-use crate::peers::payload::Told;
-use crate::peers::{Peers, parcel};
 use crate::sessions::control::Control;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::stream::Kick;
@@ -121,7 +121,7 @@ pub struct AccountChanges {
     /// Who is bound.
     pub sessions: Arc<Sessions>,
     /// What is remembered of accounts.
-    facts: Arc<AccountFacts>,
+    facts: Arc<AccountCache>,
     /// Tells contacts of accounts that are removed.
     presence: Arc<Presence>,
     /// Where accounts are.
@@ -132,7 +132,7 @@ impl AccountChanges {
     /// Changes accounts of `storage`, as these parts are to hear of it.
     pub fn new(
         sessions: &Arc<Sessions>,
-        facts: &Arc<AccountFacts>,
+        facts: &Arc<AccountCache>,
         presence: &Arc<Presence>,
         storage: &Arc<dyn Storage>,
     ) -> AccountChanges {
@@ -149,13 +149,13 @@ impl AccountChanges {
         let accounts_max = config.limits.facts_cache_entries as usize;
         let (_, config) = watch::channel(config);
         let sessions = Arc::new(Sessions::default());
-        let facts = Arc::new(AccountFacts::new(
+        let facts = Arc::new(AccountCache::new(
             storage.clone(),
             config.clone(),
             Peers::default(),
         ));
         let rosters = Rosters::new(storage.clone(), accounts_max, Peers::default());
-        let outside = Arc::new(Outside::new(config.clone(), Peers::default()));
+        let remote_domains = Arc::new(RemoteDomains::new(config.clone(), Peers::default()));
         let presence = Presence::new(
             config,
             sessions.clone(),
@@ -163,7 +163,7 @@ impl AccountChanges {
             Arc::new(rosters),
             storage.clone(),
             Arc::new(Metrics::new()),
-            outside,
+            remote_domains,
         );
         AccountChanges::new(&sessions, &facts, &Arc::new(presence), &storage)
     }
@@ -174,9 +174,12 @@ impl AccountChanges {
         let Ok(jid) = Jid::parse(jid) else { return 0 };
         let peers = &self.sessions.peers;
         // For any other reason a session ends itself.
-        match peers.apart(&jid).filter(|_| reason == Kick::Administrator) {
+        match peers
+            .remote_slot(&jid)
+            .filter(|_| reason == Kick::Administrator)
+        {
             Some(slot) => {
-                let reply = peers.ask(slot, &parcel::Kick { jid }).get().await;
+                let reply = peers.ask(slot, &messages::Kick { jid }).get().await;
                 reply.unwrap_or_default()
             }
             None => self.kick_here(&jid, reason).await,
@@ -273,11 +276,12 @@ impl AccountChanges {
         let (peers, jid) = (&self.sessions.peers, account.jid());
         let is_own = asking.as_ref().is_some_and(|one| one.bare.as_str() == jid);
         let apart = BareJid::parse(&jid).ok().filter(|_| !is_own);
-        let Some((slot, jid)) = apart.and_then(|jid| Some((peers.apart(&jid.to_jid())?, jid)))
+        let Some((slot, jid)) =
+            apart.and_then(|jid| Some((peers.remote_slot(&jid.to_jid())?, jid)))
         else {
             return self.change_here(config, account, change, asking).await;
         };
-        let asked = parcel::Change {
+        let asked = messages::Change {
             account: jid,
             change,
         };

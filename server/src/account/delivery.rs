@@ -10,12 +10,12 @@ use eider_xmpp::stanza::{IqType, Kind, MessageType, Stanza, error_reply};
 
 use smallvec::{SmallVec, smallvec};
 
+use crate::account::federation::RemoteDomains;
 use crate::account::message::Message;
-use crate::account::outside::Outside;
 use crate::account::stanza_ids::StanzaIds;
 use crate::account::writer::Deliver;
-use crate::peers::parcel;
-use crate::sessions::elsewhere::Outbound;
+use crate::cluster::peers::messages;
+use crate::sessions::federation::Outbound;
 use crate::sessions::ledger::{Acknowledged, Holders};
 use crate::sessions::mailbox::{Delivery, Refused};
 use crate::sessions::{Entry, SessionHandle, Sessions};
@@ -99,7 +99,7 @@ pub struct Stored {
 pub struct LocalDelivery {
     sessions: Arc<Sessions>,
     ids: Arc<StanzaIds>,
-    outside: Arc<Outside>,
+    remote_domains: Arc<RemoteDomains>,
 }
 
 impl LocalDelivery {
@@ -107,12 +107,12 @@ impl LocalDelivery {
     pub fn new(
         sessions: Arc<Sessions>,
         ids: Arc<StanzaIds>,
-        outside: Arc<Outside>,
+        remote_domains: Arc<RemoteDomains>,
     ) -> LocalDelivery {
         LocalDelivery {
             sessions,
             ids,
-            outside,
+            remote_domains,
         }
     }
 
@@ -152,7 +152,7 @@ impl LocalDelivery {
                 stanza: message.stanza.clone(),
                 kept: outward.kept(),
             };
-            if let Err(error) = self.outside.deliver_here(outbound) {
+            if let Err(error) = self.remote_domains.deliver_here(outbound) {
                 self.bounce(&message.stanza, &error);
             }
         }
@@ -229,12 +229,15 @@ impl LocalDelivery {
         let Some(reply) = bounces.then(|| error_reply(stanza, error)).flatten() else {
             return;
         };
-        if reply.to().is_some_and(|sender| self.outside.has(sender)) {
-            return self.outside.tell(reply);
+        if reply
+            .to()
+            .is_some_and(|sender| self.remote_domains.has(sender))
+        {
+            return self.remote_domains.tell(reply);
         }
         let peers = &self.sessions.peers;
-        match reply.to().and_then(|sender| peers.apart(sender)) {
-            Some(slot) => peers.send(slot, &parcel::Bounce { error: reply }, drop),
+        match reply.to().and_then(|sender| peers.remote_slot(sender)) {
+            Some(slot) => peers.send(slot, &messages::Bounce { error: reply }, drop),
             None => self.bounce_here(&reply),
         }
     }
@@ -314,7 +317,7 @@ impl Deliver for LocalDelivery {
     }
 
     fn number(&self, domain: &str) -> i64 {
-        self.outside.number(domain)
+        self.remote_domains.number(domain)
     }
 }
 
@@ -471,8 +474,11 @@ mod tests {
         let sessions = Arc::new(Sessions::default());
         let ids = Arc::new(StanzaIds::new(SealedIds::new(&[1; KEY_LEN_BYTES])));
         let (_, config) = tokio::sync::watch::channel(Arc::default());
-        let outside = Arc::new(Outside::new(config, sessions.peers.clone()));
-        (sessions.clone(), LocalDelivery::new(sessions, ids, outside))
+        let remote_domains = Arc::new(RemoteDomains::new(config, sessions.peers.clone()));
+        (
+            sessions.clone(),
+            LocalDelivery::new(sessions, ids, remote_domains),
+        )
     }
 
     #[test]

@@ -7,9 +7,9 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::{MessageType, Stanza};
 use smallvec::SmallVec;
 
+use crate::account::cache::Counted;
 use crate::account::delivery::Takers;
-use crate::account::facts::Counted;
-use crate::peers::Receipt;
+use crate::cluster::peers::Receipt;
 use eider_xmpp::payload::carbons::Copies;
 
 /// A message that passed every stage, with what is to be written before it goes on.

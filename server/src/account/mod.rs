@@ -1,13 +1,13 @@
 //! Local users: who they are, what they are owed, who may see them.
 
-pub mod apart;
+pub mod cache;
 pub mod changes;
 pub mod contacts;
+pub mod cross_member;
 pub mod delivery;
-pub mod facts;
+pub mod federation;
 mod leftovers;
 pub mod message;
-pub mod outside;
 pub mod presence;
 pub mod presence_rules;
 pub mod roster;

@@ -3,15 +3,15 @@
 //! A resource's presence changes, and is read to be shown to others, under the lock of its
 //! account's entry in `sessions/`: whoever is shown a presence gets the later ones after it.
 
-mod apart;
-mod arrived;
 mod backlog;
 mod blocked;
 mod broadcast;
+mod cross_member;
 mod directed;
-mod gaps;
+mod inbound;
 mod last_activity;
 mod records;
+mod resync;
 mod subscriptions;
 
 use std::collections::BTreeSet;
@@ -26,24 +26,24 @@ use eider_xmpp::payload::vcard;
 use eider_xmpp::stanza::{Child, PresenceType, Stanza};
 use futures_util::future::BoxFuture;
 
+use crate::account::cache::{AccountCache, CachedAccount, Known};
 use crate::account::contacts::Contacts;
-use crate::account::facts::{AccountFacts, Facts, Known};
-use crate::account::outside::Outside;
+use crate::account::federation::RemoteDomains;
 use crate::account::roster::Rosters;
 use crate::account::subscription::Request;
+use crate::cluster::peers::messages;
 use crate::config::{Config, ConfigWatch, Feature};
 use crate::destination::Destination;
 use crate::errors::storage_error;
 use crate::metrics::Metrics;
-use crate::peers::parcel;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::Component;
 
 use backlog::Backlog;
-use gaps::Gaps;
 use last_activity::LastActivities;
 use records::Records;
+use resync::Gaps;
 pub use subscriptions::{Effects, roster_limits, roster_push};
 
 /// Hears of presence: what is sent to resources because of what they are (XEP-0163 §4.3).
@@ -107,11 +107,11 @@ pub trait RoomPresence: Send + Sync {
 pub struct Presence {
     config: ConfigWatch,
     sessions: Arc<Sessions>,
-    facts: Arc<AccountFacts>,
+    facts: Arc<AccountCache>,
     rosters: Arc<Rosters>,
     storage: Arc<dyn Storage>,
     metrics: Arc<Metrics>,
-    outside: Arc<Outside>,
+    remote_domains: Arc<RemoteDomains>,
     last_activities: LastActivities,
     backlog: Backlog,
     gaps: Gaps,
@@ -139,11 +139,11 @@ impl Presence {
     pub fn new(
         config: ConfigWatch,
         sessions: Arc<Sessions>,
-        facts: Arc<AccountFacts>,
+        facts: Arc<AccountCache>,
         rosters: Arc<Rosters>,
         storage: Arc<dyn Storage>,
         metrics: Arc<Metrics>,
-        outside: Arc<Outside>,
+        remote_domains: Arc<RemoteDomains>,
     ) -> Presence {
         Presence {
             config,
@@ -153,7 +153,7 @@ impl Presence {
             last_activities: LastActivities::new(storage.clone()),
             storage,
             metrics,
-            outside,
+            remote_domains,
             backlog: Backlog::default(),
             gaps: Gaps::default(),
             records: Records::default(),
@@ -399,7 +399,7 @@ impl Presence {
     /// A client has fallen asleep (XEP-0352), or is away: rooms of other homes cannot see that.
     pub fn asleep(&self, client: &Arc<SessionHandle>) {
         for seat in client.with_seats(|seats| seats.0.clone()) {
-            let asleep = || parcel::Awake {
+            let asleep = || messages::Awake {
                 who: self.sessions.who(client),
                 room: seat.address.bare(),
             };
@@ -528,7 +528,7 @@ fn request_of(kind: PresenceType) -> Option<Request> {
 }
 
 /// Whether a known account refuses what comes from `jid`.
-fn refuses(facts: Option<&Facts>, jid: &Jid) -> bool {
+fn refuses(facts: Option<&CachedAccount>, jid: &Jid) -> bool {
     facts.is_some_and(|facts| facts.blocks(jid))
 }
 

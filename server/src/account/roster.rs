@@ -14,16 +14,18 @@ use eider_storage::{
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
-use eider_xmpp::payload::roster::{Shown, query};
+use eider_xmpp::payload::roster::{ItemView, query};
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use super::contacts::{Contacts, state_of};
-use super::subscription::{self, Entry, Inbound, Kept, Outbound, Presence, Request, State};
+use super::subscription::{
+    self, Entry, Inbound, Outbound, PendingChange, Presence, Request, State,
+};
 
+use crate::cluster::peers::{Peers, messages};
 use crate::errors::storage_error;
-use crate::peers::{Peers, parcel};
 
 const LOCKS: usize = 256;
 /// Contacts that an account has in the mean, for the bound of the cache.
@@ -119,7 +121,7 @@ impl Weighter<AccountId, Contacts> for ByContacts {
 }
 
 fn shown(item: &RosterItem) -> Element {
-    let shown = Shown {
+    let shown = ItemView {
         jid: &item.jid,
         name: item.name.as_deref(),
         subscription: state_of(item, false).as_str(),
@@ -131,7 +133,7 @@ fn shown(item: &RosterItem) -> Element {
 }
 
 fn removed(jid: &str) -> Element {
-    let shown = Shown {
+    let shown = ItemView {
         jid,
         name: None,
         subscription: "remove",
@@ -341,7 +343,7 @@ impl Rosters {
             else {
                 continue;
             };
-            if decision.kept == Kept::Drop {
+            if decision.kept == PendingChange::Drop {
                 self.storage
                     .pending_remove(account, contact.as_str())
                     .await?;
@@ -375,13 +377,13 @@ impl Rosters {
                 continue;
             };
             match decision.kept {
-                Kept::Unchanged => {}
-                Kept::Drop => {
+                PendingChange::Unchanged => {}
+                PendingChange::Drop => {
                     self.storage
                         .pending_remove(account, contact.as_str())
                         .await?;
                 }
-                Kept::Store => {
+                PendingChange::Store => {
                     let from = contact.as_str().to_owned();
                     let request = PendingRequest {
                         from,
@@ -467,7 +469,7 @@ impl Rosters {
     /// Other homes read it for last items and for who may read a node.
     fn changed(&self, account: AccountId) {
         self.peers
-            .tell_all(|| Some(parcel::RosterChanged { account: account.0 }));
+            .tell_all(|| Some(messages::RosterChanged { account: account.0 }));
     }
 
     /// Drops what is in memory of an account that is gone, or may have changed.

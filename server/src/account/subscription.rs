@@ -3,7 +3,7 @@
 //! Pure: a stanza and the state before it give the state after it and what follows.
 //! The state is the account's own; each side of a subscription keeps its own.
 
-pub use crate::peers::payload::{Presence, Request};
+pub use crate::cluster::peers::payload::{Presence, Request};
 
 impl Request {
     /// The value of the presence stanza's `type`.
@@ -148,7 +148,7 @@ pub enum Deliver {
 
 /// What becomes of the kept request of the contact.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kept {
+pub enum PendingChange {
     /// It stays as it is.
     Unchanged,
     /// The stanza is kept whole, in place of an earlier one.
@@ -169,7 +169,7 @@ pub struct Outbound {
     /// What the contact sees of the account's presence.
     pub presence: Presence,
     /// What becomes of the contact's kept request.
-    pub kept: Kept,
+    pub kept: PendingChange,
 }
 
 /// What follows from a stanza that the contact sent.
@@ -186,7 +186,7 @@ pub struct Inbound {
     /// What the contact sees of the account's presence.
     pub presence: Presence,
     /// What becomes of the contact's kept request.
-    pub kept: Kept,
+    pub kept: PendingChange,
 }
 
 /// RFC 6121 §A.2: a subscription stanza from the account to a contact.
@@ -216,9 +216,9 @@ fn routed(before: Entry, next: Entry) -> Outbound {
         push: !next.looks_like(&before),
         presence: Presence::Nothing,
         kept: if before.state.pending_in() && !next.state.pending_in() {
-            Kept::Drop
+            PendingChange::Drop
         } else {
-            Kept::Unchanged
+            PendingChange::Unchanged
         },
     }
 }
@@ -290,7 +290,7 @@ fn ignored(before: Entry) -> Inbound {
         push: false,
         reply: None,
         presence: Presence::Nothing,
-        kept: Kept::Unchanged,
+        kept: PendingChange::Unchanged,
     }
 }
 
@@ -313,9 +313,9 @@ fn inbound_subscribe(before: Entry) -> Inbound {
             reply: Some(Request::Subscribed),
             presence: Presence::Current,
             kept: if before.state.pending_in() {
-                Kept::Drop
+                PendingChange::Drop
             } else {
-                Kept::Unchanged
+                PendingChange::Unchanged
             },
             ..ignored(before)
         };
@@ -328,7 +328,7 @@ fn inbound_subscribe(before: Entry) -> Inbound {
     Inbound {
         next,
         deliver: Deliver::Available,
-        kept: Kept::Store,
+        kept: PendingChange::Store,
         ..ignored(before)
     }
 }
@@ -353,9 +353,9 @@ fn inbound_unsubscribe(before: Entry) -> Inbound {
             Presence::Nothing
         },
         kept: if before.state.pending_in() {
-            Kept::Drop
+            PendingChange::Drop
         } else {
-            Kept::Unchanged
+            PendingChange::Unchanged
         },
     }
 }

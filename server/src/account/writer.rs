@@ -3,7 +3,7 @@
 //! The writer also delivers, in commit order: two senders' messages then reach a
 //! recipient in the order of its archive. Only after that is the sender's session told.
 
-mod pulse;
+mod heartbeat;
 mod queue;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -18,9 +18,9 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::{error, warn};
 
-pub use self::pulse::{Pulse, Trouble};
+pub use self::heartbeat::{Pulse, Trouble};
 
-use self::pulse::Outcome;
+use self::heartbeat::Outcome;
 use self::queue::Queue;
 use crate::account::message::{Message, Outward};
 use crate::fault::{self, Point};

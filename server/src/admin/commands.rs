@@ -27,16 +27,16 @@ use super::{accounts, certificates, federation, pubsub, reports, rooms, uploads}
 use crate::access::{Attempts, Stubborn};
 use crate::account::changes::{Account, AccountChanges, Change};
 use crate::account::presence::RoomChange;
-use crate::blob::Files;
-use crate::component::external::Components;
+use crate::cluster::peers::messages;
 use crate::config::{Config, ConfigWatch};
+use crate::gateways::Components;
 use crate::lifecycle::Lifecycle;
 use crate::metrics::resident_bytes;
-use crate::peers::parcel;
 use crate::s2s::Federation;
 use crate::stream::Kick;
 use crate::tls::TlsContext;
 use crate::trace::Tracer;
+use crate::uploads::store::Files;
 
 /// The parts of a running server that requests are about.
 pub struct Live {
@@ -452,7 +452,7 @@ impl Commands {
         let done = registry.run(wanted).await;
         if changes {
             let peers = &live.accounts.sessions.peers;
-            peers.ask_all(&parcel::ComponentsChanged {}).await;
+            peers.ask_all(&messages::ComponentsChanged {}).await;
         }
         json(done?)
     }

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use super::protocol::{Failure, FailureKind, Password};
 use super::reload::Reloader;
-use crate::component::external::Components;
 use crate::config::{Balancing, Config, ExternalComponent, Secret, component_name_fault};
+use crate::gateways::Components;
 
-pub use crate::component::external::ComponentInfo;
+pub use crate::gateways::ComponentInfo;
 
 /// What administrators want of external components.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,11 +3,11 @@
 use eider_xmpp::jid::prepare_domain;
 
 use super::protocol::{Failure, FailureKind};
+pub use crate::cluster::peers::payload::{Done, FederationRequest};
+use crate::cluster::peers::{Peers, messages};
 use crate::config::Config;
-pub use crate::peers::payload::{Done, FederationRequest};
-use crate::peers::{Peers, parcel};
 use crate::s2s::Federation;
-use crate::s2s::operators::PairInfo;
+use crate::s2s::status::PairInfo;
 
 /// Carries out a request on this member. A test is walked by the member that is asked for it alone.
 pub fn here(federation: &Federation, wanted: &FederationRequest) -> Done {
@@ -31,7 +31,7 @@ pub async fn everywhere(
     wanted: FederationRequest,
 ) -> Result<Done, Failure> {
     let mut all = here(federation, &wanted);
-    let asked = parcel::Federation { request: wanted };
+    let asked = messages::Federation { request: wanted };
     for reply in peers.ask_homes_of_domains(&asked).await {
         let done = reply.ok_or_else(|| {
             let what = "a member that talks to other servers does not answer";

@@ -1,5 +1,7 @@
 //! The log: tracing to standard error, for people or as JSON, with levels that change while it runs.
 
+mod renamed;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -128,7 +130,13 @@ fn effective(
 
 fn filter(logging: &Logging, changed: &BTreeMap<String, (Level, u64)>) -> Targets {
     let (all, modules) = effective(logging, changed);
-    let modules = modules
+    // In alphabetical order a module follows its parent, so the more specific level wins. Current paths win over old ones.
+    let mut targets = BTreeMap::new();
+    for (module, level) in &modules {
+        targets.extend(renamed::current_paths(module).map(|path| (path, *level)));
+    }
+    targets.extend(modules);
+    let modules = targets
         .into_iter()
         .map(|(module, level)| (module, level_filter(level)));
     Targets::new()
@@ -208,6 +216,29 @@ mod tests {
             filter.would_enable("openraft::replication", &tracing::Level::WARN)
         };
         assert!(!writes(Level::Info) && writes(Level::Debug));
+    }
+
+    #[test]
+    fn module_paths_of_the_last_release_still_select_their_modules() {
+        let logs = |modules: &[(&str, Level)], target: &str| {
+            let logging = Logging {
+                modules: modules.iter().map(|(m, l)| (m.to_string(), *l)).collect(),
+                ..Logging::default()
+            };
+            filter(&logging, &BTreeMap::new()).would_enable(target, &tracing::Level::DEBUG)
+        };
+        let all = ("eider::component", Level::Debug);
+        assert!(logs(&[all], "eider::muc::task") && logs(&[all], "eider::gateways::stream"));
+        assert!(!logs(&[all], "eider::pubsub::publish"));
+
+        let one = ("eider::component::muc::task", Level::Debug);
+        assert!(logs(&[one], "eider::muc::task") && !logs(&[one], "eider::muc::room"));
+
+        let but_rooms = [all, ("eider::component::muc", Level::Warn)];
+        assert!(logs(&but_rooms, "eider::gateways") && !logs(&but_rooms, "eider::muc::rejoin"));
+
+        let current = [("eider", Level::Warn), ("eider::cluster", Level::Debug)];
+        assert!(logs(&current, "eider::cluster::peers::channel"));
     }
 
     #[test]

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::accounts::date;
 use super::protocol::{Failure, FailureKind};
-use crate::component::pubsub;
 use crate::config::Config;
+use crate::pubsub::service;
 
 /// What administrators want of pubsub nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ fn info(node: &PubsubNode, service: &str, affiliations: &[PubsubRelation]) -> No
     NodeInfo {
         service: service.to_owned(),
         node: node.node.clone(),
-        title: pubsub::title_of(&node.config),
+        title: service::title_of(&node.config),
         created: date(node.created_at),
         subscriptions: node.subscriptions,
         owners: of(&["owner"]),
@@ -156,7 +156,7 @@ pub async fn delete(
     node: &str,
 ) -> Result<NodeInfo, Failure> {
     let (id, info) = look(storage, service, node).await?;
-    let farewell = pubsub::farewell(service, node);
+    let farewell = service::farewell(service, node);
     storage
         .pubsub_delete(service.as_str(), id, Some(&farewell))
         .await?;

@@ -9,8 +9,8 @@ use super::protocol::{Failure, FailureKind};
 use crate::account::changes::AccountChanges;
 use crate::account::presence::RoomChange;
 use crate::clock;
-use crate::component::muc;
 use crate::config::{Config, Host};
+use crate::muc;
 
 /// What administrators want of group chats.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

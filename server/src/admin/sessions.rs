@@ -6,8 +6,8 @@ use std::time::UNIX_EPOCH;
 use super::commands::Replies;
 use super::protocol::Reply;
 use crate::clock;
-use crate::peers::parcel;
-pub use crate::peers::payload::SessionInfo;
+use crate::cluster::peers::messages;
+pub use crate::cluster::peers::payload::SessionInfo;
 use crate::sessions::{SessionHandle, Sessions};
 
 /// Labels the [`Reply::Progress`] that counts members missing from a list. Older versions would reject a new kind of reply.
@@ -20,7 +20,7 @@ pub async fn list(
     replies: &Replies,
 ) -> Vec<SessionInfo> {
     let mut infos = here(sessions, account);
-    let asked = parcel::Sessions {
+    let asked = messages::Sessions {
         account: account.map(str::to_owned),
     };
     let mut silent = 0;

@@ -7,10 +7,10 @@ use eider_xmpp::payload::upload::{Purpose, SlotRequest};
 use serde::{Deserialize, Serialize};
 
 use super::protocol::{Failure, FailureKind};
-use crate::blob::Files;
 use crate::clock;
 use crate::config::Config;
-use crate::xep::upload;
+use crate::uploads::request;
+use crate::uploads::store::Files;
 
 /// What is in the file.
 pub const CONTENT: &str = "eider check\n";
@@ -56,7 +56,7 @@ pub async fn slot(
             content_type: Some("text/plain".to_owned()),
             purpose: Purpose::Ephemeral(clock::timestamp().0 + LIFE),
         };
-        match upload::give(storage, files, (config, host), account.id, asked).await {
+        match request::give(storage, files, (config, host), account.id, asked).await {
             Ok((put, get)) => return Ok(Slot { put, get }),
             // That one has no room, or has uploaded enough for a day.
             Err(error) => {

@@ -7,8 +7,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::peers::parcel::Moving;
-use crate::slots::{Run, Slot};
+use crate::cluster::peers::messages::Moving;
+use crate::cluster::slots::{Run, Slot};
 
 /// No slot takes longer to be given away.
 const KEPT: Duration = Duration::from_secs(90);

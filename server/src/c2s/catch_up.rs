@@ -7,8 +7,8 @@ use eider_xmpp::payload::delay;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 
+use crate::account::cache::AccountCache;
 use crate::account::delivery::{LocalDelivery, Stored};
-use crate::account::facts::AccountFacts;
 
 /// Messages read at once.
 const PAGE_MESSAGES: u32 = 100;
@@ -55,7 +55,7 @@ pub struct CatchUp {
 pub struct OwedMessages {
     storage: Arc<dyn Storage>,
     delivery: Arc<LocalDelivery>,
-    facts: Arc<AccountFacts>,
+    facts: Arc<AccountCache>,
 }
 
 impl OwedMessages {
@@ -63,7 +63,7 @@ impl OwedMessages {
     pub fn new(
         storage: Arc<dyn Storage>,
         delivery: Arc<LocalDelivery>,
-        facts: Arc<AccountFacts>,
+        facts: Arc<AccountCache>,
     ) -> OwedMessages {
         OwedMessages {
             storage,

@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use crate::account::writer::Stored;
-use crate::c2s::session::End;
+use crate::c2s::session::SessionEnd;
 use crate::router::{After, Turn};
 
 /// What one item is doing.
@@ -30,7 +30,7 @@ pub enum Item {
     /// A stanza.
     Stanza(Entry),
     /// Nothing more comes: the closing tag, or the connection's end.
-    End(End),
+    End(SessionEnd),
 }
 
 /// One stanza in the FIFO.
@@ -69,7 +69,7 @@ impl Inbox {
     }
 
     /// Adds the end.
-    pub fn push_end(&mut self, end: End) {
+    pub fn push_end(&mut self, end: SessionEnd) {
         self.items.push_back(Item::End(end));
     }
 

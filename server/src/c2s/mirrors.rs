@@ -7,8 +7,8 @@ use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 
 use super::saved::{Saved, SavedDelivery};
-use crate::peers::parcel::MirrorNews;
-use crate::slots::{Run, Slot, Slots};
+use crate::cluster::peers::messages::MirrorNews;
+use crate::cluster::slots::{Run, Slot, Slots};
 
 /// One session, as its client knows it.
 #[derive(Default)]

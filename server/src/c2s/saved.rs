@@ -12,9 +12,9 @@ use eider_xmpp::stanza::Stanza;
 use serde::{Deserialize, Serialize};
 
 use crate::sessions::SessionHandle;
+use crate::sessions::joined_rooms::Seats;
 use crate::sessions::ledger::Acknowledged;
 use crate::sessions::mailbox::Origin;
-use crate::sessions::seats::Seats;
 use crate::xep::stream_management::{Sent, StreamManagement};
 
 /// Format written now; older ones are read by what they lack.

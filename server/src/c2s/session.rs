@@ -25,7 +25,7 @@ use eider_xmpp::error::StreamError;
 use tokio::time::{Instant, Sleep};
 use tokio_util::sync::CancellationToken;
 
-pub use end::{End, after_panic};
+pub use end::{SessionEnd, after_panic};
 
 use crate::access::{Class, Meter, Policy};
 use crate::account::presence::Presence;
@@ -279,7 +279,7 @@ impl Session {
     }
 
     /// One round after another until nothing moves; then only time can move something.
-    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End> {
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<SessionEnd> {
         self.handle.mailbox.awake();
         if let Some(wire) = self.wire.as_mut() {
             wire.read_later = false;
@@ -390,19 +390,19 @@ impl Session {
 
     fn obey(&mut self, control: Control) -> Move {
         match control {
-            Control::Replaced => return Move::End(End::Replaced),
+            Control::Replaced => return Move::End(SessionEnd::Replaced),
             Control::GiveWay if self.wire.is_none() && self.pending_resume.is_none() => {
-                return Move::End(End::GaveWay);
+                return Move::End(SessionEnd::GaveWay);
             }
             Control::GiveWay => {}
-            Control::Kick(kick) => return Move::End(End::Kicked(kick)),
-            Control::Overflow => return Move::End(End::Overflow),
+            Control::Kick(kick) => return Move::End(SessionEnd::Kicked(kick)),
+            Control::Overflow => return Move::End(SessionEnd::Overflow),
             Control::Resume(resume) => {
                 if let Some(earlier) = self.pending_resume.replace(resume) {
                     tokio::spawn(bind::superseded(earlier.0));
                 }
             }
-            Control::Reconfigured if !self.is_served() => return Move::End(End::HostGone),
+            Control::Reconfigured if !self.is_served() => return Move::End(SessionEnd::HostGone),
             Control::Reconfigured => self.follow_config(),
             Control::CatchUp => self.catch_up_anew(),
             Control::Drain => self.draining = true,
@@ -414,7 +414,7 @@ impl Session {
 
     /// A stream error that the client caused ends the session.
     fn violated(&self, error: StreamError) -> Move {
-        Move::End(End::Violated(error))
+        Move::End(SessionEnd::Violated(error))
     }
 }
 
@@ -425,5 +425,5 @@ enum Move {
     /// Something moved: look at everything again.
     Some,
     /// The session is over.
-    End(End),
+    End(SessionEnd),
 }

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use clap::Args;
 use parking_lot::Mutex;
 
-use super::ask::{ask, own_data_directory};
 use super::locate::announce_if_new;
 use super::output::Progress;
+use super::request::{ask, own_data_directory};
 use super::{Global, output};
 use crate::admin::commands::{new_file, running};
 use crate::admin::protocol::{Failure, FailureKind, Request, Tables};

@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 
-use super::ask::ask;
+use super::request::ask;
 use super::{Global, output};
 use crate::admin::certificates::CertificateInfo;
 use crate::admin::protocol::{Count, Failure, Request};

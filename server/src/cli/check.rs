@@ -5,12 +5,12 @@ use std::time::UNIX_EPOCH;
 
 use clap::Args;
 
-use super::ask::ask;
+use super::request::ask;
 use super::{Global, output};
 use crate::admin::certificates::CertificateInfo;
 use crate::admin::check::{
-    Finding, Severity, certificates, cluster, configuration, database, dns, listeners, logins,
-    page, proofs, services, system, uploads, web,
+    Finding, Severity, acme, certificates, cluster, configuration, database, dns, listeners,
+    logins, page, services, system, uploads, web,
 };
 use crate::admin::protocol::{
     AccountInfo, ClusterStatus, DatabaseInfo, Failure, FailureKind, Request, Status,
@@ -99,7 +99,7 @@ async fn all(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
     let ordered: Vec<_> = ordered.map(|one| one.name.clone()).collect();
     findings.extend(certificates::check(config, seconds, &ordered));
     findings.extend(services::check_certificates(config, now, &ordered));
-    findings.extend(proofs::check_orders(&shown));
+    findings.extend(acme::check_orders(&shown));
     findings.extend(status.iter().flat_map(logins::check));
     if running && config.cluster.is_on() {
         // Without an answer it has just stopped, or runs with another configuration: both are told elsewhere.
@@ -114,7 +114,7 @@ async fn all(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
             Ok(dns) => {
                 findings.extend(dns::check(&dns, config).await);
                 findings.extend(services::check_dns(&dns, config).await);
-                findings.extend(proofs::check(&dns, config, &shown).await);
+                findings.extend(acme::check(&dns, config, &shown).await);
                 if running {
                     findings.extend(web::check(&dns, config, seconds).await);
                     findings.extend(file_findings(global, &dns, config, seconds).await);

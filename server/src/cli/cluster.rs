@@ -7,15 +7,15 @@ use raft_store::ids::ClusterId;
 use raft_store::random::SystemRandom;
 use raft_store::transport::JoinSecret;
 
-use super::ask::{ask, own_data_directory};
 use super::backup::stopped;
+use super::request::{ask, own_data_directory};
 use super::{Global, output};
 use crate::admin::protocol::{
     ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Request, Talker,
 };
+use crate::cluster::member::recovery::{self, Recovered};
 use crate::config::Config;
 use crate::lifecycle::{DataDirectory, patiently};
-use crate::server::recovery::{self, Recovered};
 
 /// The cluster
 #[derive(Debug, Subcommand)]

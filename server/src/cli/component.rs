@@ -2,8 +2,8 @@
 
 use clap::{Subcommand, ValueEnum};
 
-use super::ask::ask;
 use super::password::PasswordSource;
+use super::request::ask;
 use super::{Global, output};
 use crate::admin::components::{Added, ComponentInfo, ComponentRequest};
 use crate::admin::protocol::{Failure, Request};

@@ -2,11 +2,11 @@
 
 use clap::Subcommand;
 
-use super::ask::ask;
+use super::request::ask;
 use super::{Global, output};
 use crate::admin::federation::FederationRequest;
 use crate::admin::protocol::{Count, Failure, FailureKind, Request};
-use crate::s2s::operators::{PairInfo, Step};
+use crate::s2s::status::{PairInfo, Step};
 
 /// Other XMPP servers
 #[derive(Debug, Subcommand)]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
-use super::ask::ask;
+use super::request::ask;
 use super::{Global, output, span};
 use crate::admin::protocol::{Failure, Levels, Request};
 use crate::config::Level;

@@ -2,7 +2,6 @@
 //! for what needs only the database, opens the database itself.
 
 mod arguments;
-pub mod ask;
 pub mod backup;
 pub mod certificate;
 pub mod check;
@@ -17,6 +16,7 @@ pub mod output;
 pub mod password;
 pub mod pubsub;
 pub mod report;
+pub mod request;
 pub mod room;
 pub mod serve;
 pub mod session;

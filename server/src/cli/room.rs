@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 
-use super::ask::ask;
+use super::request::ask;
 use super::{Global, output};
 use crate::admin::protocol::{Failure, FailureKind, Request};
 use crate::admin::rooms::{RoomInfo, RoomRequest};

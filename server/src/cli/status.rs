@@ -1,6 +1,6 @@
 //! `eider status`: how the server is. `eider reload`: reads the configuration again.
 
-use super::ask::ask;
+use super::request::ask;
 use super::{Global, output};
 use crate::admin::protocol::{Failure, FailureKind, Reloaded, Request, Status};
 

@@ -6,10 +6,10 @@ use clap::Subcommand;
 use parking_lot::Mutex;
 
 use super::Global;
-use super::ask::own_data_directory;
 use super::backup::{not_empty, report, stopped};
 use super::locate::{announce_if_new, require_database};
 use super::output::Progress;
+use super::request::own_data_directory;
 use crate::admin::protocol::{Failure, FailureKind, Tables};
 use crate::config::{Engine, Sources};
 use crate::lifecycle::patiently;

@@ -1,6 +1,6 @@
 //! `eider trace`: headers of an account's stanzas as they come and go, until interrupted.
 
-use super::ask::ask_with;
+use super::request::ask_with;
 use super::{Global, output};
 use crate::admin::accounts::date;
 use crate::admin::protocol::{Failure, Reply, Request};

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use clap::Subcommand;
 
-use super::ask::ask;
 use super::password::PasswordSource;
+use super::request::ask;
 use super::{Global, output, session};
 use crate::admin::protocol::{AccountInfo, Count, Failure, Request};
 

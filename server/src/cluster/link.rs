@@ -15,8 +15,8 @@ use parking_lot::Mutex;
 use raft_store::ids::Incarnation;
 use tokio::sync::mpsc;
 
-use super::end::{End, Ending, Wire};
-use super::frame::{Frame, Name};
+use super::wire::{Ending, Wire, WireEnd};
+use super::wire_frame::{Frame, Name};
 
 pub use carrier::Carrier;
 
@@ -84,7 +84,7 @@ impl Link {
     }
 
     /// Opens a wire for what `purpose` says.
-    pub fn open(&self, purpose: Bytes) -> End {
+    pub fn open(&self, purpose: Bytes) -> WireEnd {
         let name = Name {
             ours: true,
             number: self.last_number.fetch_add(1, Ordering::Relaxed),
@@ -95,11 +95,11 @@ impl Link {
         if self.outbox.frames.is_closed() {
             wire.ended(Ending::Broken);
         }
-        End::of(wire)
+        WireEnd::of(wire)
     }
 }
 
-fn arrived(frame: Frame, outbox: &Outbox, opened: &dyn Fn(Bytes, End)) {
+fn arrived(frame: Frame, outbox: &Outbox, opened: &dyn Fn(Bytes, WireEnd)) {
     let find = |name: &Name| outbox.wires.lock().get(name).cloned();
     match frame {
         Frame::Open(name, purpose) => {
@@ -108,7 +108,7 @@ fn arrived(frame: Frame, outbox: &Outbox, opened: &dyn Fn(Bytes, End)) {
             if wires.len() < WIRES_MAX && !wires.contains_key(&name) {
                 wires.insert(name, wire.clone());
                 drop(wires);
-                opened(purpose, End::of(wire));
+                opened(purpose, WireEnd::of(wire));
             } else {
                 drop(wires);
                 outbox.send(Frame::Break(name));

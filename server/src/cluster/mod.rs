@@ -5,26 +5,29 @@
 //! are not spread.
 
 mod copies;
-mod end;
-mod frame;
-mod homes;
+mod keeper;
+mod keeper_record;
 mod lease;
 mod link;
-mod place;
+pub(crate) mod member;
+pub(crate) mod peers;
+mod placement;
+mod rebalancer;
 mod relay;
-mod shares;
 #[cfg(test)]
 mod simulation;
-mod spread;
+mod slot_table;
+pub mod slots;
 mod store;
-mod table;
+mod wire;
+mod wire_frame;
 
-pub use end::End;
-pub use homes::{Home, Homes, Version};
-pub use lease::Held;
-pub use link::Link;
-pub use place::Place;
-pub use relay::relay;
-pub use shares::{Sight, Standing};
-pub use spread::{Serving, Spread};
-pub use store::{Error, Joined, MEMBER, Opened, Record, address, directory, open};
+pub(crate) use keeper::{Home, KeeperElection, Version};
+pub(crate) use keeper_record::KeeperLocation;
+pub(crate) use lease::Held;
+pub(crate) use link::Link;
+pub(crate) use placement::{Sight, Standing};
+pub(crate) use rebalancer::{Rebalancer, Serving};
+pub(crate) use relay::relay;
+pub(crate) use store::{Error, Joined, MEMBER, Opened, Record, address, directory, open};
+pub(crate) use wire::WireEnd;

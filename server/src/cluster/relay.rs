@@ -8,7 +8,7 @@ use std::task::{Context, Poll, ready};
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 
-use super::end::{End, Ending, Taken, WINDOW_BYTES};
+use super::wire::{Ending, Taken, WINDOW_BYTES, WireEnd};
 
 thread_local! {
     /// Reads land here, so that an idle client has no buffer.
@@ -17,7 +17,7 @@ thread_local! {
 
 /// Passes everything on, both ways, until both are done or either breaks. What the home has not finished is cut off as it
 /// is: a client takes that for a lost connection and comes back. Where the home gives the client back: what it says of that.
-pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: End) -> Option<Bytes> {
+pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: WireEnd) -> Option<Bytes> {
     // What a client sends is acknowledged by its session.
     home.relax();
     let mut relay = Relay {
@@ -48,7 +48,7 @@ pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: End) -> O
 
 struct Relay<T> {
     client: T,
-    home: End,
+    home: WireEnd,
     /// For the client, and not taken by its connection yet.
     waiting: BytesMut,
     /// Taken by the connection, and perhaps still in it.

@@ -1,4 +1,4 @@
-//! Seeded simulation of who serves the accounts: several members with the real [`super::Homes`], [`super::Spread`] and store, on a
+//! Seeded simulation of who serves the accounts: several members with the real [`super::KeeperElection`], [`super::Rebalancer`] and store, on a
 //! simulated network, with simulated disks and clocks, and a database that knows their runs. `raft-store/tests/README.md`
 //! says what these are and how one seed gives one run.
 //!

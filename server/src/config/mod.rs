@@ -4,9 +4,9 @@
 pub mod access;
 pub mod acme;
 mod advice;
-mod alike;
 pub mod archive;
 pub mod cluster;
+mod cluster_wide;
 pub mod compatibility;
 pub mod components;
 pub mod federation;

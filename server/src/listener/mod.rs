@@ -3,11 +3,11 @@
 //! One task per connection: negotiation is a boxed future that is gone before the
 //! session begins.
 
+pub mod plain_http;
 pub mod proxy_protocol;
 mod tcp;
 #[cfg(test)]
 mod tests;
-pub mod visits;
 
 use std::future::Future;
 use std::io;

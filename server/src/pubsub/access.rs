@@ -1,7 +1,7 @@
 //! XEP-0060 §4.1 and §4.5: affiliations, access models and what they let an entity do.
 
 use super::config::{AccessModel, NodeConfig, PublishModel, words};
-use super::problem::Problem;
+use super::error::Problem;
 use serde::{Deserialize, Serialize};
 
 words! {

@@ -10,8 +10,8 @@ use eider_xmpp::payload::pubsub::Change;
 
 use super::access::Affiliation;
 use super::config::NodeConfig;
+use super::dispatch::{Node, relation, stored, wanted};
 use super::publish::kept;
-use super::service::{Node, relation, stored, wanted};
 use super::{Answer, Call, Engine, Problem};
 
 fn entry(namespace: &'static str, jid: Option<&str>, affiliation: &str) -> Element {

@@ -5,10 +5,10 @@ use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 
 use super::disco::listed;
+use super::dispatch::Node;
+use super::fan_out::stored;
 use super::form::Fields;
 use super::notify::event_message;
-use super::service::Node;
-use super::telling::stored;
 use super::{Call, Engine, Problem, paging};
 
 /// The fields of a configuration that say where a node lies, and what lies in it.

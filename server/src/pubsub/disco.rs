@@ -4,8 +4,8 @@ use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::payload::rsm::Page;
 
+use super::dispatch::Node;
 use super::paging;
-use super::service::Node;
 use super::{Call, Engine, Problem, form};
 
 /// Category and type of an account's identity (XEP-0163 §6.1).

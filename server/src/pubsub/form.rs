@@ -10,7 +10,7 @@ use eider_xmpp::payload::data_forms::{Field as FormField, FieldKind, Form, FormK
 use super::Problem;
 use super::collections::{CHILDREN, COLLECTION, Place};
 use super::config::{Field, Kind, METADATA, NODE_TYPE, NodeConfig, Submitted};
-use super::service::Node;
+use super::dispatch::Node;
 use super::subscriptions::{Options, Told};
 
 const ALLOW: &str = "pubsub#allow";

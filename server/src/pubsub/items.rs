@@ -9,9 +9,9 @@ use eider_xmpp::payload::pubsub::Items;
 use eider_xmpp::payload::rsm::Request;
 
 use super::config::Amount;
+use super::dispatch::Node;
 use super::notify::item_element;
 use super::paging;
-use super::service::Node;
 use super::{Answer, Call, Engine, Problem};
 
 /// The payloads of one answer, in bytes; one item is always sent.

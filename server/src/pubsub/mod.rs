@@ -10,20 +10,21 @@ mod authorization;
 mod collections;
 mod config;
 mod disco;
+mod dispatch;
+mod error;
+mod fan_out;
 mod form;
-mod hearers;
 mod items;
 mod nodes;
 mod notify;
 mod paging;
 mod pending;
-mod problem;
 mod publish;
-mod service;
-mod space;
+mod quota;
+mod recipients;
+pub mod service;
 mod subscribers;
 mod subscriptions;
-mod telling;
 
 use std::sync::Arc;
 
@@ -35,11 +36,11 @@ use eider_xmpp::jid::{BareJid, Jid};
 pub use authority::Authority;
 pub use config::{AccessModel, Amount, Limits, NodeConfig, SendLast};
 pub use disco::{ACCOUNT_FEATURES, ACCOUNT_IDENTITY, SERVICE_FEATURES};
+pub use error::Problem;
+pub use fan_out::Carrier;
 pub use form::{NODE as NODE_FIELD, pending_form};
 pub use nodes::farewell;
-pub use problem::Problem;
-use space::Space;
-pub use telling::Carrier;
+use quota::Space;
 
 /// A roster contact of an account, as far as pubsub asks.
 #[derive(Debug, Clone)]

@@ -7,11 +7,11 @@ use eider_xmpp::ns;
 
 use super::collections::{CHILDREN, COLLECTION, Place};
 use super::config::{AccessModel, NODE_TYPE, NodeConfig, SendLast};
+use super::dispatch::{Node, checked_name, stored};
 use super::form;
 use super::notify::{event_message, last_item_message, message, push, queued};
 use super::publish::kept;
-use super::service::{Node, checked_name, stored};
-use super::{Answer, Call, Engine, Problem, telling};
+use super::{Answer, Call, Engine, Problem, fan_out};
 
 impl Engine {
     /// §8.1
@@ -236,7 +236,7 @@ pub(super) fn answered_for(call: &Call<'_>, config: NodeConfig) -> NodeConfig {
 /// A headline that the node is gone, as it is stored for subscribers.
 pub fn farewell(service: &BareJid, id: &str, node: &str) -> Vec<u8> {
     let deleted = Element::new("delete", ns::PUBSUB_EVENT).with_attr("node", node);
-    telling::stored(&event_message(service, id, "headline", deleted))
+    fan_out::stored(&event_message(service, id, "headline", deleted))
 }
 
 /// §8.3, and XEP-0248 §7.3 for collections.

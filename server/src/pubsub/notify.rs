@@ -11,10 +11,10 @@ use futures_util::future::join_all;
 
 use super::access::{Affiliation, Standing, SubscriptionState};
 use super::config::{ItemReply, NodeConfig, SendLast};
+use super::dispatch::Node;
+use super::fan_out::stored;
 use super::items::has_expired;
-use super::service::Node;
 use super::subscriptions::{Options, has_ended};
-use super::telling::stored;
 use super::{Answer, Call, Contact, Engine, Notice, Problem};
 
 /// The most nodes of one `+notify` list that are looked at.

@@ -11,13 +11,13 @@ use eider_xmpp::payload::pubsub::NewItem;
 
 use super::access::Standing;
 use super::config::{Amount, NodeConfig, NodeFull};
+use super::dispatch::{Node, checked_name, stored};
+use super::fan_out::{self, expiry};
 use super::form;
 use super::nodes::answered_for;
 use super::notify::{
     event_message, item_element, items_event, message, push, push_published, queued,
 };
-use super::service::{Node, checked_name, stored};
-use super::telling::{self, expiry};
 use super::{Answer, Call, Engine, Problem};
 
 /// How often creation is tried where another session creates the node meanwhile.
@@ -214,7 +214,7 @@ impl Engine {
             message: news.into(),
             retraction: tells_trimmed(config).map(|()| {
                 let retraction = retraction(call, node);
-                Arc::new(move |ids: &[String]| telling::stored(&retraction(ids)).into())
+                Arc::new(move |ids: &[String]| fan_out::stored(&retraction(ids)).into())
                     as Retraction
             }),
         });

@@ -9,7 +9,7 @@ use eider_xmpp::payload::pubsub::Change;
 use eider_xmpp::payload::rsm::Page;
 
 use super::access::SubscriptionState;
-use super::service::{Node, wanted};
+use super::dispatch::{Node, wanted};
 use super::subscriptions::{entry, has_ended, state_message};
 use super::{Answer, Call, Engine, Notice, Problem, paging};
 

@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::access::SubscriptionState;
 use super::config::{SendLast, words};
+use super::dispatch::{Node, relation};
 use super::form;
 use super::notify::{event_message, last_item_message, push};
-use super::service::{Node, relation};
 use super::{Answer, Call, Engine, Problem};
 
 words! {

@@ -8,7 +8,7 @@ use eider_xmpp::payload::blocking::blocked_error;
 use eider_xmpp::stanza::Stanza;
 
 use super::{Router, Step, refuse};
-use crate::account::facts::Facts;
+use crate::account::cache::CachedAccount;
 use crate::config::Config;
 use crate::sessions::SessionHandle;
 
@@ -47,6 +47,6 @@ impl Router {
     }
 }
 
-fn blocks(facts: Option<&Facts>, jid: &Jid) -> bool {
+fn blocks(facts: Option<&CachedAccount>, jid: &Jid) -> bool {
     facts.is_some_and(|facts| facts.blocks(jid))
 }

@@ -9,11 +9,11 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::delegation;
 use eider_xmpp::stanza::{Child, Stanza, iq_result};
 
-use super::asks::within_time;
+use super::pending_requests::within_time;
 use super::{Router, answer, refuse};
 use crate::config::{Config, ExternalComponent};
 use crate::sessions::SessionHandle;
-use crate::sessions::elsewhere::Outbound;
+use crate::sessions::federation::Outbound;
 
 /// The component that answers requests with this payload in the place of a host.
 fn managing<'c>(
@@ -66,7 +66,7 @@ impl Router {
             .with_child(delegation::forward(&request));
         let sent = Outbound::fleeting(Stanza::from_element(&forwarded));
         let unavailable = StanzaError::new(StanzaCondition::ServiceUnavailable);
-        if self.outside.deliver(sent).is_err() {
+        if self.remote_domains.deliver(sent).is_err() {
             refuse(from, stanza, &unavailable);
             return true;
         }

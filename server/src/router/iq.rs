@@ -10,7 +10,7 @@ use super::{After, Router, Step, answer, refuse};
 use crate::config::{Config, Feature, Host};
 use crate::destination::Destination;
 use crate::sessions::SessionHandle;
-use crate::sessions::elsewhere::Outbound;
+use crate::sessions::federation::Outbound;
 use crate::spec::{Component, Target};
 use crate::xep::{Afterwards, Request, request_kind};
 
@@ -28,12 +28,12 @@ impl Router {
             return Step::Done;
         }
         let host = match destination {
-            Destination::Elsewhere => {
+            Destination::Remote => {
                 if let Some(step) = self.blocked(config, from, to, stanza) {
                     return step;
                 }
                 let stamped = stanza.addressed(&from.full, to);
-                if let Err(error) = self.outside.deliver(Outbound::fleeting(stamped)) {
+                if let Err(error) = self.remote_domains.deliver(Outbound::fleeting(stamped)) {
                     refuse(from, stanza, &error);
                 }
                 return Step::Done;

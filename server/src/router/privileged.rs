@@ -11,14 +11,14 @@ use eider_xmpp::stanza::{Kind, Stanza, error_reply, iq_result};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
-use super::asks::within_time;
+use super::pending_requests::within_time;
 use super::{Router, Turn};
-use crate::component::external::permissions::{log_refusal, permits};
 use crate::config::{Config, ExternalComponent};
 use crate::destination::Destination;
 use crate::errors::storage_error;
+use crate::gateways::permissions::{log_refusal, permits};
 use crate::sessions::SessionHandle;
-use crate::sessions::elsewhere::{Elsewhere, Outbound};
+use crate::sessions::federation::{Outbound, OutboundRoute};
 use crate::sessions::mailbox::Refused;
 use crate::spec::Component;
 use crate::xep::request_kind;
@@ -27,7 +27,7 @@ use crate::xep::request_kind;
 #[derive(Default)]
 struct Heard(Mutex<Option<Stanza>>);
 
-impl Elsewhere for Heard {
+impl OutboundRoute for Heard {
     fn send(&self, outbound: Outbound) -> Result<(), Refused> {
         self.0.lock().get_or_insert(outbound.stanza);
         Ok(())
@@ -114,7 +114,7 @@ impl Router {
         if let Err(error) = done {
             self.metrics.stanza_error(&error);
             if let Some(reply) = error_reply(stanza, &error) {
-                self.outside.tell(reply);
+                self.remote_domains.tell(reply);
             }
         }
         true
@@ -196,7 +196,7 @@ impl Router {
         self.take(&acting, request, Turn::Now).await;
         let reply = heard.0.lock().take();
         let reply = reply.ok_or_else(|| StanzaError::new(StanzaCondition::InternalServerError))?;
-        self.outside.tell(reply);
+        self.remote_domains.tell(reply);
         Ok(())
     }
 
@@ -226,7 +226,7 @@ impl Router {
             return Err(StanzaError::from_element(&error));
         }
         let payload = reply.children().next().map(|payload| payload.element());
-        self.outside.tell(iq_result(asked, payload));
+        self.remote_domains.tell(iq_result(asked, payload));
         Ok(())
     }
 
@@ -246,7 +246,7 @@ impl Router {
         self.take(&acting, &sent, Turn::Now).await;
         let at_once = heard.0.lock().take();
         let (asked, request) = (asked.clone(), request.clone());
-        let (account, outside) = (account.to_jid(), self.outside.clone());
+        let (account, remote_domains) = (account.to_jid(), self.remote_domains.clone());
         let answering = async move {
             let reply = match at_once {
                 Some(reply) => Some(reply),
@@ -265,7 +265,7 @@ impl Router {
                 }
             };
             if let Some(answer) = answer {
-                outside.tell(answer);
+                remote_domains.tell(answer);
             }
         };
         tokio::spawn(answering);

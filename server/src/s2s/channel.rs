@@ -28,7 +28,7 @@ const CLOSING: Duration = Duration::from_secs(2);
 
 /// How a stream comes to its end.
 #[derive(Debug)]
-pub enum End {
+pub enum StreamEnd {
     /// The other server has closed it.
     Closed,
     /// The other server has said what is wrong.
@@ -39,27 +39,27 @@ pub enum End {
     Broken(io::Error),
 }
 
-impl End {
+impl StreamEnd {
     /// Whether the other side has ended the stream with this error.
     pub fn is_told(&self, condition: StreamCondition) -> bool {
-        matches!(self, End::Told(text) if text.starts_with(condition.as_str()))
+        matches!(self, StreamEnd::Told(text) if text.starts_with(condition.as_str()))
     }
 }
 
-impl std::fmt::Display for End {
+impl std::fmt::Display for StreamEnd {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            End::Closed => f.write_str("the other server has closed the stream"),
-            End::Told(text) => write!(f, "the other server says: {text}"),
-            End::Wrong(error) => write!(f, "{error}"),
-            End::Broken(error) => write!(f, "the connection broke: {error}"),
+            StreamEnd::Closed => f.write_str("the other server has closed the stream"),
+            StreamEnd::Told(text) => write!(f, "the other server says: {text}"),
+            StreamEnd::Wrong(error) => write!(f, "{error}"),
+            StreamEnd::Broken(error) => write!(f, "the connection broke: {error}"),
         }
     }
 }
 
-impl<E: Into<StreamError>> From<E> for End {
-    fn from(error: E) -> End {
-        End::Wrong(error.into())
+impl<E: Into<StreamError>> From<E> for StreamEnd {
+    fn from(error: E) -> StreamEnd {
+        StreamEnd::Wrong(error.into())
     }
 }
 
@@ -88,7 +88,7 @@ pub struct Reader<T> {
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
     /// The next frame. Nothing is lost where whoever waits for it gives up.
-    async fn frame(&mut self) -> Result<Frame, End> {
+    async fn frame(&mut self) -> Result<Frame, StreamEnd> {
         loop {
             if let Some(frame) = self.framer.next(&mut self.buffered)? {
                 return Ok(frame);
@@ -97,15 +97,15 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
         }
     }
 
-    async fn read(&mut self) -> Result<(), End> {
+    async fn read(&mut self) -> Result<(), StreamEnd> {
         if self.buffered.is_empty() {
             // An idle stream holds no buffer.
             self.buffered = BytesMut::new();
         }
         match poll_fn(|cx| poll_read_into(&mut self.half, &mut self.buffered, cx)).await {
-            Ok(0) => return Err(End::Broken(io::ErrorKind::UnexpectedEof.into())),
+            Ok(0) => return Err(StreamEnd::Broken(io::ErrorKind::UnexpectedEof.into())),
             Ok(read) => self.bytes += read as u64,
-            Err(error) => return Err(End::Broken(error)),
+            Err(error) => return Err(StreamEnd::Broken(error)),
         }
         Ok(())
     }
@@ -134,14 +134,14 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
     }
 
     /// The header that begins their stream.
-    pub async fn header(&mut self) -> Result<StreamHeader, End> {
+    pub async fn header(&mut self) -> Result<StreamHeader, StreamEnd> {
         let header = self.any_header().await?;
         header.check(ns::SERVER)?;
         Ok(header)
     }
 
     /// The same, whatever it says.
-    pub async fn any_header(&mut self) -> Result<StreamHeader, End> {
+    pub async fn any_header(&mut self) -> Result<StreamHeader, StreamEnd> {
         let Frame::Open(header) = self.frame().await? else {
             return Err(StreamCondition::BadFormat.into());
         };
@@ -150,7 +150,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
     }
 
     /// The next element. Nothing is lost if the caller stops waiting.
-    pub async fn received(&mut self) -> Result<Relayed, End> {
+    pub async fn received(&mut self) -> Result<Relayed, StreamEnd> {
         loop {
             if let Some(relayed) = self.buffered()? {
                 return Ok(relayed);
@@ -160,12 +160,12 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
     }
 
     /// The same where it was read already.
-    pub fn buffered(&mut self) -> Result<Option<Relayed>, End> {
+    pub fn buffered(&mut self) -> Result<Option<Relayed>, StreamEnd> {
         let limits = *self.framer.limits();
         let mut discard = match self.discard.take() {
             Some(discard) => discard,
             None => match self.next_whole() {
-                Err(End::Wrong(error)) if self.skips(&error) => {
+                Err(StreamEnd::Wrong(error)) if self.skips(&error) => {
                     Box::new(Discard::new(error, limits))
                 }
                 whole => return Ok(whole?.map(Relayed::Whole)),
@@ -185,12 +185,12 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
     }
 
     /// After an error that is skipped, the element is at the front of the buffer.
-    fn next_whole(&mut self) -> Result<Option<Received>, End> {
+    fn next_whole(&mut self) -> Result<Option<Received>, StreamEnd> {
         let Some(frame) = self.framer.next(&mut self.buffered)? else {
             return Ok(None);
         };
         let parsed = self.parse(frame.clone());
-        if let (Err(End::Wrong(error)), Frame::Stanza(bytes)) = (&parsed, frame)
+        if let (Err(StreamEnd::Wrong(error)), Frame::Stanza(bytes)) = (&parsed, frame)
             && self.skips(error)
         {
             let rest = std::mem::replace(&mut self.buffered, BytesMut::from(&bytes[..]));
@@ -199,15 +199,15 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
         parsed.map(Some)
     }
 
-    fn parse(&self, frame: Frame) -> Result<Received, End> {
+    fn parse(&self, frame: Frame) -> Result<Received, StreamEnd> {
         let bytes = match frame {
             Frame::Stanza(bytes) => bytes,
-            Frame::Close => return Err(End::Closed),
+            Frame::Close => return Err(StreamEnd::Closed),
             Frame::Open(_) => return Err(StreamCondition::BadFormat.into()),
         };
         match Received::parse(bytes, &self.context, self.framer.limits())? {
             Received::Other(element) if element.is("error", ns::STREAM) => {
-                Err(End::Told(told(&element)))
+                Err(StreamEnd::Told(told(&element)))
             }
             received => Ok(received),
         }
@@ -219,7 +219,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
     }
 
     /// The next element, which is no stanza.
-    pub async fn element(&mut self) -> Result<Element, End> {
+    pub async fn element(&mut self) -> Result<Element, StreamEnd> {
         let frame = self.frame().await?;
         match self.parse(frame)? {
             Received::Other(element) => Ok(element),
@@ -260,18 +260,18 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Writer<T> {
     }
 
     /// Writes all that was sent, as one record where that is short. Whoever gives up waiting goes on where it stopped.
-    pub async fn flush(&mut self) -> Result<(), End> {
+    pub async fn flush(&mut self) -> Result<(), StreamEnd> {
         if self.out.is_empty() {
             return Ok(());
         }
         while self.written < self.out.len() {
             match self.half.write(&self.out[self.written..]).await {
-                Ok(0) => return Err(End::Broken(io::ErrorKind::WriteZero.into())),
+                Ok(0) => return Err(StreamEnd::Broken(io::ErrorKind::WriteZero.into())),
                 Ok(written) => self.written += written,
-                Err(error) => return Err(End::Broken(error)),
+                Err(error) => return Err(StreamEnd::Broken(error)),
             }
         }
-        self.half.flush().await.map_err(End::Broken)?;
+        self.half.flush().await.map_err(StreamEnd::Broken)?;
         // An idle stream holds no buffer.
         (self.out, self.written) = (Vec::new(), 0);
         Ok(())
@@ -304,13 +304,13 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Writer<T> {
     }
 
     /// The same, and says what is wrong where that is for us to say.
-    pub async fn close_after(&mut self, end: &End, metrics: &Metrics) {
+    pub async fn close_after(&mut self, end: &StreamEnd, metrics: &Metrics) {
         match end {
-            End::Wrong(error) => {
+            StreamEnd::Wrong(error) => {
                 metrics.stream_error(error);
                 self.end(Some(error));
             }
-            End::Closed | End::Told(_) | End::Broken(_) => self.end(None),
+            StreamEnd::Closed | StreamEnd::Told(_) | StreamEnd::Broken(_) => self.end(None),
         }
         self.shut_down().await;
     }
@@ -367,7 +367,11 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Channel<T> {
     }
 
     /// Opens a stream as the side that has connected: their header and features.
-    pub async fn begin(&mut self, from: &str, to: &str) -> Result<(StreamHeader, Element), End> {
+    pub async fn begin(
+        &mut self,
+        from: &str,
+        to: &str,
+    ) -> Result<(StreamHeader, Element), StreamEnd> {
         self.restart();
         self.open(Some(from), Some(to), None);
         self.writer.flush().await?;
@@ -386,7 +390,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Channel<T> {
     }
 
     /// The connection, for TLS. Nothing may have come that belongs behind that: it was said in the clear.
-    pub fn into_connection(self) -> Result<T, End> {
+    pub fn into_connection(self) -> Result<T, StreamEnd> {
         if !self.reader.buffered.is_empty() {
             let text = "nothing may follow before TLS has begun";
             return Err(StreamError::with_text(StreamCondition::PolicyViolation, text).into());

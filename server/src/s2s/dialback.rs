@@ -5,10 +5,10 @@ use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::dialback::{self, Dialback, Says};
 
-use super::channel::End;
-use super::proofs::{DOMAINS_MAX, How, Proof, too_many};
+use super::channel::StreamEnd;
 use super::rules::Terms;
 use super::stream::Stream;
+use super::verification::{DOMAINS_MAX, How, Proof, too_many};
 use super::{Shared, outgoing};
 use crate::config::{Direction, ServerProof};
 use crate::destination::is_served;
@@ -23,7 +23,7 @@ pub struct Checked {
 
 impl Stream {
     /// A key to believe, or a question about one of ours.
-    pub(super) fn on_dialback(&mut self, element: &Element) -> Result<(), End> {
+    pub(super) fn on_dialback(&mut self, element: &Element) -> Result<(), StreamEnd> {
         let asked = Dialback::parse(element)?;
         let Says::Key(key) = &asked.says else {
             // An answer that nobody has asked for.
@@ -55,7 +55,10 @@ impl Stream {
     ///
     /// # Errors
     /// Who lies about the only domain that it has named is let go.
-    pub(super) fn on_checked(&mut self, Checked { answer, found }: Checked) -> Result<(), End> {
+    pub(super) fn on_checked(
+        &mut self,
+        Checked { answer, found }: Checked,
+    ) -> Result<(), StreamEnd> {
         self.channel.writer.send(written(&answer).as_bytes());
         let (theirs, ours) = (answer.to, answer.from);
         match found {
@@ -64,7 +67,7 @@ impl Stream {
         }
         let is_lie = matches!(answer.says, Says::Invalid);
         match is_lie && !self.is_proven() && self.checks.is_empty() {
-            true => Err(End::Closed),
+            true => Err(StreamEnd::Closed),
             false => Ok(()),
         }
     }

@@ -2,7 +2,7 @@
 
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError, StreamCondition};
 
-use super::channel::End;
+use super::channel::StreamEnd;
 use super::resolve::NotFound;
 
 /// Where the way ends.
@@ -120,10 +120,10 @@ impl Failure {
     }
 }
 
-impl From<&End> for Failure {
-    fn from(end: &End) -> Failure {
+impl From<&StreamEnd> for Failure {
+    fn from(end: &StreamEnd) -> Failure {
         let is_refusal =
-            matches!(end, End::Told(_)) && !end.is_told(StreamCondition::SystemShutdown);
+            matches!(end, StreamEnd::Told(_)) && !end.is_told(StreamCondition::SystemShutdown);
         Failure::new(
             if is_refusal {
                 Cause::Refusal
@@ -135,8 +135,8 @@ impl From<&End> for Failure {
     }
 }
 
-impl From<End> for Failure {
-    fn from(end: End) -> Failure {
+impl From<StreamEnd> for Failure {
+    fn from(end: StreamEnd) -> Failure {
         Failure::from(&end)
     }
 }

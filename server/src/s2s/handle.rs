@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::proofs::Proof;
+use super::verification::Proof;
 
 /// See the module's documentation.
 #[derive(Default)]

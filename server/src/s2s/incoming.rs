@@ -18,11 +18,11 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Shared;
-use super::channel::{Channel, End};
-use super::handed::{Onward, Secured};
+use super::channel::{Channel, StreamEnd};
+use super::handover::{Onward, Secured};
 use super::outgoing::Secure;
-use super::proofs::{How, Peer, Proof, too_many};
 use super::stream::Stream;
+use super::verification::{How, Peer, Proof, too_many};
 use crate::access::ConnectionPermit;
 use crate::config::{Config, Direction, TlsMode};
 use crate::destination::is_served;
@@ -77,7 +77,7 @@ pub async fn serve_handed(
 async fn serve_once(
     shared: &Arc<Shared>,
     peer: SocketAddr,
-    secured: BoxFuture<'_, Result<(Secured, Secure), End>>,
+    secured: BoxFuture<'_, Result<(Secured, Secure), StreamEnd>>,
 ) -> Option<Onward> {
     let seconds = shared.config.borrow().federation.attempt_seconds;
     let until = Instant::now() + Duration::from_secs(seconds.into());
@@ -105,7 +105,7 @@ async fn begin(
     channel: Channel<Secure>,
     peer: Peer,
     until: Instant,
-) -> Result<Box<Stream>, End> {
+) -> Result<Box<Stream>, StreamEnd> {
     let mut stream = Box::new(Stream::new(shared, channel, peer));
     stream.login = Some(Login {
         until,
@@ -129,7 +129,7 @@ async fn secure(
     shared: &Shared,
     (mut socket, address): (Box<dyn Bytes>, SocketAddr),
     mode: TlsMode,
-) -> Result<(Secured, Secure), End> {
+) -> Result<(Secured, Secure), StreamEnd> {
     let config = &shared.config.borrow().clone();
     let mut host = None;
     if mode == TlsMode::Starttls {
@@ -137,7 +137,7 @@ async fn secure(
         match starttls(config, &mut channel).await {
             Ok(to) => host = to,
             Err(end) => {
-                if matches!(end, End::Wrong(_)) {
+                if matches!(end, StreamEnd::Wrong(_)) {
                     channel.writer.close_after(&end, &shared.metrics).await;
                 }
                 return Err(end);
@@ -149,7 +149,7 @@ async fn secure(
     let tls = shared.tls.accept_server(socket, host.as_deref(), direct);
     let tls = tls
         .await
-        .map_err(|error| End::Broken(std::io::Error::other(error)))?;
+        .map_err(|error| StreamEnd::Broken(std::io::Error::other(error)))?;
     Ok((Secured::new(address, &tls), Box::new(tls.stream)))
 }
 
@@ -157,7 +157,7 @@ async fn secure(
 async fn starttls(
     config: &Config,
     channel: &mut Channel<Box<dyn Bytes>>,
-) -> Result<Option<String>, End> {
+) -> Result<Option<String>, StreamEnd> {
     let (_, to) = answer_header(config, channel, &new_id()).await?;
     let starttls = Element::new("starttls", ns::TLS).with_child(Element::new("required", ns::TLS));
     features(channel, [starttls]);
@@ -187,7 +187,7 @@ async fn answer_header<T: AsyncRead + AsyncWrite + Unpin>(
     config: &Config,
     channel: &mut Channel<T>,
     id: &str,
-) -> Result<(StreamHeader, Option<String>), End> {
+) -> Result<(StreamHeader, Option<String>), StreamEnd> {
     let header = channel.reader.header().await?;
     let to = header.to.as_deref().map(Jid::parse);
     let to = to.and_then(Result::ok).filter(Jid::is_domain);
@@ -214,7 +214,7 @@ fn features<T: AsyncRead + AsyncWrite + Unpin>(
 
 impl Stream {
     /// A header, and what is offered by what is known of them.
-    async fn answer(&mut self) -> Result<(), End> {
+    async fn answer(&mut self) -> Result<(), StreamEnd> {
         self.id = new_id();
         let config = self.shared.config.borrow().clone();
         let (header, to) = answer_header(&config, &mut self.channel, &self.id).await?;
@@ -248,7 +248,7 @@ impl Stream {
     }
 
     /// XEP-0178 §3: EXTERNAL, by the certificate of the stream.
-    pub(super) async fn on_auth(&mut self, auth: &Element) -> Result<(), End> {
+    pub(super) async fn on_auth(&mut self, auth: &Element) -> Result<(), StreamEnd> {
         let Some(proof) = self.proof_by(auth)? else {
             let why = Element::new("not-authorized", ns::SASL);
             self.send(&Element::new("failure", ns::SASL).with_child(why));
@@ -267,7 +267,7 @@ impl Stream {
     }
 
     /// Whom a login shows to speak to whom, if anybody.
-    fn proof_by(&mut self, auth: &Element) -> Result<Option<Proof>, End> {
+    fn proof_by(&mut self, auth: &Element) -> Result<Option<Proof>, StreamEnd> {
         let is_first = !self.is_proven();
         let login = self.login.as_mut();
         let login = login.ok_or(StreamCondition::UnsupportedStanzaType)?;

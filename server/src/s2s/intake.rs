@@ -8,11 +8,11 @@ use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, timeout};
 
-use super::channel::End;
+use super::channel::StreamEnd;
 use super::lanes::Lanes;
 use crate::access::{Class, Meter, Verdict};
 use crate::metrics::Metrics;
-use crate::sessions::elsewhere::Arrivals;
+use crate::sessions::federation::InboundRoute;
 
 /// Nothing more is read while so much of what was read is not handled.
 const UNHANDLED_BYTES: usize = 1024 * 1024;
@@ -32,7 +32,7 @@ pub struct Intake {
 
 impl Intake {
     /// Nothing has come.
-    pub fn new(arrivals: Arc<dyn Arrivals>) -> Intake {
+    pub fn new(arrivals: Arc<dyn InboundRoute>) -> Intake {
         let handle = move |stanza: Stanza| -> BoxFuture<'static, ()> {
             let arrivals = arrivals.clone();
             Box::pin(async move { arrivals.arrive(stanza).await })
@@ -69,7 +69,7 @@ impl Intake {
     ///
     /// # Errors
     /// The traffic class ends the stream.
-    pub fn charge(&mut self, bytes: u64, now: Instant, metrics: &Metrics) -> Result<(), End> {
+    pub fn charge(&mut self, bytes: u64, now: Instant, metrics: &Metrics) -> Result<(), StreamEnd> {
         let Some(meter) = &mut self.meter else {
             return Ok(());
         };

@@ -7,24 +7,24 @@
 pub mod channel;
 mod dialback;
 mod failure;
-mod handed;
 mod handle;
+mod handover;
 mod incoming;
 pub mod intake;
 mod lanes;
 mod moving;
-pub mod operators;
 pub mod outbox;
 mod outgoing;
 pub mod oversized;
 mod pair;
-mod proofs;
 pub mod queue;
 pub mod resolve;
 pub mod rules;
 mod secrets;
 mod sending;
+pub mod status;
 mod stream;
+mod verification;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -46,18 +46,18 @@ use self::resolve::Finder;
 use self::secrets::Secrets;
 use crate::access::Policy;
 use crate::ban_lists::BanLists;
+use crate::cluster::peers::{Peers, messages};
+use crate::cluster::slots::Slot;
 use crate::config::{ConfigWatch, Direction};
 use crate::fault::{self, Point};
 use crate::metrics::Metrics;
-use crate::peers::{Peers, parcel};
 use crate::sessions::answers::Answers;
-use crate::sessions::elsewhere::{Arrivals, Elsewhere, Outbound};
+use crate::sessions::federation::{InboundRoute, Outbound, OutboundRoute};
 use crate::sessions::mailbox::Refused;
-use crate::slots::Slot;
 use crate::stream::Bytes;
 use crate::tls::TlsContext;
 
-pub use handed::Onward;
+pub use handover::Onward;
 pub use incoming::Accepted;
 
 /// What federation is built over.
@@ -69,7 +69,7 @@ pub struct FederationParts {
     /// The outbox.
     pub storage: Arc<dyn Storage>,
     /// Takes what comes.
-    pub arrivals: Arc<dyn Arrivals>,
+    pub arrivals: Arc<dyn InboundRoute>,
     /// Traffic classes.
     pub policy: Arc<Policy>,
     /// Counters.
@@ -79,7 +79,7 @@ pub struct FederationParts {
     /// Who waits for answers.
     pub answers: Arc<Answers>,
     /// The way to any domain, whichever member is its home.
-    pub way: Arc<dyn Elsewhere>,
+    pub way: Arc<dyn OutboundRoute>,
     /// Which member that is.
     pub peers: Peers,
 }
@@ -124,7 +124,7 @@ struct Shared {
     config: ConfigWatch,
     tls: Arc<TlsContext>,
     storage: Arc<dyn Storage>,
-    arrivals: Arc<dyn Arrivals>,
+    arrivals: Arc<dyn InboundRoute>,
     secrets: Secrets,
     policy: Arc<Policy>,
     metrics: Arc<Metrics>,
@@ -137,7 +137,7 @@ struct Shared {
     bytes: Arc<AtomicUsize>,
     ban_lists: Arc<BanLists>,
     answers: Arc<Answers>,
-    way: Arc<dyn Elsewhere>,
+    way: Arc<dyn OutboundRoute>,
     peers: Peers,
     stop: CancellationToken,
     tasks: TaskTracker,
@@ -174,7 +174,7 @@ impl Federation {
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
         });
-        operators::show_in_metrics(&shared);
+        status::show_in_metrics(&shared);
         shared.tasks.spawn(shared.clone().look_after());
         Ok(Federation(shared))
     }
@@ -187,7 +187,7 @@ impl Federation {
 
     /// The same for one of which [`Onward::said`] was said, here or at another member.
     pub async fn accept_handed(&self, said: &[u8], connection: Box<dyn Bytes>) -> Option<Onward> {
-        let serving = incoming::serve_handed(self.0.clone(), parcel::decode(said)?, connection);
+        let serving = incoming::serve_handed(self.0.clone(), messages::decode(said)?, connection);
         self.0.tasks.track_future(serving).await
     }
 
@@ -200,7 +200,7 @@ impl Federation {
     }
 }
 
-impl Elsewhere for Federation {
+impl OutboundRoute for Federation {
     fn send(&self, outbound: Outbound) -> Result<(), Refused> {
         self.0.send(outbound)
     }

@@ -11,7 +11,7 @@ use super::pair::Pair;
 use super::queue::{Bound, Waiting};
 use super::stream::LAST_WORDS;
 use super::{Federation, Shared, outbox};
-use crate::slots::Slots;
+use crate::cluster::slots::Slots;
 use crate::tasks::until;
 
 /// How long new stanzas wait for the outbox to be read: until then only messages that it keeps are taken.

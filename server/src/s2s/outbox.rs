@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::queue::Waiting;
 use crate::clock;
 use crate::fault::{self, Point};
-use crate::sessions::elsewhere::{Arrivals, Outbound};
+use crate::sessions::federation::{InboundRoute, Outbound};
 
 /// After this time an outbox that could not be read is tried again.
 pub const RETRY: Duration = Duration::from_secs(2);
@@ -68,7 +68,7 @@ pub async fn read(
 
 /// Tells the senders of stanzas that nobody gets them.
 pub async fn give_back(
-    arrivals: &dyn Arrivals,
+    arrivals: &dyn InboundRoute,
     cleared: &Cleared,
     given_up: Vec<Waiting>,
     error: &StanzaError,

@@ -11,13 +11,13 @@ use eider_xmpp::sasl;
 use tokio::time::timeout;
 
 use super::Shared;
-use super::channel::{Channel, End};
+use super::channel::{Channel, StreamEnd};
 use super::dialback::written;
 use super::failure::{Cause, Failure};
-use super::proofs::{How, Peer, Proof};
 use super::resolve::Target;
 use super::rules::{self, Terms};
 use super::stream::Stream;
+use super::verification::{How, Peer, Proof};
 use crate::clock;
 use crate::config::{Config, Direction, ServerProof};
 use crate::stream::{Bytes, limits_after_login};
@@ -278,7 +278,7 @@ fn refusal(error: &StanzaError) -> String {
 }
 
 /// Waits for the answer to this very question; others are nobody's.
-async fn ask(channel: &mut Channel<Secure>, asked: &Dialback) -> Result<Says, End> {
+async fn ask(channel: &mut Channel<Secure>, asked: &Dialback) -> Result<Says, StreamEnd> {
     channel.writer.send(written(asked).as_bytes());
     channel.writer.flush().await?;
     loop {

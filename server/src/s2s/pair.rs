@@ -15,7 +15,7 @@ use super::failure::{Cause, Failure};
 use super::handle::StreamHandle;
 use super::queue::{BREAKS_MAX, Bound, Queue, SUSPECTS, Waiting};
 use super::{Shared, outbox, outgoing};
-use crate::sessions::elsewhere::Outbound;
+use crate::sessions::federation::Outbound;
 use crate::sessions::mailbox::Refused;
 
 /// A pair without a stream and without work is forgotten after this time.

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::config::Federation;
-use crate::sessions::elsewhere::Outbound;
+use crate::sessions::federation::Outbound;
 use crate::sessions::mailbox::{Refused, STANZA_OVERHEAD_BYTES};
 
 /// Stanzas that an empty queue keeps room for.

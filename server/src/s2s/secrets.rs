@@ -20,18 +20,18 @@ const LOOK: Duration = Duration::from_secs(600);
 type Secret = [u8; SECRET_BYTES];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Kept {
+struct StoredSecret {
     since: Timestamp,
     /// That of today, and the one before: a key made just before the change is asked about after it.
     secrets: [Secret; 2],
 }
 
-impl Kept {
-    fn fresh(since: Timestamp) -> Kept {
+impl StoredSecret {
+    fn fresh(since: Timestamp) -> StoredSecret {
         let mut secrets = [[0; SECRET_BYTES]; 2];
         let filled = SystemRandom::new().fill(secrets.as_flattened_mut());
         filled.expect("the system has randomness");
-        Kept { since, secrets }
+        StoredSecret { since, secrets }
     }
 
     /// The one to make keys from first. A new one is that only once every member has looked.
@@ -44,9 +44,9 @@ impl Kept {
     }
 
     /// What follows it, where its time is over.
-    fn next(&self, now: Timestamp) -> Option<Kept> {
+    fn next(&self, now: Timestamp) -> Option<StoredSecret> {
         (self.since <= now.minus_seconds(LIFE_SECONDS)).then(|| {
-            let mut next = Kept::fresh(now);
+            let mut next = StoredSecret::fresh(now);
             next.secrets[1] = self.secrets[0];
             next
         })
@@ -56,10 +56,10 @@ impl Kept {
         [&self.since.0.to_be_bytes(), self.secrets.as_flattened()].concat()
     }
 
-    fn parse(bytes: &[u8]) -> Option<Kept> {
+    fn parse(bytes: &[u8]) -> Option<StoredSecret> {
         let (since, secrets) = bytes.split_first_chunk()?;
         let (now, before) = secrets.split_first_chunk()?;
-        Some(Kept {
+        Some(StoredSecret {
             since: Timestamp(i64::from_be_bytes(*since)),
             secrets: [*now, before.try_into().ok()?],
         })
@@ -67,7 +67,7 @@ impl Kept {
 }
 
 /// See the module's documentation.
-pub struct Secrets(Mutex<Kept>);
+pub struct Secrets(Mutex<StoredSecret>);
 
 impl Secrets {
     /// Those of the database; the first start makes them.
@@ -104,9 +104,9 @@ impl Secrets {
     }
 }
 
-async fn read(storage: &dyn Storage) -> Result<Kept, Error> {
-    let fresh = Kept::fresh(clock::timestamp()).to_bytes();
-    let kept = Kept::parse(&storage.meta_init(NAME, &fresh).await?);
+async fn read(storage: &dyn Storage) -> Result<StoredSecret, Error> {
+    let fresh = StoredSecret::fresh(clock::timestamp()).to_bytes();
+    let kept = StoredSecret::parse(&storage.meta_init(NAME, &fresh).await?);
     kept.ok_or_else(|| Error::Corrupt(format!("{NAME} has a wrong length")))
 }
 
@@ -117,8 +117,8 @@ mod tests {
     #[test]
     fn a_secret_is_used_for_a_day_and_known_for_another() {
         let days = |days: i64| Timestamp(days * 86_400_000_000);
-        let first = Kept::fresh(days(10));
-        assert_eq!(Kept::parse(&first.to_bytes()), Some(first));
+        let first = StoredSecret::fresh(days(10));
+        assert_eq!(StoredSecret::parse(&first.to_bytes()), Some(first));
         assert_eq!(first.next(Timestamp(days(11).0 - 1)), None);
         let second = first.next(days(11)).expect("due");
         assert_ne!(second.secrets[0], first.secrets[0]);

@@ -11,7 +11,7 @@ use eider_xmpp::payload::ping;
 use tokio::time::Instant;
 
 use super::Shared;
-use super::channel::{End, WRITE_HIGH_BYTES, Writer};
+use super::channel::{StreamEnd, WRITE_HIGH_BYTES, Writer};
 use super::failure::Failure;
 use super::handle::StreamHandle;
 use super::outgoing::Secure;
@@ -190,7 +190,7 @@ impl Sending {
     ///
     /// # Errors
     /// It cannot be true.
-    pub fn on_acknowledged(&mut self, element: &Element, now: Instant) -> Result<(), End> {
+    pub fn on_acknowledged(&mut self, element: &Element, now: Instant) -> Result<(), StreamEnd> {
         let Acknowledges::From(from) = self.acknowledges else {
             return Ok(());
         };
@@ -251,7 +251,7 @@ impl Sending {
     ///
     /// # Errors
     /// The stream counts as broken.
-    pub fn look_at_patience(&mut self, patience: Duration, now: Instant) -> Result<(), End> {
+    pub fn look_at_patience(&mut self, patience: Duration, now: Instant) -> Result<(), StreamEnd> {
         if self.waits_since.is_none_or(|since| now < since + patience) {
             return Ok(());
         }

@@ -18,7 +18,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::channel::{Channel, End, Relayed, WRITE_HIGH_BYTES};
+use super::channel::{Channel, Relayed, StreamEnd, WRITE_HIGH_BYTES};
 use super::dialback::Checked;
 use super::failure::Failure;
 use super::handle::StreamHandle;
@@ -26,13 +26,13 @@ use super::incoming::Login;
 use super::intake::Intake;
 use super::outgoing::Secure;
 use super::oversized::{Oversized, Refusal};
-use super::proofs::{How, Peer, Proof};
 use super::sending::Sending;
+use super::verification::{How, Peer, Proof};
 use super::{Shared, rules};
 use crate::config::{Config, Direction};
 use crate::fault::{self, Point};
 use crate::metrics::Counted;
-use crate::sessions::elsewhere::{Outbound, StreamNews};
+use crate::sessions::federation::{Outbound, StreamNews};
 use crate::stream::limits_after_login;
 
 /// Keys that are looked at at once on one stream; a further one waits.
@@ -45,7 +45,7 @@ const HEAD_START: Duration = Duration::from_millis(500);
 /// Why it ends.
 enum Over {
     /// The other server, or the connection.
-    Ended(End),
+    Ended(StreamEnd),
     /// We leave it, and say why where it is not just unused.
     Left(Option<StreamCondition>),
 }
@@ -180,7 +180,7 @@ impl Stream {
         Box::pin(self.end(over)).await;
     }
 
-    async fn run(&mut self) -> Result<Over, End> {
+    async fn run(&mut self) -> Result<Over, StreamEnd> {
         let (shared, handle) = (self.shared.clone(), self.handle.clone());
         let mut stopped = pin!(shared.stop.cancelled());
         let mut timer = pin!(sleep_until(Instant::now()));
@@ -228,7 +228,7 @@ impl Stream {
     }
 
     /// Does what is due; why the stream is over, if it is.
-    fn turn(&mut self, now: Instant) -> Result<Option<Over>, End> {
+    fn turn(&mut self, now: Instant) -> Result<Option<Over>, StreamEnd> {
         if !Arc::ptr_eq(&self.config, &self.shared.config.borrow()) && !self.reconfigure() {
             return Ok(Some(Over::Left(Some(StreamCondition::PolicyViolation))));
         }
@@ -309,7 +309,7 @@ impl Stream {
     }
 
     /// Takes what has come, and all that was read with it.
-    async fn on_read(&mut self, first: Relayed) -> Result<(), End> {
+    async fn on_read(&mut self, first: Relayed) -> Result<(), StreamEnd> {
         let now = Instant::now();
         let mut next = Some(first);
         while let Some(received) = next.take() {
@@ -331,7 +331,7 @@ impl Stream {
     }
 
     /// RFC 6120 §8.1: both addresses are there, the sender's domain is proven, and the other is ours.
-    fn on_stanza(&mut self, stanza: Stanza, now: Instant) -> Result<(), End> {
+    fn on_stanza(&mut self, stanza: Stanza, now: Instant) -> Result<(), StreamEnd> {
         if self.login.is_none() && !self.is_both_ways {
             // Some write errors back here all the same: nobody has proven who says so.
             self.intake.lanes.skip();
@@ -379,7 +379,7 @@ impl Stream {
 
     /// Any user of the remote server can cause a malformed address, so it costs the stanza and not the stream. A missing address
     /// is the server's own fault.
-    fn on_malformed(&mut self, stanza: &Stanza) -> Result<(), End> {
+    fn on_malformed(&mut self, stanza: &Stanza) -> Result<(), StreamEnd> {
         if !(self.is_proven() && (stanza.bad_from() || stanza.bad_to())) {
             return Err(StreamCondition::ImproperAddressing.into());
         }
@@ -394,7 +394,7 @@ impl Stream {
         Ok(())
     }
 
-    fn on_oversized(&mut self, stanza: &Oversized, now: Instant) -> Result<(), End> {
+    fn on_oversized(&mut self, stanza: &Oversized, now: Instant) -> Result<(), StreamEnd> {
         match stanza.refuse(&self.shared.metrics) {
             Refusal::Deliver(error) => return self.on_stanza(error, now),
             Refusal::Reply(reply) => {
@@ -410,7 +410,7 @@ impl Stream {
         Ok(())
     }
 
-    fn on_element(&mut self, element: &Element, now: Instant) -> Result<(), End> {
+    fn on_element(&mut self, element: &Element, now: Instant) -> Result<(), StreamEnd> {
         let is_theirs = self.login.is_some();
         match (element.ns(), element.name()) {
             (ns::DIALBACK, _) if is_theirs || self.is_both_ways => self.on_dialback(element)?,
@@ -491,7 +491,7 @@ impl Stream {
         let is_gap = !was_settled
             || match &over {
                 Over::Left(_) => false,
-                Over::Ended(End::Closed) => !is_unused,
+                Over::Ended(StreamEnd::Closed) => !is_unused,
                 Over::Ended(end) => !end.is_told(StreamCondition::ConnectionTimeout),
             };
         let (cleared, storage) = (&self.shared.cleared, &*self.shared.storage);
@@ -508,7 +508,7 @@ impl Stream {
                     .writer
                     .close_after(&end, &self.shared.metrics)
                     .await;
-                matches!(end, End::Closed)
+                matches!(end, StreamEnd::Closed)
             }
         };
         let news = match is_clean && was_settled && acknowledged == self.intake.lanes.last() {
@@ -549,10 +549,10 @@ impl Stream {
                 }
             }
         };
-        let end: Result<Result<(), End>, _> = timeout(LAST_WORDS, rest).await;
+        let end: Result<Result<(), StreamEnd>, _> = timeout(LAST_WORDS, rest).await;
         self.intake.handle_all().await;
         self.channel.writer.shut_down().await;
-        matches!(end, Ok(Err(End::Closed)))
+        matches!(end, Ok(Err(StreamEnd::Closed)))
     }
 }
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use raft_store::Store;
 
-use super::shared_records::SharedRecords;
 use crate::admin::reload::Reloader;
 use crate::clock;
+use crate::cluster::member::certificate_store::SharedRecords;
 use crate::lifecycle::Lifecycle;
 use crate::tls::acme::{self, Published, Vault};
 use crate::tls::{Seal, TlsContext};

@@ -11,42 +11,42 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::access::Policy;
+use crate::account::cache::AccountCache;
 use crate::account::changes::AccountChanges;
 use crate::account::delivery::LocalDelivery;
-use crate::account::facts::AccountFacts;
-use crate::account::outside::Outside;
+use crate::account::federation::RemoteDomains;
 use crate::account::presence::Presence;
 use crate::account::roster::Rosters;
 use crate::account::stanza_ids::StanzaIds;
 use crate::account::writer::{Writer, WriterTask};
 use crate::admin::reload::Reloader;
-use crate::blob::Files;
 use crate::c2s::anonymous::Anonymous;
 use crate::c2s::catch_up::OwedMessages;
 use crate::c2s::saver::Saver;
 use crate::c2s::session::SessionParts;
-use crate::component::external::{self, Components, ComponentsParts, Ways};
-use crate::component::muc::{Rooms, RoomsParts};
-use crate::component::pubsub::{PubsubParts, PubsubServices};
+use crate::cluster::member::dispatch::Dispatcher;
+use crate::cluster::member::server_streams::Hosts;
+use crate::cluster::peers::{Peers, Taker};
+use crate::cluster::slots::{Slot, Slots};
 use crate::config::ConfigWatch;
+use crate::gateways::{self, Components, ComponentsParts, OutboundRouter};
 use crate::metrics::Metrics;
-use crate::peers::{Peers, Taker};
+use crate::muc::{Rooms, RoomsParts};
+use crate::pubsub::service::{PubsubParts, PubsubServices};
 use crate::router::{Router, RouterParts};
 use crate::s2s::{Federation, FederationParts};
 use crate::sealed_ids::{KEY_LEN_BYTES, SealedIds};
-use crate::server::between::Between;
 use crate::server::extensions::{ExtensionParts, Extensions};
-use crate::server::guests::Hosts;
-use crate::server::moving::{self, ended_all};
+use crate::server::session_transfer::{self, ended_all};
 use crate::sessions::control::Control;
-use crate::sessions::elsewhere::Elsewhere;
+use crate::sessions::federation::OutboundRoute;
 use crate::sessions::resends::Resends;
 use crate::sessions::resumable::Resumables;
 use crate::sessions::{SessionHandle, Sessions};
-use crate::slots::{Slot, Slots};
 use crate::stream::Revocations;
 pub use crate::tls::TlsContext;
 use crate::trace::Tracer;
+use crate::uploads::store::Files;
 use crate::xep::blocking::Blocking;
 use crate::xep::pep::Watcher;
 use crate::xep::{self, Routes};
@@ -113,10 +113,10 @@ pub struct Core {
     /// Extensions that streams reach too.
     pub extensions: Arc<Extensions>,
     /// Takes what other homes send.
-    pub(super) between: Arc<Between>,
+    pub(crate) between: Arc<Dispatcher>,
     tls: Arc<TlsContext>,
     /// To other servers and components, for whoever sends there.
-    ways: Arc<Ways>,
+    ways: Arc<OutboundRouter>,
     writer: Arc<tokio::sync::Mutex<JoinHandle<()>>>,
 }
 
@@ -127,15 +127,15 @@ impl Core {
     /// Storage's.
     pub async fn build(ground: Ground) -> Result<Core, eider_storage::Error> {
         let config = ground.config.clone();
-        let outside = Arc::new(Outside::new(config.clone(), ground.peers.clone()));
-        let (between, extensions, task) = parts(&ground, &outside).await?;
+        let remote_domains = Arc::new(RemoteDomains::new(config.clone(), ground.peers.clone()));
+        let (between, extensions, task) = parts(&ground, &remote_domains).await?;
         let (parts, between) = (between.parts.clone(), Arc::new(between));
-        let ways = Arc::new(Ways {
+        let ways = Arc::new(OutboundRouter {
             config,
             servers: between.servers.clone(),
             components: OnceLock::new(),
         });
-        outside.open(&(ways.clone() as Arc<dyn Elsewhere>), &parts.writer);
+        remote_domains.open(&(ways.clone() as Arc<dyn OutboundRoute>), &parts.writer);
         ground.peers.open(&(between.clone() as Arc<dyn Taker>));
         tokio::spawn(reconfigure(parts.clone()));
         Ok(Core {
@@ -152,7 +152,7 @@ impl Core {
     ///
     /// # Errors
     /// Storage's.
-    pub(super) async fn open_ways(&self) -> Result<Hosts, eider_storage::Error> {
+    pub(crate) async fn open_ways(&self) -> Result<Hosts, eider_storage::Error> {
         let (parts, storage) = (&self.parts, &self.parts.storage);
         let components = Arc::new(Components::new(ComponentsParts {
             config: parts.config.clone(),
@@ -178,9 +178,9 @@ impl Core {
     ///
     /// # Errors
     /// Storage's.
-    pub(super) async fn take_up_domains(&self, slots: &Slots) -> Result<(), eider_storage::Error> {
+    pub(crate) async fn take_up_domains(&self, slots: &Slots) -> Result<(), eider_storage::Error> {
         let last = self.parts.storage.outbox_last().await?;
-        self.between.outside.number_above(last);
+        self.between.remote_domains.number_above(last);
         self.between.servers.take_up(slots).await
     }
 
@@ -190,8 +190,8 @@ impl Core {
     /// Storage's.
     pub async fn restore_sessions(&self) -> Result<usize, eider_storage::Error> {
         let mut taken = Vec::new();
-        moving::take(&self.parts, |_| true, &mut Vec::new(), &mut taken).await?;
-        let waiting = moving::restore(&self.parts, taken);
+        session_transfer::take(&self.parts, |_| true, &mut Vec::new(), &mut taken).await?;
+        let waiting = session_transfer::restore(&self.parts, taken);
         self.tell_of_left(self.parts.presence.left_records(|_| true).await?);
         self.parts.presence.gap_in([Slot::KEEPER]);
         self.look_after().await;
@@ -208,7 +208,7 @@ impl Core {
     }
 
     /// Begins what every home does beside serving.
-    pub(super) async fn look_after(&self) {
+    pub(crate) async fn look_after(&self) {
         // Not through the drain: what is told of sessions that end then may not get out, and the next run tells it again.
         let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
         tokio::spawn(draining.run_until_cancelled_owned(presence.look_after()));
@@ -240,7 +240,7 @@ impl Core {
     }
 
     /// What serves other servers and components, where this server is the keeper.
-    pub(super) fn hosts(&self) -> Option<Hosts> {
+    pub(crate) fn hosts(&self) -> Option<Hosts> {
         Some(Hosts {
             servers: self.ways.servers.clone(),
             components: self.ways.components.get()?.clone(),
@@ -310,8 +310,8 @@ async fn reconfigure(parts: Arc<SessionParts>) {
 fn presence_over(
     ground: &Ground,
     sessions: &Arc<Sessions>,
-    facts: &Arc<AccountFacts>,
-    outside: &Arc<Outside>,
+    facts: &Arc<AccountCache>,
+    remote_domains: &Arc<RemoteDomains>,
 ) -> (Arc<Rosters>, Arc<Presence>) {
     let accounts_max = ground.config.borrow().limits.facts_cache_entries as usize;
     let rosters = Rosters::new(ground.storage.clone(), accounts_max, ground.peers.clone());
@@ -323,7 +323,7 @@ fn presence_over(
         rosters.clone(),
         ground.storage.clone(),
         ground.metrics.clone(),
-        outside.clone(),
+        remote_domains.clone(),
     );
     (rosters, Arc::new(presence))
 }
@@ -343,17 +343,17 @@ fn archive_writer(ground: &Ground, delivery: &Arc<LocalDelivery>) -> (Writer, Wr
 /// What extensions are built over, with presence and the ids of sessions that may be resumed.
 async fn base(
     ground: &Ground,
-    outside: &Arc<Outside>,
+    remote_domains: &Arc<RemoteDomains>,
 ) -> Result<(ExtensionParts, Arc<Presence>, SealedIds), eider_storage::Error> {
     let (config, storage, peers) = (ground.config.clone(), &ground.storage, &ground.peers);
     let (ids, resumption_ids) = ids(storage.as_ref()).await?;
     let sessions = Arc::new(Sessions::new(ground.revocations.clone(), peers.clone()));
-    let facts = Arc::new(AccountFacts::new(
+    let facts = Arc::new(AccountCache::new(
         storage.clone(),
         config.clone(),
         peers.clone(),
     ));
-    let (rosters, presence) = presence_over(ground, &sessions, &facts, outside);
+    let (rosters, presence) = presence_over(ground, &sessions, &facts, remote_domains);
     let base = ExtensionParts {
         config,
         storage: storage.clone(),
@@ -366,7 +366,7 @@ async fn base(
         policy: ground.policy.clone(),
         metrics: ground.metrics.clone(),
         presence: Arc::downgrade(&presence),
-        outside: outside.clone(),
+        remote_domains: remote_domains.clone(),
     };
     Ok((base, presence, resumption_ids))
 }
@@ -374,22 +374,22 @@ async fn base(
 /// What sessions and other homes reach, in the order in which one stands on the other.
 async fn parts(
     ground: &Ground,
-    outside: &Arc<Outside>,
-) -> Result<(Between, Extensions, WriterTask), eider_storage::Error> {
-    let (base, presence, resumption_ids) = base(ground, outside).await?;
+    remote_domains: &Arc<RemoteDomains>,
+) -> Result<(Dispatcher, Extensions, WriterTask), eider_storage::Error> {
+    let (base, presence, resumption_ids) = base(ground, remote_domains).await?;
     let (config, storage) = (base.config.clone(), base.storage.clone());
     let (sessions, facts, rosters) = (
         base.sessions.clone(),
         base.facts.clone(),
         base.rosters.clone(),
     );
-    let delivery = LocalDelivery::new(sessions.clone(), base.ids.clone(), outside.clone());
+    let delivery = LocalDelivery::new(sessions.clone(), base.ids.clone(), remote_domains.clone());
     let delivery = Arc::new(delivery);
     let (writer, task) = archive_writer(ground, &delivery);
     let (now, is_member) = (crate::clock::timestamp(), ground.peers.is_member());
     let resends = Arc::new(Resends::new(storage.clone(), now, is_member));
     let (extensions, rooms, pubsub, routes) =
-        extend(&presence, base, &delivery, &writer, outside).await?;
+        extend(&presence, base, &delivery, &writer, remote_domains).await?;
     let router = Arc::new(Router::new(RouterParts {
         config: config.clone(),
         sessions: sessions.clone(),
@@ -404,7 +404,7 @@ async fn parts(
         resends: resends.clone(),
         metrics: ground.metrics.clone(),
         policy: ground.policy.clone(),
-        outside: outside.clone(),
+        remote_domains: remote_domains.clone(),
         routes,
     }));
     let parts = Arc::new(SessionParts {
@@ -423,7 +423,7 @@ async fn parts(
         draining: CancellationToken::new(),
         resends,
     });
-    let between = between(ground, parts, (facts, rosters), outside, &extensions).await?;
+    let between = between(ground, parts, (facts, rosters), remote_domains, &extensions).await?;
     Ok((between, extensions, task))
 }
 
@@ -431,10 +431,10 @@ async fn parts(
 async fn between(
     ground: &Ground,
     parts: Arc<SessionParts>,
-    (facts, rosters): (Arc<AccountFacts>, Arc<Rosters>),
-    outside: &Arc<Outside>,
+    (facts, rosters): (Arc<AccountCache>, Arc<Rosters>),
+    remote_domains: &Arc<RemoteDomains>,
     extensions: &Extensions,
-) -> Result<Between, eider_storage::Error> {
+) -> Result<Dispatcher, eider_storage::Error> {
     let servers = Federation::start(FederationParts {
         config: parts.config.clone(),
         tls: ground.tls.clone(),
@@ -443,16 +443,16 @@ async fn between(
         policy: parts.policy.clone(),
         metrics: parts.metrics.clone(),
         ban_lists: parts.router.rooms().ban_lists().clone(),
-        answers: outside.answers().clone(),
-        way: outside.clone(),
+        answers: remote_domains.answers().clone(),
+        way: remote_domains.clone(),
         peers: ground.peers.clone(),
     });
-    Ok(Between {
+    Ok(Dispatcher {
         servers: Arc::new(servers.await?),
         parts,
         facts,
         rosters,
-        outside: outside.clone(),
+        remote_domains: remote_domains.clone(),
         pep: extensions.pep.clone(),
         changes: extensions.changes.clone(),
         mirrors: Arc::default(),
@@ -465,7 +465,7 @@ async fn rooms_over(
     parts: &ExtensionParts,
     delivery: &Arc<LocalDelivery>,
     writer: &Writer,
-    outside: &Arc<Outside>,
+    remote_domains: &Arc<RemoteDomains>,
 ) -> Result<Rooms, eider_storage::Error> {
     let occupant_key = secret::<KEY_LEN_BYTES>(parts.storage.as_ref(), OCCUPANT_ID_KEY).await?;
     Ok(Rooms::new(RoomsParts {
@@ -476,7 +476,7 @@ async fn rooms_over(
         rosters: parts.rosters.clone(),
         delivery: delivery.clone(),
         writer: writer.clone(),
-        outside: outside.clone(),
+        remote_domains: remote_domains.clone(),
         ids: parts.ids.clone(),
         occupant_key,
         metrics: parts.metrics.clone(),
@@ -489,9 +489,9 @@ async fn extend(
     parts: ExtensionParts,
     delivery: &Arc<LocalDelivery>,
     writer: &Writer,
-    outside: &Arc<Outside>,
+    remote_domains: &Arc<RemoteDomains>,
 ) -> Result<(Extensions, Rooms, PubsubServices, Arc<Routes>), eider_storage::Error> {
-    let rooms = rooms_over(&parts, delivery, writer, outside).await?;
+    let rooms = rooms_over(&parts, delivery, writer, remote_domains).await?;
     let (extensions, mut routes) = Extensions::build(&parts);
     routes.extend(rooms.routes());
     let pubsub = PubsubServices::new(PubsubParts {
@@ -502,7 +502,7 @@ async fn extend(
         rosters: parts.rosters.clone(),
         delivery: delivery.clone(),
         writer: writer.clone(),
-        outside: outside.clone(),
+        remote_domains: remote_domains.clone(),
         rooms: rooms.clone(),
     });
     routes.extend(pubsub.routes());
@@ -516,9 +516,9 @@ async fn extend(
     });
     routes.extend(blocking.routes());
     let watcher = Arc::new(Watcher(extensions.pep.clone()));
-    let trusted = Arc::new(external::Watcher {
+    let trusted = Arc::new(gateways::Watcher {
         config: parts.config,
-        outside: outside.clone(),
+        remote_domains: remote_domains.clone(),
     });
     let avatars = extensions.avatars.clone();
     presence.extend(
@@ -547,7 +547,7 @@ async fn sealed_ids(storage: &dyn Storage, name: &str) -> Result<SealedIds, eide
 }
 
 /// A secret of the database, random and as long as that where nobody has made it yet.
-pub(super) async fn secret<const BYTES: usize>(
+pub(crate) async fn secret<const BYTES: usize>(
     storage: &dyn Storage,
     name: &str,
 ) -> Result<Vec<u8>, eider_storage::Error> {

@@ -33,7 +33,7 @@ fn settings(reloader: &Arc<Reloader>, run: Option<Run>) -> Config {
 
 /// Opens the database and takes it for this server, however long that takes: its tables may be those of an older
 /// version. `None` where the server is told to stop meanwhile.
-pub(super) async fn open(
+pub(crate) async fn open(
     reloader: &Arc<Reloader>,
     lifecycle: &Lifecycle,
 ) -> Result<Option<Arc<dyn Storage>>, Error> {
@@ -74,7 +74,7 @@ where
 }
 
 /// Opens the database for a run of a cluster's member.
-pub(super) async fn open_for(
+pub(crate) async fn open_for(
     reloader: &Arc<Reloader>,
     run: Run,
 ) -> Result<Arc<dyn Storage>, Error> {
@@ -82,7 +82,7 @@ pub(super) async fn open_for(
 }
 
 /// What members of a cluster find each other by, once the database answers.
-pub(super) async fn members(
+pub(crate) async fn members(
     reloader: &Arc<Reloader>,
     lifecycle: &Lifecycle,
 ) -> Result<Arc<Members>, Error> {

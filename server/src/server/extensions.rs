@@ -6,17 +6,17 @@ use std::time::Instant;
 use eider_storage::Storage;
 
 use crate::access::Policy;
+use crate::account::cache::AccountCache;
 use crate::account::changes::AccountChanges;
-use crate::account::facts::AccountFacts;
-use crate::account::outside::Outside;
+use crate::account::federation::RemoteDomains;
 use crate::account::presence::Presence;
 use crate::account::roster::Rosters;
 use crate::account::stanza_ids::StanzaIds;
-use crate::blob::Files;
 use crate::config::ConfigWatch;
 use crate::metrics::Metrics;
 use crate::pubsub::Engine;
 use crate::sessions::Sessions;
+use crate::uploads::store::Files;
 use crate::xep::archive::Archives;
 use crate::xep::avatar::{AvatarParts, Avatars};
 use crate::xep::bookmarks::Bookmarks;
@@ -41,7 +41,7 @@ pub struct ExtensionParts {
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
     /// Account facts.
-    pub facts: Arc<AccountFacts>,
+    pub facts: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Ids of archived messages.
@@ -55,7 +55,7 @@ pub struct ExtensionParts {
     /// Says again what has changed; it knows the extensions, hence the weak handle.
     pub presence: Weak<Presence>,
     /// Other servers.
-    pub outside: Arc<Outside>,
+    pub remote_domains: Arc<RemoteDomains>,
 }
 
 /// Extensions that are more than their routes.
@@ -80,7 +80,7 @@ impl Extensions {
             facts: parts.facts.clone(),
             rosters: parts.rosters.clone(),
             sessions: parts.sessions.clone(),
-            outside: parts.outside.clone(),
+            remote_domains: parts.remote_domains.clone(),
         });
         let pep = Arc::new(Pep::new(PepParts {
             config: parts.config.clone(),
@@ -91,7 +91,7 @@ impl Extensions {
             facts: parts.facts.clone(),
             rosters: parts.rosters.clone(),
             sessions: parts.sessions.clone(),
-            outside: parts.outside.clone(),
+            remote_domains: parts.remote_domains.clone(),
         }));
         let avatars = Arc::new(Avatars::new(AvatarParts {
             storage: storage.clone(),
@@ -180,7 +180,7 @@ fn discovery_routes(
         pep: pep.clone(),
         accounts: accounts.clone(),
         commands: commands.clone(),
-        outside: parts.outside.clone(),
+        remote_domains: parts.remote_domains.clone(),
     });
     let mut routes = commands.routes();
     routes.extend(disco.routes());

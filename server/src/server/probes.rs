@@ -9,7 +9,7 @@ use super::Error;
 use crate::admin::http;
 use crate::config::Config;
 use crate::lifecycle::Lifecycle;
-use crate::listener::visits;
+use crate::listener::plain_http;
 use crate::metrics::Metrics;
 
 /// Opens those that are configured, until the hard stop. A line for each.
@@ -38,7 +38,7 @@ pub(super) async fn serve(
         let router = http::for_balancers(metrics, lifecycle.clone());
         tokio::spawn(async move {
             tokio::select! {
-                () = visits::serve(listener, &router) => {}
+                () = plain_http::serve(listener, &router) => {}
                 () = stop.cancelled() => {}
             }
         });

@@ -13,11 +13,11 @@ use parking_lot::Mutex;
 use rustls::ProtocolVersion;
 use tokio_util::sync::CancellationToken;
 
-use crate::sessions::elsewhere::{Elsewhere, ToServer};
+use crate::sessions::federation::{OutboundRoute, ToServer};
+use crate::sessions::joined_rooms::Seats;
 use crate::sessions::mailbox::Mailbox;
 use crate::sessions::resends::Watch;
-use crate::sessions::seats::Seats;
-use crate::tasks::Errand;
+use crate::tasks::BackgroundTask;
 
 /// Stored in place of a priority while a resource is not available.
 const UNAVAILABLE: i16 = i16::MIN;
@@ -86,9 +86,9 @@ pub struct SessionHandle {
     pub resends: Mutex<Watch>,
     interests: Mutex<Option<Arc<Interests>>>,
     /// Shows presence again that there was no room for.
-    pub shows_again: Errand,
+    pub shows_again: BackgroundTask,
     /// Sends the last items of what its client wants to hear of.
-    pub last_items: Errand,
+    pub last_items: BackgroundTask,
 }
 
 impl SessionHandle {
@@ -141,13 +141,13 @@ impl SessionHandle {
             version: AtomicU32::new(0),
             interests: Mutex::new(None),
             resends: Mutex::default(),
-            shows_again: Errand::default(),
-            last_items: Errand::default(),
+            shows_again: BackgroundTask::default(),
+            last_items: BackgroundTask::default(),
         }
     }
 
     /// Somebody of another server, who is reached by `way`.
-    pub fn visitor(jid: Jid, way: Arc<dyn Elsewhere>) -> SessionHandle {
+    pub fn visitor(jid: Jid, way: Arc<dyn OutboundRoute>) -> SessionHandle {
         let mailbox = Mailbox::leading(Arc::new(ToServer {
             way,
             to: jid.clone(),
@@ -159,7 +159,7 @@ impl SessionHandle {
     pub fn acting(
         who: &BareJid,
         account: Option<AccountId>,
-        way: Arc<dyn Elsewhere>,
+        way: Arc<dyn OutboundRoute>,
     ) -> SessionHandle {
         let jid = who.to_jid();
         let mailbox = Mailbox::leading(Arc::new(ToServer {

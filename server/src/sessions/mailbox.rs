@@ -17,9 +17,9 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use crate::cluster::slots::Run;
 use crate::sessions::control::Control;
 use crate::sessions::outlet::Outlet;
-use crate::slots::Run;
 
 /// What a queued stanza costs beyond its bytes: the queue slot and the shared index.
 pub const STANZA_OVERHEAD_BYTES: usize = 192;

@@ -5,15 +5,15 @@
 
 pub mod answers;
 pub mod control;
-pub mod elsewhere;
-pub mod guests;
+pub mod federation;
 mod handle;
+pub mod joined_rooms;
 pub mod ledger;
 pub mod mailbox;
 pub mod outlet;
+pub mod remote_sessions;
 pub mod resends;
 pub mod resumable;
-pub mod seats;
 
 use std::collections::HashMap;
 use std::hash::BuildHasher;
@@ -26,9 +26,9 @@ use eider_xmpp::payload::carbons::Copied;
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 
-use crate::peers::Peers;
+use self::remote_sessions::RemoteSessions;
+use crate::cluster::peers::Peers;
 use crate::sessions::control::Control;
-use crate::sessions::guests::Guests;
 use crate::sessions::ledger::{Acknowledged, Ledger};
 use crate::stream::Revocations;
 
@@ -141,7 +141,7 @@ pub struct Sessions {
     /// The other homes.
     pub peers: Peers,
     /// Their sessions here, and ours there.
-    pub guests: Guests,
+    pub remote_sessions: RemoteSessions,
     hasher: RandomState,
     shards: Box<[Shard]>,
 }
@@ -159,7 +159,7 @@ impl Sessions {
         Sessions {
             revocations,
             peers,
-            guests: Guests::default(),
+            remote_sessions: RemoteSessions::default(),
             hasher: RandomState::default(),
             shards,
         }

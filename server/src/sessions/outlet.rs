@@ -5,7 +5,7 @@ use smallvec::SmallVec;
 use tokio::time::Instant;
 
 use super::mailbox::{Delivery, Mailbox, Refused};
-use crate::slots::Run;
+use crate::cluster::slots::Run;
 
 /// See the module's documentation.
 pub trait Outlet: Send + Sync {
@@ -33,7 +33,7 @@ pub trait Outlet: Send + Sync {
         None
     }
 
-    /// See [`Who::epoch`](crate::peers::parcel::Who::epoch).
+    /// See [`Who::epoch`](crate::cluster::peers::messages::Who::epoch).
     fn epoch(&self) -> u64 {
         0
     }

@@ -10,8 +10,8 @@
 //! quickly: where the session it fails to resume began longer ago than `FOREBEARS_COUNT`, it has had the time to read
 //! what was acknowledged, and what earlier ones sent is new when it comes again.
 
-pub mod elsewhere;
-mod likeness;
+pub mod federation;
+mod fingerprint;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -23,10 +23,10 @@ use parking_lot::Mutex;
 use smallvec::SmallVec;
 use tokio::time::Instant;
 
-pub use self::likeness::{arrival_key, resend_key};
+pub use self::fingerprint::{arrival_key, resend_key};
 
-use self::elsewhere::Doubts;
-use self::likeness::{Key, Likeness, Sent, is_comparable};
+use self::federation::Doubts;
+use self::fingerprint::{Fingerprint, Key, Sent, is_comparable};
 use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
 
 /// Messages of an account that are remembered, newest first: of each some 50 bytes. Only who sends seven a second for
@@ -121,7 +121,7 @@ impl Watch {
 /// Whether a message is the one that was sent `at` that time, both with both addresses.
 pub fn is_again(stanza: &Stanza, sent: &Stanza, at: Timestamp, failed: &[Resumable]) -> bool {
     let sent = Sent::stanza(sent, at, failed);
-    sent.is_some_and(|sent| Likeness::new(stanza, failed).is(&sent))
+    sent.is_some_and(|sent| Fingerprint::new(stanza, failed).is(&sent))
 }
 
 /// Why a session's messages are compared, and how long.
@@ -265,14 +265,14 @@ pub struct Resends {
     storage: Arc<dyn Storage>,
     suspects: Mutex<Suspects>,
     /// The same for what other servers send.
-    pub elsewhere: Doubts,
+    pub federation: Doubts,
 }
 
 impl Resends {
     /// Every account is suspect after a start, which is now.
     pub fn new(storage: Arc<dyn Storage>, time: Timestamp, is_member: bool) -> Resends {
         Resends {
-            elsewhere: Doubts::new(storage.clone(), is_member),
+            federation: Doubts::new(storage.clone(), is_member),
             storage,
             suspects: Mutex::new(Suspects::new(Instant::now(), time)),
         }
@@ -281,7 +281,7 @@ impl Resends {
     /// Slots have come here: nothing is known of what their accounts did before.
     pub fn suspect_all(&self, is_new: impl Fn(&str) -> bool) {
         *self.suspects.lock() = Suspects::new(Instant::now(), crate::clock::timestamp());
-        self.elsewhere.forget_read(is_new);
+        self.federation.forget_read(is_new);
     }
 
     /// What a new session of the account has to do; `failed` is what its stream could not resume.
@@ -392,7 +392,7 @@ impl Window {
 
     /// Whether the account has sent this message before. `stanza` with both addresses.
     pub fn recognises(&mut self, stanza: &Stanza) -> bool {
-        let looked = Likeness::new(stanza, &self.suspicion.failed);
+        let looked = Fingerprint::new(stanza, &self.suspicion.failed);
         // Most are new.
         if !looked.keys().any(|key| self.keys.contains(&key)) {
             return false;

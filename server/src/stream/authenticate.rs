@@ -10,10 +10,10 @@ use eider_xmpp::sasl::{
     self, ClientFirst, Failure, Mechanism, Password, Plain, ScramError, ScramHash, ScramKeys,
 };
 
+use super::attempts::{Exchange, WrongProof, made_with};
 use super::features::Offer;
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Refusal};
-use super::walk::{Exchange, WrongProof, made_with};
 use super::{Identity, random};
 use crate::access::{Attempt, AttemptLimits, Mark, SessionPermit, Subject};
 use crate::config::{Action, Host};

@@ -31,7 +31,7 @@ thread_local! {
 
 /// How negotiation ends without a login.
 #[derive(Debug)]
-pub enum End {
+pub enum NegotiationEnd {
     /// The client closed its stream: the same is owed to it.
     Closed,
     /// To be told to the client.
@@ -42,15 +42,15 @@ pub enum End {
     Gone,
 }
 
-impl<E: Into<StreamError>> From<E> for End {
+impl<E: Into<StreamError>> From<E> for NegotiationEnd {
     fn from(error: E) -> Self {
-        End::Error(error.into())
+        NegotiationEnd::Error(error.into())
     }
 }
 
 /// A shorthand for the many errors that have a condition and nothing else.
-pub fn stream_error(condition: StreamCondition) -> End {
-    End::Error(StreamError::new(condition))
+pub fn stream_error(condition: StreamCondition) -> NegotiationEnd {
+    NegotiationEnd::Error(StreamError::new(condition))
 }
 
 /// The socket, before and after TLS.
@@ -111,7 +111,7 @@ impl Connection {
     }
 
     /// The next frame, reading as long as it takes.
-    pub async fn frame(&mut self) -> Result<Frame, End> {
+    pub async fn frame(&mut self) -> Result<Frame, NegotiationEnd> {
         loop {
             if let Some(frame) = self.framer.next(&mut self.buffered)? {
                 return Ok(frame);
@@ -121,7 +121,7 @@ impl Connection {
         }
     }
 
-    async fn read(&mut self) -> Result<(), End> {
+    async fn read(&mut self) -> Result<(), NegotiationEnd> {
         let (socket, buffered) = (&mut self.socket, &mut self.buffered);
         let read = std::future::poll_fn(|cx| {
             let Some(socket) = socket.bytes() else {
@@ -135,16 +135,16 @@ impl Connection {
             })
         });
         match read.await {
-            Ok(0) | Err(_) => Err(End::Gone),
+            Ok(0) | Err(_) => Err(NegotiationEnd::Gone),
             Ok(bytes) => {
                 let counted = self.permit.receive(bytes, &self.limits);
-                counted.map_err(End::Limit)
+                counted.map_err(NegotiationEnd::Limit)
             }
         }
     }
 
     /// Lets time pass while the client is there. What it sends meanwhile is kept for later.
-    pub async fn pause(&mut self, time: Duration) -> Result<(), End> {
+    pub async fn pause(&mut self, time: Duration) -> Result<(), NegotiationEnd> {
         if time.is_zero() {
             return Ok(());
         }
@@ -168,17 +168,17 @@ impl Connection {
     }
 
     /// Writes all that was sent.
-    pub async fn flush(&mut self) -> Result<(), End> {
+    pub async fn flush(&mut self) -> Result<(), NegotiationEnd> {
         let out = std::mem::take(&mut self.out);
         if out.is_empty() {
             return Ok(());
         }
-        let socket = self.socket.bytes().ok_or(End::Gone)?;
+        let socket = self.socket.bytes().ok_or(NegotiationEnd::Gone)?;
         let written = match socket.write_all(out.as_bytes()).await {
             Ok(()) => socket.flush().await,
             error => error,
         };
-        written.map_err(|_| End::Gone)
+        written.map_err(|_| NegotiationEnd::Gone)
     }
 
     /// Expects a new stream header next.
@@ -199,7 +199,7 @@ impl Connection {
             while thrown < CLOSE_BYTES {
                 thrown += read_and_forget(self.socket.bytes()).await?;
             }
-            Ok::<_, End>(())
+            Ok::<_, NegotiationEnd>(())
         };
         let _ = tokio::time::timeout(CLOSE_TIME, closing).await;
         self.close("").await;
@@ -211,20 +211,20 @@ impl Connection {
         let closing = async {
             self.send(last);
             self.flush().await?;
-            let socket = self.socket.bytes().ok_or(End::Gone)?;
-            socket.shutdown().await.map_err(|_| End::Gone)?;
+            let socket = self.socket.bytes().ok_or(NegotiationEnd::Gone)?;
+            socket.shutdown().await.map_err(|_| NegotiationEnd::Gone)?;
             let mut thrown = 0;
             while thrown < CLOSE_BYTES {
                 thrown += read_and_forget(self.socket.bare()).await?;
             }
-            Ok::<_, End>(())
+            Ok::<_, NegotiationEnd>(())
         };
         let _ = tokio::time::timeout(CLOSE_TIME, closing).await;
     }
 }
 
-async fn read_and_forget(stream: Option<&mut dyn Bytes>) -> Result<usize, End> {
-    let stream = stream.ok_or(End::Gone)?;
+async fn read_and_forget(stream: Option<&mut dyn Bytes>) -> Result<usize, NegotiationEnd> {
+    let stream = stream.ok_or(NegotiationEnd::Gone)?;
     let read = std::future::poll_fn(|cx| {
         SCRATCH.with_borrow_mut(|scratch| {
             let mut buf = ReadBuf::new(&mut scratch[..]);
@@ -233,7 +233,7 @@ async fn read_and_forget(stream: Option<&mut dyn Bytes>) -> Result<usize, End> {
         })
     });
     match read.await {
-        Ok(0) | Err(_) => Err(End::Gone),
+        Ok(0) | Err(_) => Err(NegotiationEnd::Gone),
         Ok(bytes) => Ok(bytes),
     }
 }

@@ -3,20 +3,20 @@
 //! [`negotiate`] is a future of its own that its caller boxes and drops before the
 //! session runs: nothing of it stays in the memory of a logged-in connection.
 
+mod attempts;
 mod authenticate;
 mod connection;
 mod features;
-mod grounds;
-mod handed_on;
+mod handover;
 mod negotiation;
 mod passwords;
 pub mod random;
+mod revocation;
 mod sasl;
 mod secret;
 #[cfg(test)]
 pub(crate) mod tests;
 mod transport;
-mod walk;
 pub mod wire;
 
 use std::net::{IpAddr, SocketAddr};
@@ -41,10 +41,10 @@ use crate::config::{Config, ConfigWatch};
 use crate::metrics::Metrics;
 use crate::tls::{TlsContext, TlsFacts};
 
-pub use grounds::{Grounds, Kick, Revocations};
-pub use handed_on::{GoesOn, Home};
+pub use handover::{GoesOn, Home};
 pub use negotiation::{handshake, negotiate};
 pub use passwords::PasswordWorkers;
+pub use revocation::{Grounds, Kick, Revocations};
 pub use secret::decoy_secret;
 pub use transport::{Bytes, MaySpeak, Relayed, Secured, Transport};
 

@@ -17,10 +17,10 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 use tokio_rustls::server::TlsStream;
 
+use super::attempts::Walk;
 use super::authenticate::Proven;
-use super::connection::{Connection, End, Socket, stream_error};
+use super::connection::{Connection, NegotiationEnd, Socket, stream_error};
 use super::features::{self, Offer};
-use super::walk::Walk;
 use super::{
     Accepted, Authenticated, Grounds, Secured, Start, StreamParts, Transport, limits_after_login,
     limits_before_login, random,
@@ -156,7 +156,7 @@ impl<'a> Negotiation<'a> {
         }
     }
 
-    async fn run(&mut self) -> Result<Done, End> {
+    async fn run(&mut self) -> Result<Done, NegotiationEnd> {
         let config = self.config.clone();
         match self.mode {
             Some(TlsMode::Direct) => self.handshake(TlsKind::Direct).await?,
@@ -190,7 +190,7 @@ impl<'a> Negotiation<'a> {
     }
 
     /// RFC 6120 §5.4: the stream in the clear, which can do nothing but begin TLS.
-    async fn starttls(&mut self, config: &Config) -> Result<(), End> {
+    async fn starttls(&mut self, config: &Config) -> Result<(), NegotiationEnd> {
         let host = self.open(config).await?;
         self.connection.send(&features::before_tls());
         loop {
@@ -223,7 +223,7 @@ impl<'a> Negotiation<'a> {
         {
             self.connection
                 .send(&Element::new("failure", ns::TLS).to_xml());
-            return Err(End::Closed);
+            return Err(NegotiationEnd::Closed);
         }
         self.connection
             .send(&Element::new("proceed", ns::TLS).to_xml());
@@ -233,14 +233,14 @@ impl<'a> Negotiation<'a> {
         self.handshake(TlsKind::Starttls { host: &host.name }).await
     }
 
-    async fn handshake(&mut self, kind: TlsKind<'_>) -> Result<(), End> {
+    async fn handshake(&mut self, kind: TlsKind<'_>) -> Result<(), NegotiationEnd> {
         let Socket::Plain(socket) = std::mem::replace(&mut self.connection.socket, Socket::Taken)
         else {
-            return Err(End::Gone);
+            return Err(NegotiationEnd::Gone);
         };
         let by_starttls = matches!(kind, TlsKind::Starttls { .. });
         let done = handshake(self.parts, socket, self.peer, kind).await;
-        let (stream, facts, bindings) = done.ok_or(End::Gone)?;
+        let (stream, facts, bindings) = done.ok_or(NegotiationEnd::Gone)?;
         self.connection.socket = Socket::Secured(Secured::Tls(stream));
         self.bindings = bindings;
         self.tls = Some(TlsFacts {
@@ -251,7 +251,7 @@ impl<'a> Negotiation<'a> {
     }
 
     /// Reads a stream's header, checks it and answers it.
-    async fn open<'c>(&mut self, config: &'c Config) -> Result<&'c Host, End> {
+    async fn open<'c>(&mut self, config: &'c Config) -> Result<&'c Host, NegotiationEnd> {
         let header = self.header().await?;
         let host = served(&header, config);
         if let Ok(host) = &host {
@@ -275,7 +275,7 @@ impl<'a> Negotiation<'a> {
         config: &Config,
         host: &Host,
         proven: &Proven,
-    ) -> Result<(), End> {
+    ) -> Result<(), NegotiationEnd> {
         let header = self.header().await?;
         header.check(ns::CLIENT)?;
         if served(&header, config)?.name != host.name {
@@ -288,10 +288,10 @@ impl<'a> Negotiation<'a> {
         Ok(())
     }
 
-    async fn header(&mut self) -> Result<StreamHeader, End> {
+    async fn header(&mut self) -> Result<StreamHeader, NegotiationEnd> {
         match self.connection.frame().await? {
             Frame::Open(header) => Ok(header),
-            Frame::Close => Err(End::Closed),
+            Frame::Close => Err(NegotiationEnd::Closed),
             Frame::Stanza(_) => Err(stream_error(StreamCondition::BadFormat)),
         }
     }
@@ -319,11 +319,11 @@ impl<'a> Negotiation<'a> {
 
     /// The next element of the stream, checked. Stream management is refused here: it has its time after login, and
     /// whoever asks too early goes on with the login (XEP-0198 §3).
-    pub async fn received(&mut self) -> Result<Received, End> {
+    pub async fn received(&mut self) -> Result<Received, NegotiationEnd> {
         loop {
             let bytes = match self.connection.frame().await? {
                 Frame::Stanza(bytes) => bytes,
-                Frame::Close => return Err(End::Closed),
+                Frame::Close => return Err(NegotiationEnd::Closed),
                 Frame::Open(_) => return Err(stream_error(StreamCondition::BadFormat)),
             };
             let limits = limits_before_login(&self.config);
@@ -342,7 +342,7 @@ impl<'a> Negotiation<'a> {
     }
 
     /// Counts a failed try; too many with one mechanism end the stream (RFC 6120 §6.4.5).
-    pub fn count_failure(&mut self, mechanism: Option<Mechanism>) -> Result<(), End> {
+    pub fn count_failure(&mut self, mechanism: Option<Mechanism>) -> Result<(), NegotiationEnd> {
         if self.walk.failed(mechanism) >= self.config.login.attempts_per_stream {
             let text = "too many failed logins";
             return Err(StreamError::with_text(StreamCondition::PolicyViolation, text).into());
@@ -356,19 +356,19 @@ impl<'a> Negotiation<'a> {
     }
 
     /// Says why it ends, behind a header where none was sent (RFC 6120 §4.9.1.2).
-    async fn end(&mut self, end: End) {
+    async fn end(&mut self, end: NegotiationEnd) {
         let mut last = String::new();
-        if !self.header_sent && !matches!(end, End::Gone) {
+        if !self.header_sent && !matches!(end, NegotiationEnd::Gone) {
             last.push_str(&self.own_header(None));
         }
         let error = match end {
-            End::Gone => return,
-            End::Closed => {
+            NegotiationEnd::Gone => return,
+            NegotiationEnd::Closed => {
                 last.push_str(CLOSE);
                 return self.connection.close_in_turn(&last).await;
             }
-            End::Error(error) => error,
-            End::Limit(refusal) => {
+            NegotiationEnd::Error(error) => error,
+            NegotiationEnd::Limit(refusal) => {
                 let text = format!("over the limit {}", refusal.as_str());
                 StreamError::with_text(StreamCondition::PolicyViolation, text)
                     .limit(refusal.as_str())
@@ -417,7 +417,7 @@ impl<'a> Negotiation<'a> {
 }
 
 /// The host a header is addressed to.
-fn served<'c>(header: &StreamHeader, config: &'c Config) -> Result<&'c Host, End> {
+fn served<'c>(header: &StreamHeader, config: &'c Config) -> Result<&'c Host, NegotiationEnd> {
     let to = header.to.as_deref().and_then(|to| Jid::parse(to).ok());
     to.filter(Jid::is_domain)
         .and_then(|to| config.host(to.domain()))

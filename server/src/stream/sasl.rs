@@ -8,7 +8,7 @@ use eider_xmpp::sasl::{self, Failure, Mechanism};
 use eider_xmpp::stanza::Received;
 
 use super::authenticate::Proven;
-use super::connection::{End, stream_error};
+use super::connection::{NegotiationEnd, stream_error};
 use super::features::Offer;
 use super::negotiation::Negotiation;
 use crate::config::Host;
@@ -74,7 +74,7 @@ pub enum Failed {
     /// The client is told and may go on.
     Refused(Box<Refusal>),
     /// The stream ends.
-    End(End),
+    End(NegotiationEnd),
 }
 
 impl From<Refusal> for Failed {
@@ -83,15 +83,15 @@ impl From<Refusal> for Failed {
     }
 }
 
-impl From<End> for Failed {
-    fn from(end: End) -> Self {
+impl From<NegotiationEnd> for Failed {
+    fn from(end: NegotiationEnd) -> Self {
         Failed::End(end)
     }
 }
 
 impl Negotiation<'_> {
     /// Waits for tries until one succeeds, and tells the client.
-    pub async fn log_in(&mut self, host: &Host, offer: &Offer) -> Result<Proven, End> {
+    pub async fn log_in(&mut self, host: &Host, offer: &Offer) -> Result<Proven, NegotiationEnd> {
         loop {
             let element = match self.received().await? {
                 Received::Other(element) => element,
@@ -205,7 +205,7 @@ impl Negotiation<'_> {
         &mut self,
         host: &Host,
         stanza: &eider_xmpp::stanza::Stanza,
-    ) -> Result<(), End> {
+    ) -> Result<(), NegotiationEnd> {
         let answer = match self.parts.before_login.clone() {
             Some(hook) => hook.answer(&host.name, self.peer, stanza).await,
             None => None,

@@ -47,7 +47,7 @@ enum Way {
     Tls(Box<TlsStream<ClientSocket>>),
     Carried(Box<dyn Bytes>),
     /// And whether that member takes its client back.
-    Elsewhere(Box<dyn Relayed>, bool),
+    OtherMember(Box<dyn Relayed>, bool),
 }
 
 struct Inner {
@@ -88,7 +88,7 @@ impl Transport {
     /// Of a client whose socket is at another member; one of an older version does not take it back.
     pub fn relayed(bytes: impl Relayed + 'static, goes_back: bool) -> Transport {
         Transport(Box::new(Inner {
-            way: Way::Elsewhere(Box::new(bytes), goes_back),
+            way: Way::OtherMember(Box::new(bytes), goes_back),
             may_speak: None,
             _places: None,
         }))
@@ -96,19 +96,19 @@ impl Transport {
 
     /// The client acknowledges what it takes: where its socket is elsewhere, a flush need not wait for that.
     pub fn relax(&self) {
-        if let Way::Elsewhere(bytes, _) = &self.0.way {
+        if let Way::OtherMember(bytes, _) = &self.0.way {
             bytes.relax();
         }
     }
 
     /// Whether its socket is at a member that takes the client back.
     pub fn goes_back(&self) -> bool {
-        matches!(self.0.way, Way::Elsewhere(_, true))
+        matches!(self.0.way, Way::OtherMember(_, true))
     }
 
     /// See [`Relayed::give_back`].
     pub fn give_back(&self) {
-        if let Way::Elsewhere(bytes, true) = &self.0.way {
+        if let Way::OtherMember(bytes, true) = &self.0.way {
             bytes.give_back();
         }
     }
@@ -117,7 +117,7 @@ impl Transport {
         match &mut self.0.way {
             Way::Tls(stream) => Pin::new(&mut **stream),
             Way::Carried(bytes) => Pin::new(&mut **bytes),
-            Way::Elsewhere(bytes, _) => Pin::new(&mut **bytes),
+            Way::OtherMember(bytes, _) => Pin::new(&mut **bytes),
         }
     }
 }

@@ -25,7 +25,7 @@ pub struct HostCertificate {
     pub source: PathBuf,
     /// Where it is from.
     pub(crate) origin: Origin,
-    facts: Facts,
+    facts: CertificateInfo,
     /// Whether its files are named as the option reference names them first.
     pub(super) is_named: bool,
     /// The rustls configurations that show it.
@@ -42,9 +42,9 @@ impl std::fmt::Debug for HostCertificate {
 }
 
 impl Deref for HostCertificate {
-    type Target = Facts;
+    type Target = CertificateInfo;
 
-    fn deref(&self) -> &Facts {
+    fn deref(&self) -> &CertificateInfo {
         &self.facts
     }
 }
@@ -74,7 +74,7 @@ impl HostCertificate {
 
 /// What is read from a leaf certificate.
 #[derive(Clone, Debug)]
-pub struct Facts {
+pub struct CertificateInfo {
     /// dNSName entries in lower case, `*.` wildcards included, and addresses.
     pub names: Vec<String>,
     /// Start of its validity.
@@ -86,7 +86,7 @@ pub struct Facts {
     pub end_point: Option<Vec<u8>>,
 }
 
-impl Facts {
+impl CertificateInfo {
     /// Of a certificate that names a domain or address.
     pub(super) fn read(leaf: &CertificateDer<'_>) -> Result<Self, String> {
         let (_, certificate) = X509Certificate::from_der(leaf)
@@ -98,7 +98,7 @@ impl Facts {
         let at = |seconds: i64| {
             SystemTime::UNIX_EPOCH + Duration::from_secs(u64::try_from(seconds).unwrap_or(0))
         };
-        Ok(Facts {
+        Ok(CertificateInfo {
             names,
             not_before: at(certificate.validity().not_before.timestamp()),
             not_after: at(certificate.validity().not_after.timestamp()),

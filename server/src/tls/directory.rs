@@ -13,7 +13,7 @@ use rustls::sign::SigningKey;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer as _;
 
-use super::certificate::{Facts, covers};
+use super::certificate::{CertificateInfo, covers};
 use super::choice::{Choice, Origin};
 use super::listing::{self, Listed};
 use super::{Error, ascii, pem};
@@ -58,7 +58,7 @@ pub(crate) struct Usable {
     pub chain: Vec<CertificateDer<'static>>,
     pub(super) key: Arc<dyn SigningKey>,
     /// What is read from the leaf.
-    pub facts: Facts,
+    pub facts: CertificateInfo,
     /// Whether its files are named as the option reference names them first.
     pub(super) is_named: bool,
     /// The files with its key.
@@ -98,7 +98,7 @@ impl Directory {
                 &at,
             );
         }
-        let shown = Shown {
+        let shown = InUse {
             hosts: config.hosts.iter().map(|host| ascii(&host.name)).collect(),
             usable: &usable,
             choice: &choice,
@@ -120,7 +120,7 @@ impl Directory {
 }
 
 /// What clients are shown, for judging the files that they are shown nothing of.
-struct Shown<'a> {
+struct InUse<'a> {
     /// In ASCII form.
     hosts: Vec<String>,
     usable: &'a [Usable],
@@ -128,7 +128,7 @@ struct Shown<'a> {
     now: SystemTime,
 }
 
-impl Shown<'_> {
+impl InUse<'_> {
     /// Whether a host has no certificate that clients take.
     fn is_one_unserved(&self) -> bool {
         let is_served = |host: &String| {
@@ -140,7 +140,7 @@ impl Shown<'_> {
     }
 
     /// Whether a host would be shown the certificate if its key were there.
-    fn is_missed(&self, facts: &Facts) -> bool {
+    fn is_missed(&self, facts: &CertificateInfo) -> bool {
         let worth = facts.worth(Origin::File, false, self.now);
         let is_better = |host: &String| {
             self.choice
@@ -214,7 +214,7 @@ struct Certificate {
     /// The end of its validity, in seconds since 1970.
     not_after: i64,
     /// Of a host's certificate; why it is none.
-    facts: Result<Facts, String>,
+    facts: Result<CertificateInfo, String>,
     /// Whose certificates it is in, by place.
     files: Vec<usize>,
 }
@@ -306,7 +306,7 @@ impl Pool {
             issuer: parsed.issuer().as_raw().to_vec(),
             public_key: parsed.public_key().raw.to_vec(),
             not_after: parsed.validity().not_after.timestamp(),
-            facts: Facts::read(&der),
+            facts: CertificateInfo::read(&der),
             der: der.clone(),
             files: Vec::new(),
         });
@@ -424,7 +424,7 @@ impl Pool {
     }
 
     /// Every file that nobody is shown anything of. `used` are the certificates that are.
-    fn passed_over(&self, shown: &Shown<'_>, used: &HashSet<usize>) -> Vec<PassedOver> {
+    fn passed_over(&self, shown: &InUse<'_>, used: &HashSet<usize>) -> Vec<PassedOver> {
         let is_one_unserved = shown.is_one_unserved();
         let shown_keys: HashSet<&Vec<u8>> = used
             .iter()
@@ -457,7 +457,7 @@ impl Pool {
 
     /// What is said of a file with a certificate that a host would be shown if its key were there: whatever else it
     /// holds, as who signed it, may be of use to others.
-    fn lacks_key(&self, file: &Content, shown: &Shown<'_>) -> Option<String> {
+    fn lacks_key(&self, file: &Content, shown: &InUse<'_>) -> Option<String> {
         let certificates = file.certificates.iter().map(|&at| &self.certificates[at]);
         let mut alone = certificates.filter(|one| !self.keys.contains_key(&one.public_key));
         alone.find_map(|one| {
@@ -467,7 +467,7 @@ impl Pool {
     }
 
     /// Why a good file is of no use, and whether a host would need it.
-    fn unused(&self, file: &Content, shown: &Shown<'_>, is_one_unserved: bool) -> (String, bool) {
+    fn unused(&self, file: &Content, shown: &InUse<'_>, is_one_unserved: bool) -> (String, bool) {
         let Some(&at) = file.certificates.first() else {
             let what = "no certificate here fits its key: put the one there that was made for it";
             return (what.to_owned(), is_one_unserved);
@@ -491,7 +491,7 @@ impl Pool {
     }
 }
 
-fn without_key(facts: &Facts) -> String {
+fn without_key(facts: &CertificateInfo) -> String {
     let names = facts.names.join(", ");
     format!("no key here fits its certificate for {names}: put its key there too")
 }

@@ -1,6 +1,6 @@
 //! RFC 8446 and RFC 5246: the server's handshake, with the certificate chosen by name
 
-mod proof;
+mod alpn_challenge;
 
 use std::io;
 use std::time::UNIX_EPOCH;
@@ -103,8 +103,8 @@ pub async fn accept(
     let offers_xmpp = hello
         .alpn()
         .is_some_and(|mut offered| offered.any(|protocol| protocol == ALPN_CLIENT));
-    if !matches!(kind, TlsKind::Starttls { .. }) && proof::is_wanted(&hello) {
-        return Err(proof::give(context, start, name).await);
+    if !matches!(kind, TlsKind::Starttls { .. }) && alpn_challenge::is_wanted(&hello) {
+        return Err(alpn_challenge::give(context, start, name).await);
     }
     // Browsers would ask their users for the certificate that an XMPP client may log in with.
     let kind = match kind {

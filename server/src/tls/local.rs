@@ -17,7 +17,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
 use super::Error;
-use super::certificate::Facts;
+use super::certificate::CertificateInfo;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long the authority is valid, in days.
@@ -162,7 +162,7 @@ fn is_current(file: &Path, host: &str, authority: &str, now: SystemTime) -> bool
     let Ok(leaf) = CertificateDer::from_pem_slice(pem.as_bytes()) else {
         return false;
     };
-    let Ok(facts) = Facts::read(&leaf) else {
+    let Ok(facts) = CertificateInfo::read(&leaf) else {
         return false;
     };
     pem.contains(authority.trim())

@@ -37,7 +37,7 @@ pub use client_identity::xmpp_addresses;
 pub use handshake::{HandshakeError, TlsFacts, TlsKind, accept};
 pub use local::{Authority, authority_file};
 pub use seal::Seal;
-pub use servers::{ServerAuthorities, ServerTls, Shown};
+pub use servers::{PeerChain, ServerAuthorities, ServerTls};
 pub use socket::ClientSocket;
 
 pub(crate) use choice::Origin;

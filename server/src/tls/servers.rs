@@ -35,7 +35,7 @@ pub struct ServerTls<T> {
     /// Bytes both ways.
     pub stream: TlsStream<TlsSocket<T>>,
     /// What the other side showed.
-    pub shown: Shown,
+    pub shown: PeerChain,
     /// Negotiated version.
     pub version: ProtocolVersion,
     /// Name of the negotiated suite, as `TLS13_AES_256_GCM_SHA384`.
@@ -50,7 +50,7 @@ impl<T> ServerTls<T> {
         let chain = chain.iter().map(|one| one.clone().into_owned()).collect();
         let unknown = ProtocolVersion::Unknown(0);
         ServerTls {
-            shown: Shown(chain),
+            shown: PeerChain(chain),
             version: connection.protocol_version().unwrap_or(unknown),
             suite: suite(connection),
             stream,
@@ -169,9 +169,9 @@ impl ServerAuthorities {
     }
 }
 
-/// The certificates that another server showed. It has the key of the first; what they are worth, [`Shown::proves`] says.
+/// The certificates that another server showed. It has the key of the first; what they are worth, [`PeerChain::proves`] says.
 #[derive(Clone, Debug)]
-pub struct Shown(Vec<CertificateDer<'static>>);
+pub struct PeerChain(Vec<CertificateDer<'static>>);
 
 /// Why a certificate does not prove that a server speaks for a domain.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -205,10 +205,10 @@ pub enum Unproven {
     Bad(String),
 }
 
-impl Shown {
-    /// What [`Shown::chain`] has given, here or at another member: that handshake has seen the key.
-    pub fn of_chain(chain: Vec<Vec<u8>>) -> Shown {
-        Shown(chain.into_iter().map(CertificateDer::from).collect())
+impl PeerChain {
+    /// What [`PeerChain::chain`] has given, here or at another member: that handshake has seen the key.
+    pub fn of_chain(chain: Vec<Vec<u8>>) -> PeerChain {
+        PeerChain(chain.into_iter().map(CertificateDer::from).collect())
     }
 
     /// As it travels.

@@ -15,7 +15,7 @@ use axum::routing::post;
 use axum::{Extension, Router};
 use bytes::Bytes;
 use eider_xmpp::limits::Limits;
-use eider_xmpp::payload::bosh::{Created, End, Request, answer};
+use eider_xmpp::payload::bosh::{Created, Request, Termination, answer};
 use eider_xmpp::sasl::ChannelBindings;
 use parking_lot::Mutex;
 use tokio::time::timeout;
@@ -45,7 +45,7 @@ pub type Begin = Arc<dyn Fn(Accepted) + Send + Sync>;
 
 /// Where sessions are that are not here: at the other members of a cluster.
 #[async_trait]
-pub trait Elsewhere: Send + Sync {
+pub trait BoshForwarder: Send + Sync {
     /// The answer to a request, which [`Bosh::ask`] gives there; `None` where nobody has its session.
     async fn ask(&self, request: &Bytes) -> Option<Bytes>;
 }
@@ -54,7 +54,7 @@ pub trait Elsewhere: Send + Sync {
 pub struct Bosh {
     parts: Arc<StreamParts>,
     begin: Begin,
-    elsewhere: Option<Arc<dyn Elsewhere>>,
+    forwarder: Option<Arc<dyn BoshForwarder>>,
     sessions: Mutex<HashMap<String, Arc<Session>>>,
     /// Of each listener for browsers.
     limits: Vec<Arc<ListenerLimits>>,
@@ -65,14 +65,14 @@ impl Bosh {
     pub fn new(
         parts: Arc<StreamParts>,
         begin: Begin,
-        elsewhere: Option<Arc<dyn Elsewhere>>,
+        forwarder: Option<Arc<dyn BoshForwarder>>,
     ) -> Arc<Bosh> {
         // Reloads take no listener away and add none.
         let listeners = parts.config.borrow().listeners.web.len();
         Arc::new(Bosh {
             parts,
             begin,
-            elsewhere,
+            forwarder,
             sessions: Mutex::default(),
             limits: (0..listeners).map(|_| Arc::default()).collect(),
         })
@@ -100,23 +100,23 @@ impl Bosh {
     async fn answer(self: &Arc<Self>, client: Client, body: Bytes) -> Bytes {
         let failed = |end| Bytes::from(answer(None, Some(end), b""));
         let Some(request) = Request::read(&body, &self.request_limits()) else {
-            return failed(End::BadRequest);
+            return failed(Termination::BadRequest);
         };
         let Some(name) = &request.session else {
             return match self.create(client, &request) {
                 Some(session) => session.ask(request).await,
-                None => failed(End::PolicyViolation),
+                None => failed(Termination::PolicyViolation),
             };
         };
         let session = self.sessions.lock().get(name).cloned();
         if let Some(session) = session {
             return session.ask(request).await;
         }
-        let answer = match &self.elsewhere {
-            Some(elsewhere) => elsewhere.ask(&body).await,
+        let answer = match &self.forwarder {
+            Some(forwarder) => forwarder.ask(&body).await,
             None => None,
         };
-        answer.unwrap_or_else(|| failed(End::ItemNotFound))
+        answer.unwrap_or_else(|| failed(Termination::ItemNotFound))
     }
 
     /// Begins a session and its stream; `None` where that is over a limit of the listener that its client has come by.

@@ -8,7 +8,6 @@ pub mod bosh;
 pub mod chat;
 mod connection;
 mod cors;
-pub mod files;
 pub mod forwarded;
 pub mod host_meta;
 pub mod plain;
@@ -27,7 +26,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::server::TlsStream;
 
-pub use self::bosh::{Bosh, Elsewhere};
+pub use self::bosh::{Bosh, BoshForwarder};
 use self::connection::Http;
 use crate::config::{Config, ConfigWatch, Host, WebTls};
 use crate::listener::Admitted;

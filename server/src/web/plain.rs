@@ -15,7 +15,7 @@ use tokio::time::sleep;
 
 use super::asked_domain;
 use crate::config::{Config, ConfigWatch};
-use crate::listener::visits;
+use crate::listener::plain_http;
 use crate::tls::{TlsContext, acme};
 
 /// Before another try at a port that somebody else has.
@@ -41,7 +41,7 @@ pub async fn serve(tls: Arc<TlsContext>, mut config: ConfigWatch) {
             match TcpListener::bind(&*addresses).await {
                 Ok(listener) => {
                     tracing::info!("plain HTTP listens on {}", addresses[0]);
-                    visits::serve(listener, &router).await;
+                    plain_http::serve(listener, &router).await;
                 }
                 Err(error) => {
                     let place = addresses[0];

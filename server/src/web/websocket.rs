@@ -145,7 +145,7 @@ pub struct WebSocket<S> {
     stream: Stream,
     /// Whether the frame went out that ends the connection.
     has_ended: bool,
-    end: Option<End>,
+    end: Option<CloseReason>,
     /// Behind a proxy.
     silence: Option<Silence>,
 }
@@ -159,7 +159,7 @@ enum Stream {
 
 /// Why nothing more is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum End {
+enum CloseReason {
     /// The client has said that it ends.
     Left,
     /// What it sent is no stream.
@@ -226,7 +226,7 @@ impl<S: Bytes> WebSocket<S> {
                     frames::frame(pending, Opcode::Pong, said);
                 }
                 Event::Close(said) => {
-                    *end = Some(End::Left);
+                    *end = Some(CloseReason::Left);
                     if !std::mem::replace(has_ended, true) {
                         frames::frame(pending, Opcode::Close, &said[..said.len().min(2)]);
                     }
@@ -234,7 +234,7 @@ impl<S: Bytes> WebSocket<S> {
                 Event::Ping(_) | Event::Pong => {}
             }
             // A sign of life: in a stream that is a space.
-            if incoming.is_between() && *end != Some(End::Left) {
+            if incoming.is_between() && *end != Some(CloseReason::Left) {
                 stream.push(b' ');
             }
             Ok(())
@@ -271,7 +271,7 @@ impl<S: Bytes> WebSocket<S> {
             frames::close(&mut frames, fault.code, fault.reason);
         }
         self.pending = frames;
-        self.end = Some(End::Failed);
+        self.end = Some(CloseReason::Failed);
     }
 
     /// Appends a piece of the stream as frames.
@@ -385,8 +385,8 @@ impl<S: Bytes> AsyncRead for WebSocket<S> {
                 return Poll::Ready(Ok(()));
             }
             match this.end {
-                Some(End::Left) => return Poll::Ready(Ok(())),
-                Some(End::Failed) => {
+                Some(CloseReason::Left) => return Poll::Ready(Ok(())),
+                Some(CloseReason::Failed) => {
                     ready!(Pin::new(&mut *this).poll_shutdown(cx))?;
                     return Poll::Ready(Err(io::ErrorKind::InvalidData.into()));
                 }

@@ -20,7 +20,7 @@ use eider_xmpp::stanza::{Fragment, Stanza};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-use crate::account::facts::AccountFacts;
+use crate::account::cache::AccountCache;
 use crate::account::stanza_ids::StanzaIds;
 use crate::config::{ArchiveDefault as HostDefault, ArchiveForce, Config, Feature, Host};
 use crate::sessions::SessionHandle;
@@ -100,7 +100,7 @@ pub enum Senders {
 /// Queries, preferences and metadata of archives.
 pub struct Archives {
     storage: Arc<dyn Storage>,
-    facts: Arc<AccountFacts>,
+    facts: Arc<AccountCache>,
     ids: Arc<StanzaIds>,
     gates: Mutex<HashMap<AccountId, Weak<Semaphore>>>,
 }
@@ -123,7 +123,7 @@ impl Archives {
     /// Archives in this database, their ids made by `ids`.
     pub fn new(
         storage: Arc<dyn Storage>,
-        facts: Arc<AccountFacts>,
+        facts: Arc<AccountCache>,
         ids: Arc<StanzaIds>,
     ) -> Archives {
         Archives {

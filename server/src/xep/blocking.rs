@@ -12,7 +12,7 @@ use eider_xmpp::payload::reporting::reports;
 use eider_xmpp::stanza::Stanza;
 use parking_lot::Mutex;
 
-use crate::account::facts::AccountFacts;
+use crate::account::cache::AccountCache;
 use crate::account::presence::Presence;
 use crate::account::strangers::PerMinute;
 use crate::config::Feature;
@@ -50,7 +50,7 @@ pub struct Blocking {
     /// The lists.
     pub storage: Arc<dyn Storage>,
     /// The copies that every stanza is held against.
-    pub facts: Arc<AccountFacts>,
+    pub facts: Arc<AccountCache>,
     /// Who sees whom.
     pub presence: Arc<Presence>,
     /// Who is told of changes.

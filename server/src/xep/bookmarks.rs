@@ -19,8 +19,8 @@ use eider_xmpp::payload::pubsub::Request as PubsubRequest;
 use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
+use crate::cluster::peers::Peers;
 use crate::config::Feature;
-use crate::peers::Peers;
 use crate::sessions::SessionHandle;
 use crate::xep::pep::Pep;
 use crate::xep::{Answer, Request, Spec, Status, Target};

@@ -9,7 +9,7 @@ use eider_xmpp::payload::disco::{self, Info};
 use futures_util::future::join_all;
 
 use super::Request;
-use crate::account::outside::Outside;
+use crate::account::federation::RemoteDomains;
 use crate::config::{Config, Host};
 use crate::spec::{Spec, Status, Target};
 
@@ -58,7 +58,7 @@ pub fn is_delegating(config: &Config, host: &Host) -> bool {
 /// XEP-0355 §7.2: what a host or an account says of itself, where components say what they do in the place of what this server
 /// does. `separator` tells them which of both is meant.
 pub async fn nested(
-    outside: &Outside,
+    remote_domains: &RemoteDomains,
     request: &Request,
     separator: &str,
     mut info: Info,
@@ -85,7 +85,10 @@ pub async fn nested(
         }
         let node = format!("{}{separator}{namespace}", ns::DELEGATION);
         let request = move |id: &str| disco::request(id, host, &component.name, Some(&node));
-        asked.push(tokio::time::timeout(NESTING, outside.ask_now(request)));
+        asked.push(tokio::time::timeout(
+            NESTING,
+            remote_domains.ask_now(request),
+        ));
     }
     let answers = join_all(asked)
         .await

@@ -10,10 +10,11 @@ use eider_xmpp::payload::caps::{Caps, Hash};
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
 use eider_xmpp::payload::disco::{Identity, Info, Item, items};
 
-use crate::account::outside::Outside;
+use crate::account::federation::RemoteDomains;
 use crate::config::{Config, Feature, Host};
 use crate::pubsub::{ACCOUNT_IDENTITY, Audience};
 use crate::spec::Component;
+use crate::uploads::request;
 use crate::xep::commands::Commands;
 use crate::xep::components::{is_delegating, nested};
 use crate::xep::pep::Pep;
@@ -21,7 +22,7 @@ use crate::xep::pep::audience::Accounts;
 use crate::xep::{
     Access, Answer, Request, Route, Spec, Status, Target, features, handler, storage_error,
 };
-use crate::xep::{result_sets, upload, version};
+use crate::xep::{result_sets, version};
 
 /// See [`Spec`].
 pub const SPEC: Spec = Spec {
@@ -84,7 +85,7 @@ pub struct Disco {
     /// Commands of hosts.
     pub commands: Arc<Commands>,
     /// Components that answer in the place of hosts.
-    pub outside: Arc<Outside>,
+    pub remote_domains: Arc<RemoteDomains>,
 }
 
 /// What a host says of itself.
@@ -180,7 +181,7 @@ fn upload_answer(is_info: bool, request: &Request) -> Result<Element, StanzaErro
         return Err(StanzaError::new(StanzaCondition::ItemNotFound));
     }
     Ok(match is_info {
-        true => upload::info(&request.config, request.host()).to_element(),
+        true => request::info(&request.config, request.host()).to_element(),
         false => items(None, []),
     })
 }
@@ -224,7 +225,7 @@ impl Disco {
     async fn host_info(&self, request: &Request) -> Result<Element, StanzaError> {
         let info = host_info(&request.config, request.host());
         let Some(node) = request.payload.attr("node") else {
-            return Ok(nested(&self.outside, request, "::", info).await);
+            return Ok(nested(&self.remote_domains, request, "::", info).await);
         };
         let own = Caps::new(CAPS_NODE, Hash::Sha1, &info).ok();
         if own.is_some_and(|caps| caps.disco_node() == node) {
@@ -268,7 +269,7 @@ impl Disco {
         match request.payload.attr("node") {
             None => {
                 let info = account_info(&request.config, request.host());
-                Ok(nested(&self.outside, request, ":bare:", info).await)
+                Ok(nested(&self.remote_domains, request, ":bare:", info).await)
             }
             Some(_) if request.host().has(Feature::Pep) => self.pep.disco(request).await,
             Some(_) => Err(StanzaError::new(StanzaCondition::ItemNotFound)),

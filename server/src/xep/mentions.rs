@@ -1,4 +1,4 @@
-//! XEP-0452: MUC Mention Notifications. Rooms write them: `component/muc/mentions.rs`
+//! XEP-0452: MUC Mention Notifications. Rooms write them: `muc/mentions.rs`
 
 use eider_xmpp::ns;
 

@@ -34,7 +34,6 @@ pub mod session;
 pub mod slow_mode;
 pub mod stream_management;
 pub mod time;
-pub mod upload;
 pub mod vcard;
 pub mod version;
 
@@ -55,6 +54,7 @@ use crate::errors::storage_error;
 use crate::sessions::SessionHandle;
 use crate::spec::{Component, Spec, Status, Target};
 use crate::tasks::to_its_end;
+use crate::uploads::request as upload;
 
 /// Everything supported, by number.
 pub const SPECS: &[&Spec] = &[

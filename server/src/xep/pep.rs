@@ -19,12 +19,12 @@ use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::account::facts::AccountFacts;
-use crate::account::outside::Outside;
+use crate::account::cache::AccountCache;
+use crate::account::federation::RemoteDomains;
 use crate::account::presence::PresenceWatcher;
 use crate::account::roster::Rosters;
+use crate::cluster::peers::messages;
 use crate::config::{ConfigWatch, Feature};
-use crate::peers::parcel;
 use crate::pubsub::{self, ACCOUNT_FEATURES, Call, Engine, SERVICE_FEATURES};
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
@@ -131,13 +131,13 @@ pub struct PepParts {
     /// Who wants what.
     pub capabilities: Arc<Capabilities>,
     /// Block lists.
-    pub facts: Arc<AccountFacts>,
+    pub facts: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
     /// Other servers.
-    pub outside: Arc<Outside>,
+    pub remote_domains: Arc<RemoteDomains>,
 }
 
 /// Pubsub on the accounts of our hosts.
@@ -300,7 +300,7 @@ impl Pep {
         came_online: bool,
     ) {
         // A client of another server wants to hear of accounts of the host that it has shown itself to.
-        let is_visitor = self.parts.outside.has(&session.full);
+        let is_visitor = self.parts.remote_domains.has(&session.full);
         let shown_to = presence.to().filter(|_| is_visitor).map(Jid::domain);
         let host = shown_to.unwrap_or(session.bare.domain());
         let has_pep = {
@@ -345,7 +345,7 @@ impl Pep {
         let (pep, to) = (self.clone(), session.clone());
         session.last_items.start(session.ended(), async move {
             let mut services = vec![to.bare.clone()];
-            if pep.parts.outside.has(&to.full) {
+            if pep.parts.remote_domains.has(&to.full) {
                 services = to.directed().iter().map(Jid::bare).collect();
             }
             if let Some(account) = to.account
@@ -406,11 +406,11 @@ impl Pep {
             Err(error) => tracing::warn!(%account, %error, "subscriptions not looked at"),
         }
         let peers = &self.parts.sessions.peers;
-        match peers.apart(&contact.to_jid()) {
+        match peers.remote_slot(&contact.to_jid()) {
             _ if !sees_more => {}
             Some(slot) => {
                 let (viewer, account) = (contact.clone(), account.clone());
-                peers.send(slot, &parcel::LastItems { viewer, account }, drop);
+                peers.send(slot, &messages::LastItems { viewer, account }, drop);
             }
             None => self.show_last_items(contact, account),
         }

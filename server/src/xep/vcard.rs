@@ -8,7 +8,7 @@ use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::ns;
 use eider_xmpp::payload::vcard;
 
-use crate::account::facts::AccountFacts;
+use crate::account::cache::AccountCache;
 use crate::config::Feature;
 use crate::xep::avatar::Avatars;
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
@@ -29,7 +29,7 @@ pub struct VCards {
     /// Where they are kept.
     pub storage: Arc<dyn Storage>,
     /// Who exists.
-    pub facts: Arc<AccountFacts>,
+    pub facts: Arc<AccountCache>,
     /// Their photos.
     pub avatars: Arc<Avatars>,
 }

@@ -75,7 +75,7 @@ pub trait Accounts {
         localpart: &str,
     ) -> Result<Option<LoginRecord>, Error>;
 
-    /// The same by key, for `account/facts.rs`. One statement.
+    /// The same by key, for `account/cache.rs`. One statement.
     async fn account_by_id(&self, id: AccountId) -> Result<Option<LoginRecord>, Error>;
 
     /// The key alone: for delivery to an account that nobody uses now.

@@ -1,7 +1,7 @@
 //! Presence that has to wait for the database, because a roster or a block list is not in memory.
 //!
 //! Outgoing presence is not stored: the session's presence at the time of the retry is broadcast. Incoming presence is held in
-//! order until the recipient's block list can be read. Presence that waits for another member is in `peers/gates.rs`.
+//! order until the recipient's block list can be read. Presence that waits for another member is in `cluster/peers/slot_queues.rs`.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -16,7 +16,7 @@ use tokio::time::sleep;
 
 use super::directed::enqueue;
 use super::{Own, Presence, unavailable_of};
-use crate::account::facts::Facts;
+use crate::account::cache::CachedAccount;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{Entry, SessionHandle};
 
@@ -77,7 +77,12 @@ impl Backlog {
     }
 
     /// Delivers the presence that is held for an account. Call it under the account's lock before delivering newer presence.
-    pub(super) fn release(&self, account: &str, entry: Option<&Entry>, facts: Option<&Facts>) {
+    pub(super) fn release(
+        &self,
+        account: &str,
+        entry: Option<&Entry>,
+        facts: Option<&CachedAccount>,
+    ) {
         if self.incoming_bytes.load(Ordering::Relaxed) == 0 {
             return;
         }

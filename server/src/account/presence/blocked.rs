@@ -46,12 +46,12 @@ impl Presence {
             if own.blocks(&contact.jid.to_jid()) {
                 continue;
             }
-            if self.outside.has(&contact.jid.to_jid()) {
+            if self.remote_domains.has(&contact.jid.to_jid()) {
                 if contact.state.from() {
                     self.shown_to(account, &contact.jid, false, false).await;
                 }
                 if contact.state.to() {
-                    self.outside.tell(probe(account, &contact.jid));
+                    self.remote_domains.tell(probe(account, &contact.jid));
                 }
                 continue;
             }

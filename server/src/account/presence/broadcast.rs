@@ -9,11 +9,11 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::{Kind, Stanza};
 
 use super::{Own, Presence, push, refuses, show, unavailable_of};
-use crate::account::facts::Facts;
-use crate::peers::{Answer, handled, parcel};
+use crate::account::cache::CachedAccount;
+use crate::cluster::peers::{Answer, handled, messages};
+use crate::cluster::slots::Slot;
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::{Delivery, Missed};
-use crate::slots::Slot;
 
 /// What one presence may have under way to other homes: all accounts share the room for that.
 const APART_BYTES: usize = 256 * 1024;
@@ -87,7 +87,7 @@ impl Presence {
         let (mut unknown, mut told) = (Vec::new(), Vec::new());
         let is_current = |session: &SessionHandle| session.presence().as_ref() == Some(stanza);
         let peers = &self.sessions.peers;
-        let presence = |to: &BareJid| parcel::Presence {
+        let presence = |to: &BareJid| messages::Presence {
             to: to.clone(),
             stanza: stanza.clone(),
         };
@@ -172,8 +172,8 @@ impl Presence {
         });
         told.unwrap_or_else(|| {
             let to = to.to_jid();
-            if self.outside.has(&to) && while_current.is_none_or(is_current) {
-                self.outside.tell(stanza.rewrite().to(to).build());
+            if self.remote_domains.has(&to) && while_current.is_none_or(is_current) {
+                self.remote_domains.tell(stanza.rewrite().to(to).build());
             }
             true
         })
@@ -230,7 +230,7 @@ impl Presence {
         viewer: &Arc<SessionHandle>,
         before: Before,
     ) -> Answer {
-        let show = parcel::Show {
+        let show = messages::Show {
             viewer: self.sessions.who(viewer),
             contact: contact.clone(),
             before: before as u8,
@@ -332,13 +332,13 @@ impl Presence {
         before: Before,
     ) -> bool {
         let viewer_jid = viewer.full.clone();
-        if self.outside.has(&contact.to_jid()) {
+        if self.remote_domains.has(&contact.to_jid()) {
             if before == Before::Gone {
                 show_gone(&contact.to_jid(), viewer);
             }
             // Its server knows, and tells it; that of somebody blocked must not learn who is there.
             if !own.blocks(&contact.to_jid()) {
-                self.outside.tell(probe(&viewer.bare, contact));
+                self.remote_domains.tell(probe(&viewer.bare, contact));
             }
             return true;
         }
@@ -372,7 +372,7 @@ impl Presence {
     }
 
     /// RFC 6121 §3.1.3: the requests that wait for an answer, to a resource that came online.
-    pub(super) async fn show_requests(&self, to: &SessionHandle, facts: Option<&Facts>) {
+    pub(super) async fn show_requests(&self, to: &SessionHandle, facts: Option<&CachedAccount>) {
         let Some(facts) = facts.filter(|facts| facts.pending_requests > 0) else {
             return;
         };
@@ -392,7 +392,7 @@ impl Presence {
     /// The presence of each available resource of `from`, to the available resources of `to`:
     /// as it is, or, with `gone`, as unavailable. `is_news`: because a subscription has changed.
     pub(super) async fn shown_to(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
-        let shown = || parcel::Shown {
+        let shown = || messages::Shown {
             from: from.clone(),
             to: to.clone(),
             gone,
@@ -414,11 +414,11 @@ impl Presence {
 
     fn show_account(&self, from: &BareJid, to: &BareJid, gone: bool) -> Vec<Answer> {
         let (peers, mut told) = (&self.sessions.peers, Vec::new());
-        let apart = peers.apart(&to.to_jid());
+        let apart = peers.remote_slot(&to.to_jid());
         // The viewers are taken first: two entries are never locked at once.
         let mut viewers: Vec<Arc<SessionHandle>> = self.sessions.of(to.as_str());
         viewers.retain(|_| apart.is_none());
-        let is_outside = viewers.is_empty() && self.outside.has(&to.to_jid());
+        let is_outside = viewers.is_empty() && self.remote_domains.has(&to.to_jid());
         if viewers.is_empty() && !is_outside && apart.is_none() {
             return told;
         }
@@ -435,14 +435,14 @@ impl Presence {
                 let presence = presence.rewrite().to(to.clone()).build();
                 if is_outside {
                     self.records.note(handle);
-                    self.outside.tell(presence.clone());
+                    self.remote_domains.tell(presence.clone());
                 }
                 for viewer in viewers.iter().filter(|v| v.priority().is_some()) {
                     push(viewer, presence.clone());
                 }
                 if let Some(slot) = apart {
                     let (to, stanza) = (to.clone(), presence);
-                    told.push(peers.ask(slot, &parcel::Presence { to, stanza }));
+                    told.push(peers.ask(slot, &messages::Presence { to, stanza }));
                 }
             }
         });

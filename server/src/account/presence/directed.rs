@@ -11,14 +11,14 @@ use eider_xmpp::payload::blocking::blocked_error;
 use eider_xmpp::stanza::{PresenceType, Stanza};
 
 use super::{Own, Presence, refuses, show};
-use crate::account::facts::Facts;
+use crate::account::cache::CachedAccount;
 use crate::account::presence_rules::{Probe, ProbeAnswer};
 use crate::account::subscription::{Request, State};
+use crate::cluster::peers::{handled, messages};
 use crate::config::Config;
 use crate::destination::Destination;
 use crate::errors::storage_error;
-use crate::peers::{handled, parcel};
-use crate::sessions::elsewhere::Outbound;
+use crate::sessions::federation::Outbound;
 use crate::sessions::mailbox::{Delivery, Origin};
 use crate::sessions::{Entry, SessionHandle};
 
@@ -44,13 +44,13 @@ impl Presence {
         if own.blocks(to) {
             return Err(blocked_error());
         }
-        let is_outside = matches!(destination, Destination::Elsewhere);
+        let is_outside = matches!(destination, Destination::Remote);
         match kind {
             PresenceType::Probe if matches!(destination, Destination::Component(..)) => {
                 return Ok(());
             }
             PresenceType::Probe if !is_outside => {
-                let probe = || parcel::SessionStanza {
+                let probe = || messages::SessionStanza {
                     who: self.sessions.who(from),
                     stanza: stanza.clone(),
                 };
@@ -84,7 +84,7 @@ impl Presence {
             self.records.note(from);
         }
         if is_outside {
-            return self.outside.deliver(Outbound::fleeting(stamped));
+            return self.remote_domains.deliver(Outbound::fleeting(stamped));
         }
         self.deliver(to, &stamped).await;
         Ok(())
@@ -104,15 +104,17 @@ impl Presence {
             }
             return;
         }
-        if self.outside.has(to) {
-            return self.outside.tell(stanza.rewrite().to(to.clone()).build());
+        if self.remote_domains.has(to) {
+            return self
+                .remote_domains
+                .tell(stanza.rewrite().to(to.clone()).build());
         }
         let peers = &self.sessions.peers;
         match peers.enter(to) {
             Ok(_stay) => self.deliver_here(to, stanza).await,
             Err(slot) => {
                 let (to, stanza) = (to.clone(), stanza.clone());
-                let answer = peers.ask(slot, &parcel::Directed { to, stanza });
+                let answer = peers.ask(slot, &messages::Directed { to, stanza });
                 handled([answer]).await;
             }
         }
@@ -244,7 +246,7 @@ impl Presence {
 }
 
 /// Puts a presence into the mailboxes of the sessions that it is addressed to, unless their account blocks the sender.
-pub(super) fn enqueue(entry: &Entry, facts: Option<&Facts>, delivery: &Delivery) {
+pub(super) fn enqueue(entry: &Entry, facts: Option<&CachedAccount>, delivery: &Delivery) {
     let (stanza, kind) = (&delivery.stanza, delivery.stanza.presence_type());
     let Some(from) = stanza.from().filter(|from| !refuses(facts, from)) else {
         return;

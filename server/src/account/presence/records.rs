@@ -14,9 +14,9 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{Presence, unavailable_of};
-use crate::peers::parcel;
+use crate::cluster::peers::messages;
+use crate::cluster::slots::Slots;
 use crate::sessions::{Entry, SessionHandle};
-use crate::slots::Slots;
 
 /// Between two commits.
 const GATHER: Duration = Duration::from_millis(250);
@@ -59,7 +59,7 @@ impl Records {
 impl Presence {
     /// Whether somebody who is shown a presence may outlive this home, and does not find out by itself, as our rooms do.
     pub(super) fn may_outlive(&self, to: &Jid) -> bool {
-        self.outside.has(to) || (self.sessions.peers.is_member() && !self.is_room(to))
+        self.remote_domains.has(to) || (self.sessions.peers.is_member() && !self.is_room(to))
     }
 
     /// A session has come from another home.
@@ -237,7 +237,7 @@ impl Presence {
             let contacts = contacts.chain([(jid.bare().to_jid(), true)]);
             for (to, is_contact) in contacts.chain(directed.map(|to| (to, false))) {
                 if self.may_outlive(&to) && !own.blocks(&to) {
-                    if self.outside.has(&to) || self.sessions.peers.is_busy() {
+                    if self.remote_domains.has(&to) || self.sessions.peers.is_busy() {
                         self.gaps.pace().await;
                     }
                     self.tell_if_gone(&jid, to, is_contact);
@@ -257,12 +257,12 @@ impl Presence {
             // Its slot may have left since the caller looked; then the session lives on at the next home.
             let is_seen = is_seen || !self.is_served(jid);
             let (peers, gone) = (&self.sessions.peers, unavailable_of(jid));
-            if !is_seen && self.outside.has(&to) {
-                self.outside.tell(gone.rewrite().to(to).build());
+            if !is_seen && self.remote_domains.has(&to) {
+                self.remote_domains.tell(gone.rewrite().to(to).build());
             } else if !is_seen {
                 // Also where that is here: no two accounts are locked at once.
                 let slot = peers.slot(to.bare_str());
-                peers.send(slot, &parcel::Directed { to, stanza: gone }, drop);
+                peers.send(slot, &messages::Directed { to, stanza: gone }, drop);
             }
         });
     }

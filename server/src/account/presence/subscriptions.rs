@@ -20,13 +20,15 @@ use tokio::time::timeout;
 
 use super::{Presence, push, refuses};
 use crate::account::roster::{Limits, Removal};
-use crate::account::subscription::{Deliver, Entry, Kept, Presence as Shown, Request, removal};
+use crate::account::subscription::{
+    Deliver, Entry, PendingChange, Presence as Shown, Request, removal,
+};
 use crate::clock;
+use crate::cluster::peers::messages;
+use crate::cluster::peers::payload::Follows;
 use crate::config::Config;
 use crate::destination::Destination;
 use crate::errors::{storage_error, unconfirmed};
-use crate::peers::parcel;
-use crate::peers::payload::Follows;
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Delivery;
 
@@ -130,8 +132,8 @@ impl Presence {
         }
         let stamped = stanza.rewrite();
         let stanza = stamped.from(from.bare.clone()).to(to.clone()).build();
-        let is_elsewhere = matches!(destination, Destination::Elsewhere);
-        let forbidden = self.outside.forbids(&from.full, &to.to_jid());
+        let is_elsewhere = matches!(destination, Destination::Remote);
+        let forbidden = self.remote_domains.forbids(&from.full, &to.to_jid());
         let forbidden = forbidden.filter(|_| is_elsewhere);
         // A subscription can always be ended here, whoever cannot be told.
         let begins = matches!(request, Request::Subscribe | Request::Subscribed);
@@ -230,7 +232,7 @@ impl Presence {
     /// RFC 6121 §2.5.2: what follows from the removal of an item.
     pub fn removed(&self, account: &BareJid, contact: &BareJid, removal: &Removal) -> Effects {
         let mut effects = Effects::default();
-        self.requests_changed(account, Kept::Drop);
+        self.requests_changed(account, PendingChange::Drop);
         effects.show(account, contact, removal.presence);
         for request in &removal.told {
             effects.tell(account, contact, *request);
@@ -250,11 +252,11 @@ impl Presence {
                     to,
                     request,
                     stanza,
-                } if self.outside.has(&to.to_jid()) => {
+                } if self.remote_domains.has(&to.to_jid()) => {
                     tracing::debug!(%from, %to, request = request.as_str(), "to another server");
-                    if self.outside.keep(stanza.clone()).await.is_err() {
+                    if self.remote_domains.keep(stanza.clone()).await.is_err() {
                         // The roster says it already: one try is better than none.
-                        self.outside.tell(stanza);
+                        self.remote_domains.tell(stanza);
                     }
                 }
                 Effect::Told {
@@ -295,7 +297,7 @@ impl Presence {
             Err(slot) => slot,
         };
         let stanza = stanza.clone();
-        let answer = peers.ask(slot, &parcel::Subscription { stanza });
+        let answer = peers.ask(slot, &messages::Subscription { stanza });
         let mut reply: BoxFuture<'static, Option<Option<Follows>>> = Box::pin(answer.get());
         let waited = timeout(HOME_TIMEOUT, &mut reply).await;
         let Ok(answered) = waited else {
@@ -417,8 +419,8 @@ impl Presence {
         Ok(())
     }
 
-    fn requests_changed(&self, account: &BareJid, kept: Kept) {
-        if kept != Kept::Unchanged {
+    fn requests_changed(&self, account: &BareJid, kept: PendingChange) {
+        if kept != PendingChange::Unchanged {
             self.facts.forget(account.as_str());
         }
     }

@@ -306,7 +306,7 @@ fn a_pre_approved_contact_is_let_in_unasked() {
         assert_eq!(got.deliver, Deliver::No);
         assert_eq!(got.reply, Some(Request::Subscribed));
         assert_eq!(got.presence, Presence::Current);
-        assert_eq!(got.kept, Kept::Unchanged);
+        assert_eq!(got.kept, PendingChange::Unchanged);
         assert!(got.push);
     }
 }
@@ -343,24 +343,30 @@ fn a_request_is_kept_once_and_lists_nobody() {
     );
     assert_eq!(
         (got.deliver, got.kept, got.push),
-        (Deliver::Available, Kept::Store, false)
+        (Deliver::Available, PendingChange::Store, false)
     );
-    assert_eq!(inbound(got.next, Request::Subscribe).kept, Kept::Unchanged);
+    assert_eq!(
+        inbound(got.next, Request::Subscribe).kept,
+        PendingChange::Unchanged
+    );
 
     let denied = outbound(got.next, Request::Unsubscribed);
     assert_eq!(denied.next, Entry::default());
     assert_eq!(
         (denied.kept, denied.push, denied.route),
-        (Kept::Drop, false, true)
+        (PendingChange::Drop, false, true)
     );
 
     let withdrawn = inbound(got.next, Request::Unsubscribe);
     assert_eq!(withdrawn.next, Entry::default());
-    assert_eq!((withdrawn.kept, withdrawn.push), (Kept::Drop, false));
+    assert_eq!(
+        (withdrawn.kept, withdrawn.push),
+        (PendingChange::Drop, false)
+    );
 
     let approved = outbound(got.next, Request::Subscribed);
     assert_eq!(approved.next, entry(State::From));
-    assert_eq!((approved.kept, approved.push), (Kept::Drop, true));
+    assert_eq!((approved.kept, approved.push), (PendingChange::Drop, true));
     assert_eq!(approved.presence, Presence::Current);
 }
 

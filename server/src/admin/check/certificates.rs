@@ -9,7 +9,7 @@ use x509_parser::prelude::FromDer;
 use x509_parser::public_key::PublicKey;
 
 use super::finding::{Finding, Kind, Severity, Symptom};
-use super::rights;
+use super::permissions;
 use crate::config::Config;
 use crate::dns::is_public;
 use crate::tls::{self, Directory, Usable};
@@ -143,7 +143,7 @@ pub const KINDS: &[&Kind] = &[
 ];
 
 /// What is looked at in one certificate.
-struct Facts {
+struct Inspected {
     /// Seconds since 1970.
     not_before: i64,
     not_after: i64,
@@ -166,7 +166,7 @@ pub fn check(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
             return vec![DIRECTORY.found(&[("directory", &directory.display()), ("reason", &e)])];
         }
     };
-    let user = rights::server_user(config);
+    let user = permissions::server_user(config);
     let passed_over = found.passed_over.iter().map(|file| {
         let kind = if file.is_fault {
             &UNREADABLE
@@ -178,7 +178,9 @@ pub fn check(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
     });
     let mut findings: Vec<_> = passed_over.collect();
     let keys = found.usable.iter().flat_map(|one| &one.key_files);
-    let open: BTreeSet<_> = keys.filter(|file| rights::is_open_to_all(file)).collect();
+    let open: BTreeSet<_> = keys
+        .filter(|file| permissions::is_open_to_all(file))
+        .collect();
     let readable =
         |file: &PathBuf| KEY_READABLE.found(&[("file", &file.display()), ("user", &user)]);
     findings.extend(open.into_iter().map(readable));
@@ -233,13 +235,13 @@ fn judge(config: &Config, shown: &Usable, host: &str, now: i64) -> Vec<Finding> 
     kinds.into_iter().map(|kind| kind.found(&values)).collect()
 }
 
-fn facts(shown: &Usable) -> Option<Facts> {
+fn facts(shown: &Usable) -> Option<Inspected> {
     let parsed = shown.chain.iter().map(|der| X509Certificate::from_der(der));
     let parsed = parsed.map(|read| read.map(|(_, certificate)| certificate));
     let chain: Vec<X509Certificate<'_>> = parsed.collect::<Result<_, _>>().ok()?;
     let leaf = chain.first()?;
     let (key, key_bits, is_rsa) = key_kind(leaf);
-    Some(Facts {
+    Some(Inspected {
         not_before: leaf.validity().not_before.timestamp(),
         not_after: leaf.validity().not_after.timestamp(),
         key,

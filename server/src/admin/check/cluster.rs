@@ -7,8 +7,8 @@ use futures_util::future::join_all;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::alike;
 use super::finding::{Finding, Kind, Severity, Symptom};
+use super::same_config;
 use crate::admin::protocol::{ClusterMember, ClusterStatus, Failure};
 use crate::config::Config;
 
@@ -150,7 +150,7 @@ pub async fn check(status: &ClusterStatus) -> Vec<Finding> {
     let others = status.members.iter();
     let others = others.filter(|one| one.role != "removed" && one.member != status.member);
     findings.extend(join_all(others.map(reach)).await.into_iter().flatten());
-    findings.extend(alike::check(status));
+    findings.extend(same_config::check(status));
     findings
 }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::finding::{Finding, Kind, Severity, Symptom};
-use super::rights;
+use super::permissions;
 use crate::config::{Config, Mechanism, Problem, SECRET_REFERENCE, secret_keys};
 use crate::text;
 
@@ -169,9 +169,9 @@ fn readable(config: &Config, file: &Path) -> Option<Finding> {
         text.is_some_and(|text| !text.starts_with(SECRET_REFERENCE))
     };
     let secret = secret_keys().iter().any(holds);
-    let user = rights::server_user(config);
+    let user = permissions::server_user(config);
     let finding = || FILE_READABLE.found(&[("file", &file.display()), ("user", &user)]);
-    (secret && rights::is_open_to_all(file)).then(finding)
+    (secret && permissions::is_open_to_all(file)).then(finding)
 }
 
 fn directory(directory: &Path) -> Option<Finding> {
@@ -232,7 +232,7 @@ mod tests {
         mode(0o644);
         let found = readable(&config, &file);
         let folder = std::env::temp_dir().canonicalize().unwrap();
-        assert_eq!(found.is_some(), rights::lets_all_in(&folder));
+        assert_eq!(found.is_some(), permissions::lets_all_in(&folder));
         assert!(found.is_none_or(|found| found.remedy.starts_with("chown ")));
         // As a packaged file is: of root, and of the server's group.
         for closed in [0o640, 0o600] {
@@ -247,7 +247,7 @@ mod tests {
             ("[storage]\ndsn = \"aws-secret:x\"\n", false),
         ] {
             std::fs::write(&file, text).unwrap();
-            let told = holds && rights::lets_all_in(&folder);
+            let told = holds && permissions::lets_all_in(&folder);
             assert_eq!(readable(&config, &file).is_some(), told, "{text}");
         }
         std::fs::remove_file(file).unwrap();

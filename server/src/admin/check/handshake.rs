@@ -22,7 +22,7 @@ pub const XMPP_SERVER: &str = "xmpp-server";
 
 /// What a listener shows a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Shown {
+pub struct PresentedCertificate {
     /// Domains the certificate names.
     pub names: Vec<String>,
     /// Seconds since 1970.
@@ -31,7 +31,7 @@ pub struct Shown {
     pub not_after: i64,
 }
 
-impl Shown {
+impl PresentedCertificate {
     /// Why a client does not take it for this domain at a time in seconds since 1970; who vouches for it is another question.
     pub fn fault(&self, domain: &str, now: i64) -> Option<String> {
         let fault = if !covers(&self.names, domain) {
@@ -103,7 +103,7 @@ pub async fn handshake(
     stream: TcpStream,
     host: &str,
     protocol: Option<&str>,
-) -> io::Result<(TlsStream<TcpStream>, Shown)> {
+) -> io::Result<(TlsStream<TcpStream>, PresentedCertificate)> {
     let other = |error: &dyn std::fmt::Display| io::Error::other(error.to_string());
     let keeper = Arc::new(Keeper {
         provider: aws_lc_rs::default_provider(),
@@ -122,7 +122,7 @@ pub async fn handshake(
     let leaf = keeper.leaf.lock().take();
     let leaf = leaf.ok_or_else(|| other(&"no certificate"))?;
     let (_, leaf) = X509Certificate::from_der(&leaf).map_err(|error| other(&error))?;
-    let shown = Shown {
+    let shown = PresentedCertificate {
         names: tls::dns_names(&leaf),
         not_before: leaf.validity().not_before.timestamp(),
         not_after: leaf.validity().not_after.timestamp(),

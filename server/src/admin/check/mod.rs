@@ -1,7 +1,7 @@
 //! `eider check`: everything that can be wrong before users notice, one file per area. Each kind of finding
 //! is declared once; the troubleshooting page is made from the same declarations.
 
-mod alike;
+pub mod acme;
 mod browser;
 pub mod certificates;
 pub mod cluster;
@@ -13,8 +13,8 @@ mod handshake;
 pub mod listeners;
 pub mod logins;
 pub mod page;
-pub mod proofs;
-mod rights;
+mod permissions;
+mod same_config;
 pub mod services;
 pub mod system;
 pub mod uploads;
@@ -28,7 +28,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         configuration::KINDS,
         listeners::KINDS,
         certificates::KINDS,
-        proofs::KINDS,
+        acme::KINDS,
         logins::KINDS,
         dns::KINDS,
         services::KINDS,
@@ -36,7 +36,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         uploads::KINDS,
         database::KINDS,
         cluster::KINDS,
-        alike::KINDS,
+        same_config::KINDS,
         system::KINDS,
     ]
     .concat()

@@ -8,9 +8,9 @@ use super::browser::{Answer, Browser};
 use super::finding::{Finding, Kind, Severity, Symptom};
 use crate::admin::protocol::Failure;
 use crate::admin::uploads::{CONTENT, Slot};
-use crate::blob::Bucket;
 use crate::config::{Config, UploadPlace};
 use crate::dns::Dns;
+use crate::uploads::store::Bucket;
 
 const NOT_SERVED: Kind = Kind {
     id: "files-not-served",

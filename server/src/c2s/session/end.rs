@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::{Session, SessionParts};
 use crate::c2s::bind;
 use crate::c2s::saved::Saved;
-use crate::peers::parcel::{self, Moving};
+use crate::cluster::peers::messages::{self, Moving};
 use crate::sessions::SessionHandle;
 use crate::sessions::control::Control;
 use crate::sessions::ledger::Acknowledged;
@@ -26,7 +26,7 @@ const SAVING: Duration = Duration::from_secs(60);
 
 /// Why a session ended.
 #[derive(Debug, Clone)]
-pub enum End {
+pub enum SessionEnd {
     /// The client closed its stream.
     Closed,
     /// The connection went away and the session was not resumable.
@@ -49,37 +49,40 @@ pub enum End {
     Drained,
 }
 
-impl End {
+impl SessionEnd {
     /// For the log and the metrics.
     pub fn reason(&self) -> &'static str {
         match self {
-            End::Closed => "closed",
-            End::Lost(why) => why,
-            End::ResumeTimeout => "not resumed in time",
-            End::Violated(error) => error.condition.as_str(),
-            End::Replaced => "replaced",
-            End::GaveWay => "gave way to a new session",
-            End::Kicked(Kick::Administrator) => "kicked",
-            End::Kicked(Kick::AccountGone) => "account gone",
-            End::Kicked(Kick::CredentialsChanged) => "password changed",
-            End::Overflow => "over its bound",
-            End::HostGone => "host gone",
-            End::Drained => "server stops",
+            SessionEnd::Closed => "closed",
+            SessionEnd::Lost(why) => why,
+            SessionEnd::ResumeTimeout => "not resumed in time",
+            SessionEnd::Violated(error) => error.condition.as_str(),
+            SessionEnd::Replaced => "replaced",
+            SessionEnd::GaveWay => "gave way to a new session",
+            SessionEnd::Kicked(Kick::Administrator) => "kicked",
+            SessionEnd::Kicked(Kick::AccountGone) => "account gone",
+            SessionEnd::Kicked(Kick::CredentialsChanged) => "password changed",
+            SessionEnd::Overflow => "over its bound",
+            SessionEnd::HostGone => "host gone",
+            SessionEnd::Drained => "server stops",
         }
     }
 
     /// The stream error the client is told, if any.
     fn stream_error(&self) -> Option<StreamError> {
         let condition = match self {
-            End::Closed | End::Lost(_) | End::ResumeTimeout | End::GaveWay => return None,
-            End::Violated(error) => return Some(error.clone()),
-            End::Replaced => StreamCondition::Conflict,
-            End::Kicked(Kick::Administrator) => StreamCondition::PolicyViolation,
-            End::Kicked(Kick::AccountGone) => StreamCondition::NotAuthorized,
-            End::Kicked(Kick::CredentialsChanged) => StreamCondition::Reset,
-            End::Overflow => StreamCondition::ResourceConstraint,
-            End::HostGone => StreamCondition::HostGone,
-            End::Drained => StreamCondition::SystemShutdown,
+            SessionEnd::Closed
+            | SessionEnd::Lost(_)
+            | SessionEnd::ResumeTimeout
+            | SessionEnd::GaveWay => return None,
+            SessionEnd::Violated(error) => return Some(error.clone()),
+            SessionEnd::Replaced => StreamCondition::Conflict,
+            SessionEnd::Kicked(Kick::Administrator) => StreamCondition::PolicyViolation,
+            SessionEnd::Kicked(Kick::AccountGone) => StreamCondition::NotAuthorized,
+            SessionEnd::Kicked(Kick::CredentialsChanged) => StreamCondition::Reset,
+            SessionEnd::Overflow => StreamCondition::ResourceConstraint,
+            SessionEnd::HostGone => StreamCondition::HostGone,
+            SessionEnd::Drained => StreamCondition::SystemShutdown,
         };
         Some(StreamError::new(condition))
     }
@@ -87,8 +90,8 @@ impl End {
 
 impl Session {
     /// Ends the session: saved for the next start where the server drains, else for good.
-    pub(super) async fn finish(mut self: Box<Self>, end: End) {
-        let is_drained = matches!(end, End::Drained);
+    pub(super) async fn finish(mut self: Box<Self>, end: SessionEnd) {
+        let is_drained = matches!(end, SessionEnd::Drained);
         let moves = is_drained && self.parting.is_some() && self.can_move();
         note_end(
             &self.parts,
@@ -104,8 +107,8 @@ impl Session {
             let session = id.and_then(|id| self.parts.resumables.read(id).first().copied());
             let resends = &self.parts.resends;
             match (&end, session) {
-                (End::Closed, Some(session)) => resends.closed(account, session),
-                (End::Closed, None) => {}
+                (SessionEnd::Closed, Some(session)) => resends.closed(account, session),
+                (SessionEnd::Closed, None) => {}
                 _ => resends.lost(account, session, Instant::now()),
             }
         }
@@ -122,8 +125,8 @@ impl Session {
         if let Some(mut wire) = wire {
             wire.end(error.as_ref());
             match end {
-                End::Violated(_) => bind::close_and_drain(*wire).await,
-                End::Closed => bind::close_in_turn(*wire).await,
+                SessionEnd::Violated(_) => bind::close_and_drain(*wire).await,
+                SessionEnd::Closed => bind::close_in_turn(*wire).await,
                 _ => bind::flush_and_close(*wire).await,
             }
         }
@@ -214,7 +217,9 @@ impl Session {
                 id,
                 state,
             };
-            return peers.give_all(&parcel::Anonymous { session: moving }).await;
+            return peers
+                .give_all(&messages::Anonymous { session: moving })
+                .await;
         };
         let (moves, until) = (self.parting.is_some(), Instant::now() + SAVING);
         while let Some(stored) = saved.stored(id.clone(), account) {

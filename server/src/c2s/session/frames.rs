@@ -14,7 +14,7 @@ use eider_xmpp::stanza::{Kind, Stanza};
 
 use tokio::time::Instant;
 
-use super::{End, Move, Session};
+use super::{Move, Session, SessionEnd};
 use crate::access::Verdict;
 use crate::config::Feature;
 use crate::fault::{self, Point};
@@ -136,7 +136,7 @@ impl Session {
         match frame {
             Frame::Stanza(bytes) => self.on_element(bytes),
             Frame::Close => {
-                self.inbox.push_end(End::Closed);
+                self.inbox.push_end(SessionEnd::Closed);
                 Move::Some
             }
             Frame::Open(_) => self.violated(StreamError::new(StreamCondition::BadFormat)),
@@ -346,9 +346,9 @@ impl Session {
         }
         self.wire = None;
         if self.inbox.is_empty() {
-            return Move::End(End::Lost(why));
+            return Move::End(SessionEnd::Lost(why));
         }
-        self.inbox.push_end(End::Lost(why));
+        self.inbox.push_end(SessionEnd::Lost(why));
         Move::Some
     }
 }

@@ -9,10 +9,10 @@ use tokio::time::Instant;
 
 use super::Session;
 use crate::c2s::saved::{self, Orphaned, Saved};
-use crate::peers::Heir;
-use crate::peers::parcel::{self, MirrorNews};
+use crate::cluster::peers::Heir;
+use crate::cluster::peers::messages::{self, MirrorNews};
+use crate::cluster::slots::{NOBODY, Run, Slot};
 use crate::sessions::mailbox::Missed;
-use crate::slots::{NOBODY, Run, Slot};
 
 /// Between two looks whether an heir is reached again.
 const RETRY: Duration = Duration::from_secs(1);
@@ -58,7 +58,7 @@ impl Session {
     /// It needs none any more.
     pub(super) fn end_mirror(&mut self) {
         if let Some(mirrored) = self.mirrored.take() {
-            let end = parcel::Unmirror {
+            let end = messages::Unmirror {
                 key: self.handle.key,
             };
             self.parts.sessions.peers.tell_run(mirrored.run, &end);
@@ -136,7 +136,7 @@ impl Session {
         if is_whole {
             let before = std::mem::replace(&mut mirrored.run, heir);
             let key = self.handle.key;
-            peers.tell_run(before, &parcel::Unmirror { key });
+            peers.tell_run(before, &messages::Unmirror { key });
         }
         let writes = self.wire.as_ref().is_some_and(|wire| wire.unwritten() > 0);
         let is_news = is_whole
@@ -157,7 +157,7 @@ impl Session {
         let Some(news) = self.mirror_news(is_whole) else {
             return false;
         };
-        let news = parcel::Mirror { news };
+        let news = messages::Mirror { news };
         let peers = &self.parts.sessions.peers;
         if !waits {
             peers.tell_run(heir, &news);

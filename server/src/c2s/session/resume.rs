@@ -9,7 +9,7 @@ use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 use tokio::time::Instant;
 
-use super::{End, Move, Session, deliver, frames};
+use super::{Move, Session, SessionEnd, deliver, frames};
 use crate::c2s::bind;
 use crate::sessions::SessionHandle;
 use crate::sessions::control::Resume;
@@ -55,7 +55,7 @@ impl Session {
         match *resume {
             (_, Resume::Asked { h, .. }) if self.has_passed_mirror(h) => {
                 self.pending_resume = Some(resume);
-                return Move::End(End::Lost("mirror behind its client"));
+                return Move::End(SessionEnd::Lost("mirror behind its client"));
             }
             (wire, Resume::Asked { previd, h }) => self.resume(wire, previd, h),
             (wire, Resume::Carried(how)) => self.take_carried(wire, how),

@@ -7,7 +7,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use tokio::time::Instant;
 
-use super::{End, Move, Session};
+use super::{Move, Session, SessionEnd};
 use crate::config::ProbeKind;
 
 /// Where nothing is due, the timer is set this far ahead.
@@ -45,7 +45,7 @@ impl Session {
         if let Some(since) = self.detached_at {
             let resume = self.sm.as_ref().map_or(Duration::ZERO, |sm| sm.resume);
             if now >= since + resume && self.pending_resume.is_none() {
-                return Move::End(End::ResumeTimeout);
+                return Move::End(SessionEnd::ResumeTimeout);
             }
             return Move::None;
         }

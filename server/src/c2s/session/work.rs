@@ -5,7 +5,7 @@ use std::task::{Context, Poll};
 
 use eider_xmpp::stanza::Kind;
 
-use super::{End, Move, Session};
+use super::{Move, Session, SessionEnd};
 use crate::c2s::inbox::{Entry, Item, State};
 use crate::router::{After, Step};
 
@@ -16,7 +16,7 @@ impl Session {
         loop {
             moved |= self.begin();
             if self.begun_over_bound > self.limits.inbox_stanzas {
-                return Move::End(End::Overflow);
+                return Move::End(SessionEnd::Overflow);
             }
             match self.poll_head(cx) {
                 Move::None => break,
@@ -35,7 +35,7 @@ impl Session {
             let _ = done.send(self.can_move());
         }
         if self.inbox.is_empty() && self.draining {
-            return Move::End(End::Drained);
+            return Move::End(SessionEnd::Drained);
         }
         if moved { Move::Some } else { Move::None }
     }

@@ -10,9 +10,9 @@ use raft_store::ids::Incarnation;
 use raft_store::{Channel, ChannelReceiver, ChannelSender, SendError};
 use tokio::sync::mpsc;
 
-use super::super::end::End;
-use super::super::frame::{Frame, Word};
 use super::{Link, arrived};
+use crate::cluster::wire::WireEnd;
+use crate::cluster::wire_frame::{Frame, Word};
 
 /// Frames are confirmed when so many bytes have come; each counts [`FRAME_BYTES`] more.
 const CONFIRM_BYTES: usize = 64 * 1024;
@@ -20,7 +20,7 @@ const CONFIRM_BYTES: usize = 64 * 1024;
 const FRAME_BYTES: usize = 256;
 
 /// Is told of each wire that the peer opens, with what it is for. It must not wait.
-pub type Opened = Arc<dyn Fn(Bytes, End) + Send + Sync>;
+pub type Opened = Arc<dyn Fn(Bytes, WireEnd) + Send + Sync>;
 
 /// What has passed on a link.
 #[derive(Default)]

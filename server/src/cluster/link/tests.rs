@@ -9,9 +9,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::super::end::{Taken, WINDOW_BYTES};
 use super::super::relay;
 use super::*;
+use crate::cluster::wire::{Taken, WINDOW_BYTES};
 
 const SOON: Duration = Duration::from_secs(5);
 
@@ -21,7 +21,7 @@ struct Pair {
     from_here: mpsc::UnboundedReceiver<Frame>,
     there: Outbox,
     from_there: mpsc::UnboundedReceiver<Frame>,
-    opened: RefCell<Vec<End>>,
+    opened: RefCell<Vec<WireEnd>>,
 }
 
 impl Pair {
@@ -61,7 +61,7 @@ impl Pair {
     }
 
     /// A wire, with its end at the home.
-    async fn wire(&mut self) -> (End, End) {
+    async fn wire(&mut self) -> (WireEnd, WireEnd) {
         let socket = self.here.open(Bytes::new());
         self.carry().await;
         let home = self.opened.borrow_mut().pop().expect("it is opened");
@@ -69,7 +69,7 @@ impl Pair {
     }
 
     /// A client that is passed on, with the home's end. Its connection holds so many bytes.
-    async fn client(&mut self, holds: usize) -> (DuplexStream, End, JoinHandle<Option<Bytes>>) {
+    async fn client(&mut self, holds: usize) -> (DuplexStream, WireEnd, JoinHandle<Option<Bytes>>) {
         let (socket, home) = self.wire().await;
         let (client, connection) = duplex(holds);
         (client, home, tokio::spawn(relay(connection, socket)))

@@ -11,7 +11,7 @@ use raft_store::random::{Random, Seeded};
 use raft_store::simulation::Trace;
 use tokio::time::sleep;
 
-use crate::slots::{ALL_SLOTS, NOBODY, Slot, Slots};
+use crate::cluster::slots::{ALL_SLOTS, NOBODY, Slot, Slots};
 
 /// A member, by its place in the world.
 pub type Number = usize;

@@ -1,4 +1,4 @@
-//! A member's process: the store, [`Homes`], [`Spread`], and of `server/member.rs` the order in which things begin and end.
+//! A member's process: the store, [`KeeperElection`], [`Rebalancer`], and of `cluster/member.rs` the order in which things begin and end.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,9 +19,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::database::Number;
 use super::world::World;
-use crate::cluster::homes::{Home, Homes, Runs};
-use crate::cluster::{End, Place, Serving, Spread, Standing, Version};
-use crate::slots::{Slots, View};
+use crate::cluster::keeper::{Home, KeeperElection, Runs};
+use crate::cluster::slots::{Slots, View};
+use crate::cluster::{KeeperLocation, Rebalancer, Serving, Standing, Version, WireEnd};
 
 /// Connections that a process keeps to the database.
 const CONNECTIONS: usize = 2;
@@ -51,7 +51,7 @@ pub struct Process {
     number: Number,
     pub store: Store,
     pub run: u64,
-    homes: OnceLock<Arc<Homes>>,
+    election: OnceLock<Arc<KeeperElection>>,
     /// SIGTERM.
     stop: CancellationToken,
     /// It has begun to serve the accounts.
@@ -95,7 +95,7 @@ pub async fn live(
         number,
         store: store.clone(),
         run,
-        homes: OnceLock::new(),
+        election: OnceLock::new(),
         stop: stop.clone(),
         serves: AtomicBool::new(false),
         begins: tokio::sync::Mutex::default(),
@@ -110,16 +110,17 @@ pub async fn live(
         cluster: [0; 16],
         incarnation: run,
     };
-    let homes = Homes::start(store.clone(), process.clone(), of_cluster, process.clone());
-    let _ = process.homes.set(homes.clone());
-    Tasks::current().spawn(process.clone().say_standing(homes.clone()));
-    let spread = Spread::start(homes.clone(), process.clone());
+    let election =
+        KeeperElection::start(store.clone(), process.clone(), of_cluster, process.clone());
+    let _ = process.election.set(election.clone());
+    Tasks::current().spawn(process.clone().say_standing(election.clone()));
+    let spread = Rebalancer::start(election.clone(), process.clone());
     let lease = store.lease();
     tokio::select! {
         biased;
         _ = fatal.wait() => process.over("its store has failed"),
         () = lease.lost() => process.over("its lease is lost"),
-        () = stop.cancelled() => process.drain(&homes, &spread).await,
+        () = stop.cancelled() => process.drain(&election, &spread).await,
     }
 }
 
@@ -130,16 +131,16 @@ impl Process {
 
     /// Where it says that accounts are served: the run.
     pub fn sees(&self) -> Option<u64> {
-        match self.homes.get()?.found().now_or_never()? {
-            Place::Here => Some(self.run),
-            Place::There(link) => Some(link.peer.0),
-            Place::Nowhere => None,
+        match self.election.get()?.found().now_or_never()? {
+            KeeperLocation::Here => Some(self.run),
+            KeeperLocation::There(link) => Some(link.peer.0),
+            KeeperLocation::Nowhere => None,
         }
     }
 
     /// Whether it takes these for the homes of all slots.
-    pub fn sees_homes(&self, homes: &[u64]) -> bool {
-        self.view.lock().homes == homes
+    pub fn sees_homes(&self, election: &[u64]) -> bool {
+        self.view.lock().election == election
     }
 
     /// Where it has its mirrors.
@@ -147,13 +148,13 @@ impl Process {
         self.view.lock().heirs.clone()
     }
 
-    /// As `server/about.rs` does, but at once.
-    async fn say_standing(self: Arc<Self>, homes: Arc<Homes>) {
+    /// As `cluster/member/record.rs` does, but at once.
+    async fn say_standing(self: Arc<Self>, election: Arc<KeeperElection>) {
         let (settled, mut said) = (Instant::now() + SETTLE, None);
         while let Ok(own) = self.store.status() {
-            let hears_all = homes
+            let hears_all = election
                 .live()
-                .is_some_and(|up| homes.links().len() + 1 >= up.len());
+                .is_some_and(|up| election.links().len() + 1 >= up.len());
             let takes = settled <= Instant::now() && hears_all;
             let number = u8::from(self.world.spreads) * (1 + u8::from(takes));
             if said != Some(number) {
@@ -204,9 +205,9 @@ impl Process {
     }
 
     /// Gives the accounts away, if it has them, and ends.
-    async fn drain(&self, homes: &Homes, spread: &Spread) {
+    async fn drain(&self, election: &KeeperElection, spread: &Rebalancer) {
         spread.leave(GRACE).await;
-        homes.leave().await;
+        election.leave().await;
         drop(self.begins.lock().await);
         if self.serves.load(Ordering::SeqCst) {
             let time = self.world.random.below(DRAIN_MS);
@@ -214,7 +215,7 @@ impl Process {
         }
         self.drained.store(true, Ordering::SeqCst);
         self.world.database.hang_up(self.run);
-        homes.give_away().await;
+        election.give_away().await;
         spread.end().await;
         let _ = self.store.drain(Instant::now() + LEADERSHIP).await;
         self.store.clone().shutdown().await;
@@ -248,7 +249,7 @@ impl Home for Process {
         std::panic::resume_unwind(Box::new("the process has ended"));
     }
 
-    fn opened(self: Arc<Self>, _: Bytes, _: End) {}
+    fn opened(self: Arc<Self>, _: Bytes, _: WireEnd) {}
 
     fn version(&self, member: MemberId) -> Version {
         Version::parse(&self.world.version(member).to_string())

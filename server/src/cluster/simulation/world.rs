@@ -20,8 +20,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::database::{Database, Number};
 use super::process::{self, Process};
-use crate::cluster::place::{KEY, Record, State};
-use crate::slots::ALL_SLOTS;
+use crate::cluster::keeper_record::{KEY, Record, State};
+use crate::cluster::slots::ALL_SLOTS;
 
 /// Directory of a member on its own disk.
 const DIR: &str = "member";

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use eider_storage::PubsubRelation;
 use futures_util::future::join_all;
 
-use super::telling::{DOMAIN, Heard, ask, item, tell};
+use super::fan_out::{DOMAIN, Heard, ask, item, tell};
 use super::*;
 
 /// Subscribes to a node, a collection's items being wanted from however far below.

@@ -1,10 +1,10 @@
 //! XEP-0060 and XEP-0163: requests against a real database.
 
 mod collections;
+mod fan_out;
 mod flow;
 mod manage;
 mod tables;
-mod telling;
 
 use std::collections::HashMap;
 use std::path::PathBuf;

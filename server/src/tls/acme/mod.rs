@@ -9,10 +9,10 @@ mod dns;
 mod dns_command;
 mod orderer;
 mod orders;
+mod protocol;
 mod published;
 mod records;
 mod renewal;
-mod theirs;
 
 use aws_lc_rs::digest;
 

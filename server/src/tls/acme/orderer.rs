@@ -12,10 +12,10 @@ use tokio::task::{AbortHandle, JoinSet};
 use super::account::Identity;
 use super::client::{Http, Refusal};
 use super::orders::{Answer, Next, Order, Pause, Record, Step};
+use super::protocol::{random, seconds};
 use super::records::{self, Vault};
 use super::renewal::Window;
-use super::theirs::{random, seconds};
-use super::{dns, host_key, names_of, theirs};
+use super::{dns, host_key, names_of, protocol};
 use crate::aws::records::Change;
 use crate::clock;
 use crate::config::{Acme, Config, ConfigWatch, Proof};
@@ -97,7 +97,7 @@ struct Host {
 }
 
 /// What is kept of the host, with its version.
-struct Kept {
+struct HostRecord {
     record: Record,
     version: u64,
 }
@@ -138,7 +138,7 @@ impl Host {
         }
     }
 
-    async fn save(&self, kept: &mut Kept) -> Result<(), records::Error> {
+    async fn save(&self, kept: &mut HostRecord) -> Result<(), records::Error> {
         let key = host_key(&self.name);
         kept.version = self.vault.write(&key, &kept.record, kept.version).await?;
         Ok(())
@@ -148,7 +148,7 @@ impl Host {
     async fn turn(&mut self, config: &Config) -> Result<Duration, records::Error> {
         let now = seconds(clock::now());
         let (record, version) = self.vault.read::<Record>(&host_key(&self.name)).await?;
-        let mut kept = Kept { record, version };
+        let mut kept = HostRecord { record, version };
         let profile = config.acme.profile.as_deref().unwrap_or_default();
         let issuer = format!("{} {profile}", config.acme.authority);
         let is_other_issuer = kept.record.follow_issuer(&issuer);
@@ -173,7 +173,7 @@ impl Host {
     async fn step(
         &mut self,
         step: Step,
-        kept: &mut Kept,
+        kept: &mut HostRecord,
         config: &Config,
         now: u64,
     ) -> Result<Duration, Trouble> {
@@ -191,7 +191,7 @@ impl Host {
                 );
                 kept.record.order = Some(Order {
                     names,
-                    key: theirs::new_key(),
+                    key: protocol::new_key(),
                     began: now,
                     replaces: !kept.record.certificates.is_empty(),
                     url: None,
@@ -214,14 +214,14 @@ impl Host {
     }
 
     /// Tells the authority of the order.
-    async fn announce(&mut self, kept: &mut Kept, acme: &Acme) -> Result<(), Trouble> {
+    async fn announce(&mut self, kept: &mut HostRecord, acme: &Acme) -> Result<(), Trouble> {
         let session = self.session(acme).await?;
         let Some(order) = &mut kept.record.order else {
             return Ok(());
         };
         let names: Vec<_> = order.names.iter().cloned().map(Identifier::Dns).collect();
         let newest = kept.record.certificates.first();
-        let leaf = newest.filter(|_| order.replaces).and_then(theirs::leaf);
+        let leaf = newest.filter(|_| order.replaces).and_then(protocol::leaf);
         let replaced = leaf.as_ref();
         let replaced = replaced.and_then(|leaf| CertificateIdentifier::try_from(leaf).ok());
         let mut wanted = NewOrder::new(&names);
@@ -259,7 +259,7 @@ impl Host {
     /// Asks how the order is, and does what it needs.
     async fn go_on(
         &mut self,
-        kept: &mut Kept,
+        kept: &mut HostRecord,
         config: &Config,
         now: u64,
     ) -> Result<Duration, Trouble> {
@@ -273,7 +273,7 @@ impl Host {
         let url = order.url.clone().unwrap_or_default();
         let theirs = account.order(url).await;
         let mut theirs = theirs.map_err(|error| http.refusal(error))?;
-        let seen = theirs::seen(&mut theirs, proof, &self.told).await;
+        let seen = protocol::seen(&mut theirs, proof, &self.told).await;
         let seen = seen.map_err(|error| http.refusal(error))?;
         let next = order.next(&seen, now);
         if next != Next::Wait {
@@ -295,7 +295,7 @@ impl Host {
                 fault::reached(Point::ChallengesTold);
             }
             Next::Finalise => {
-                let request = theirs::request(order)?;
+                let request = protocol::request(order)?;
                 let done = theirs.finalize_csr(&request).await;
                 done.map_err(|error| http.refusal(error))?;
                 fault::reached(Point::Finalised);
@@ -305,7 +305,7 @@ impl Host {
                 let chain = chain.map_err(|error| http.refusal(error))?;
                 fault::reached(Point::Fetched);
                 let (chain, answers) = (chain.unwrap_or_default(), order.answers.clone());
-                let issued = theirs::issued(chain, order.key.clone(), now)?;
+                let issued = protocol::issued(chain, order.key.clone(), now)?;
                 let names = issued.names.join(", ");
                 tracing::info!(host = self.name, "has a new certificate for {names}");
                 kept.record.issue(issued, now);
@@ -339,7 +339,7 @@ impl Host {
         }
         let tokens = answers.iter().map(|answer| answer.token.clone());
         self.told.extend(tokens);
-        match theirs::tell(theirs, proof).await {
+        match protocol::tell(theirs, proof).await {
             Ok(()) => Ok(()),
             Err(error) => match http.refusal(error) {
                 refusal if refusal.retry_after.is_some() => Err(refusal),
@@ -362,7 +362,7 @@ impl Host {
         &mut self,
         names: Vec<(String, String)>,
         what: String,
-        kept: &mut Kept,
+        kept: &mut HostRecord,
         now: u64,
     ) -> Result<(), records::Error> {
         for (name, what) in &names {
@@ -382,7 +382,11 @@ impl Host {
     }
 
     /// Waits after a refusal: for single names, for an authority that is away, or for one that wants to be left alone.
-    async fn refused(&mut self, refusal: Refusal, kept: &mut Kept) -> Result<(), records::Error> {
+    async fn refused(
+        &mut self,
+        refusal: Refusal,
+        kept: &mut HostRecord,
+    ) -> Result<(), records::Error> {
         let now = seconds(clock::now());
         let session = self.session.take();
         let order = kept.record.order.as_ref();
@@ -474,8 +478,13 @@ impl Host {
     }
 
     /// Asks for the best moment to renew (RFC 9773). An authority that has no answer is no reason to wait with anything.
-    async fn ask_when(&mut self, kept: &mut Kept, acme: &Acme, now: u64) -> Result<(), Trouble> {
-        let Some(leaf) = kept.record.certificates.first().and_then(theirs::leaf) else {
+    async fn ask_when(
+        &mut self,
+        kept: &mut HostRecord,
+        acme: &Acme,
+        now: u64,
+    ) -> Result<(), Trouble> {
+        let Some(leaf) = kept.record.certificates.first().and_then(protocol::leaf) else {
             return Ok(());
         };
         let asked = match (

@@ -2,7 +2,7 @@
 //!
 //! Who is told apart by its certificate and who by dialback shows only once TLS stands, and rustls' own check of a client's
 //! certificate asks for one that is for clients, as hardly any authority gives to servers any more. So the handshake takes
-//! any certificate whose key the other side has, and [`Shown::proves`](crate::tls::Shown::proves) judges it afterwards.
+//! any certificate whose key the other side has, and [`PeerChain::proves`](crate::tls::Shown::proves) judges it afterwards.
 //! Nothing is resumed: each connection brings the certificate that it is judged by.
 
 use std::sync::Arc;

@@ -52,13 +52,13 @@ impl Authority {
         }
     }
 
-    fn certifies(&self, params: &CertificateParams) -> Shown {
+    fn certifies(&self, params: &CertificateParams) -> PeerChain {
         let key = KeyPair::generate().expect("key");
         let made = params.signed_by(&key, &self.issuer).expect("signed");
-        Shown(vec![made.der().clone()])
+        PeerChain(vec![made.der().clone()])
     }
 
-    fn judges(&self, shown: &Shown, domain: &str) -> Result<(), Unproven> {
+    fn judges(&self, shown: &PeerChain, domain: &str) -> Result<(), Unproven> {
         shown.proves(domain, &self.trusted, clock::now())
     }
 }
@@ -150,16 +150,16 @@ fn only_authorities_that_are_trusted() {
     let own = params.self_signed(&key).expect("signed");
     let judge = |shown| authority.judges(&shown, "example.org");
     assert_eq!(
-        judge(Shown(vec![own.der().clone()])),
+        judge(PeerChain(vec![own.der().clone()])),
         Err(Unproven::SelfSigned)
     );
-    assert_eq!(judge(Shown(Vec::new())), Err(Unproven::Nothing));
+    assert_eq!(judge(PeerChain(Vec::new())), Err(Unproven::Nothing));
     let stranger = judge(other.certifies(&params));
     assert!(
         matches!(stranger, Err(Unproven::Authority(_) | Unproven::Bad(_))),
         "{stranger:?}"
     );
-    let garbage = judge(Shown(vec![vec![0x30, 0].into()]));
+    let garbage = judge(PeerChain(vec![vec![0x30, 0].into()]));
     assert!(matches!(garbage, Err(Unproven::Bad(_))), "{garbage:?}");
 }
 
@@ -182,7 +182,7 @@ fn a_self_signed_certificate_counts_if_the_operator_names_it() {
         config.federation.authorities = Some(file);
         let trusted = ServerAuthorities::load(&config).expect("loads");
         let judge = |certificate: &rcgen::Certificate, domain, at| {
-            Shown(vec![certificate.der().clone()]).proves(domain, &trusted, at)
+            PeerChain(vec![certificate.der().clone()]).proves(domain, &trusted, at)
         };
         let now = clock::now();
         assert_eq!(judge(&named, "friend.example", now), Ok(()));
@@ -250,7 +250,7 @@ fn an_authority_with_bounds_stays_within_them() {
     let issuer = Issuer::new(bound, key);
     let key = KeyPair::generate().expect("key");
     let leaf = leaf.signed_by(&key, &issuer).expect("signed");
-    let shown = Shown(vec![leaf.der().clone(), between.der().clone()]);
+    let shown = PeerChain(vec![leaf.der().clone(), between.der().clone()]);
     assert_eq!(authority.judges(&shown, "chat.firm.example"), Ok(()));
     assert_eq!(
         authority.judges(&shown, "bank.example"),

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use eider_xmpp::carried::{Outgoing, Written};
-use eider_xmpp::payload::bosh::{self, Created, End, Request};
+use eider_xmpp::payload::bosh::{self, Created, Request, Termination};
 use eider_xmpp::stream::StreamHeader;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -50,7 +50,7 @@ struct State {
     whole: usize,
     writer: Option<Waker>,
     /// The stream has ended, and how.
-    end: Option<End>,
+    end: Option<Termination>,
 
     /// The number of the next request.
     next: u64,
@@ -114,7 +114,7 @@ impl Session {
                 let is_here = state.held.iter().any(|(_, answer)| !answer.is_closed());
                 let away = state.used.elapsed();
                 if !is_here && away >= state.patience {
-                    state.finish(End::StreamLost);
+                    state.finish(Termination::StreamLost);
                     return;
                 }
                 match is_here {
@@ -129,7 +129,7 @@ impl Session {
 
 /// For a request that has been sent again: its answer goes there.
 fn repeated() -> Bytes {
-    bosh::answer(None, Some(End::Repeated), b"").into()
+    bosh::answer(None, Some(Termination::Repeated), b"").into()
 }
 
 impl State {
@@ -140,7 +140,7 @@ impl State {
             return self.repeat(number, answer);
         }
         if number - self.next >= REQUESTS as u64 {
-            self.finish(End::ItemNotFound);
+            self.finish(Termination::ItemNotFound);
             let _ = answer.send(bosh::answer(None, self.end, b"").into());
             return;
         }
@@ -158,7 +158,7 @@ impl State {
                 self.expire(number);
             }
             if self.incoming.len() > UNREAD_BYTES {
-                self.finish(End::PolicyViolation);
+                self.finish(Termination::PolicyViolation);
             }
         }
         self.wake();
@@ -176,12 +176,14 @@ impl State {
         let kept = answers.find(|(kept, _)| *kept == number);
         let kept = kept.map(|(_, kept)| kept.clone());
         // Whoever asked may be gone.
-        let _ = answer
-            .send(kept.unwrap_or_else(|| bosh::answer(None, Some(End::ItemNotFound), b"").into()));
+        let _ =
+            answer.send(kept.unwrap_or_else(|| {
+                bosh::answer(None, Some(Termination::ItemNotFound), b"").into()
+            }));
     }
 
     /// Ends the session for what the client did, or did not.
-    fn finish(&mut self, end: End) {
+    fn finish(&mut self, end: Termination) {
         self.end.get_or_insert(end);
         self.is_left = true;
         self.early.clear();
@@ -295,7 +297,7 @@ impl AsyncWrite for Stream {
                 ends,
             } => {
                 if name == b"<stream:error" {
-                    *end = Some(End::StreamError);
+                    *end = Some(Termination::StreamError);
                 }
                 for part in [name, declared.as_bytes(), rest] {
                     elements.extend_from_slice(part);
@@ -307,7 +309,7 @@ impl AsyncWrite for Stream {
             // Answers are signs of life enough.
             Written::Space => {}
             Written::Close => {
-                end.get_or_insert(End::Closed);
+                end.get_or_insert(Termination::Closed);
             }
         });
         state.settle();
@@ -328,7 +330,7 @@ impl AsyncWrite for Stream {
 
     fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut state = self.0.0.lock();
-        state.end.get_or_insert(End::StreamLost);
+        state.end.get_or_insert(Termination::StreamLost);
         state.settle();
         Poll::Ready(Ok(()))
     }
@@ -337,7 +339,7 @@ impl AsyncWrite for Stream {
 impl Drop for Stream {
     fn drop(&mut self) {
         let mut state = self.0.0.lock();
-        state.end.get_or_insert(End::StreamLost);
+        state.end.get_or_insert(Termination::StreamLost);
         state.settle();
     }
 }

@@ -6,34 +6,37 @@ use async_trait::async_trait;
 use eider_storage::AccountId;
 use eider_xmpp::jid::{BareJid, Jid};
 
+use crate::account::cache::{AccountCache, CachedAccount};
 use crate::account::contacts::{self, Contacts};
-use crate::account::facts::{AccountFacts, Facts};
-use crate::account::outside::Outside;
+use crate::account::federation::RemoteDomains;
 use crate::account::roster::Rosters;
-use crate::peers::parcel;
+use crate::cluster::peers::messages;
 use crate::pubsub::{Audience, Contact};
 use crate::sessions::{SessionHandle, Sessions};
 
 /// Contacts and sessions of this host's accounts.
 pub struct Accounts {
     /// Block lists.
-    pub facts: Arc<AccountFacts>,
+    pub facts: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
     /// Contacts elsewhere.
-    pub outside: Arc<Outside>,
+    pub remote_domains: Arc<RemoteDomains>,
 }
 
 impl Accounts {
     /// The available resources of an account whose home is here.
     pub fn available(&self, account: &BareJid) -> Vec<Jid> {
-        let all = resources_here(&self.sessions, &self.outside, account, "");
+        let all = resources_here(&self.sessions, &self.remote_domains, account, "");
         all.into_iter().map(|(resource, _)| resource).collect()
     }
 
-    async fn facts(&self, account: &BareJid) -> Result<Option<Arc<Facts>>, eider_storage::Error> {
+    async fn facts(
+        &self,
+        account: &BareJid,
+    ) -> Result<Option<Arc<CachedAccount>>, eider_storage::Error> {
         self.facts.load(account).await
     }
 
@@ -45,13 +48,13 @@ impl Accounts {
 /// See [`Audience::resources`]; as far as this home knows them.
 pub fn resources_here(
     sessions: &Sessions,
-    outside: &Outside,
+    remote_domains: &RemoteDomains,
     entity: &BareJid,
     node: &str,
 ) -> Vec<(Jid, bool)> {
     let mut all = sessions.of(entity.as_str());
     if all.is_empty() {
-        all = outside.present(entity);
+        all = remote_domains.present(entity);
     }
     all.retain(|session| session.priority().is_some() && session.full.resource().is_some());
     let wants = |session: &SessionHandle| session.interests().is_some_and(|all| all.include(node));
@@ -60,7 +63,7 @@ pub fn resources_here(
         .collect()
 }
 
-fn contact(found: &contacts::Contact, facts: &Facts) -> Contact {
+fn contact(found: &contacts::Contact, facts: &CachedAccount) -> Contact {
     Contact {
         jid: found.jid.clone(),
         sees_presence: found.state.from(),
@@ -111,11 +114,11 @@ impl Audience for Accounts {
 
     async fn resources(&self, entity: &BareJid, node: &str) -> Vec<(Jid, bool)> {
         let peers = &self.sessions.peers;
-        let Some(slot) = peers.apart(&entity.to_jid()) else {
-            return resources_here(&self.sessions, &self.outside, entity, node);
+        let Some(slot) = peers.remote_slot(&entity.to_jid()) else {
+            return resources_here(&self.sessions, &self.remote_domains, entity, node);
         };
         let (account, node) = (entity.clone(), node.to_owned());
-        let asked = peers.ask(slot, &parcel::Resources { account, node });
+        let asked = peers.ask(slot, &messages::Resources { account, node });
         asked.get().await.unwrap_or_default()
     }
 }

@@ -5,8 +5,8 @@ use eider_xmpp::stanza::Stanza;
 
 use super::Pep;
 use super::audience::resources_here;
-use crate::account::facts::Facts;
-use crate::peers::{handled, parcel};
+use crate::account::cache::CachedAccount;
+use crate::cluster::peers::{handled, messages};
 use crate::pubsub::Notice;
 use crate::sessions::mailbox::Delivery;
 
@@ -17,9 +17,9 @@ impl Pep {
         for notice in notices {
             let stanza = Stanza::from_element(&notice.message);
             for to in notice.to {
-                match peers.apart(&to) {
+                match peers.remote_slot(&to) {
                     Some(slot) => {
-                        let notice = parcel::Notice {
+                        let notice = messages::Notice {
                             to,
                             stanza: stanza.clone(),
                             is_pep: true,
@@ -36,19 +36,25 @@ impl Pep {
         handled(told).await;
     }
 
-    /// See [`parcel::Resources`].
+    /// See [`messages::Resources`].
     pub fn resources(&self, account: &BareJid, node: &str) -> Vec<(Jid, bool)> {
-        resources_here(&self.parts.sessions, &self.parts.outside, account, node)
+        resources_here(
+            &self.parts.sessions,
+            &self.parts.remote_domains,
+            account,
+            node,
+        )
     }
 
     /// Whether an account of ours must not hear of `service`, or is none.
     pub(super) async fn blocks(&self, account: &BareJid, service: &BareJid) -> bool {
         // What accounts elsewhere block, their servers know.
-        if self.parts.outside.has(&account.to_jid()) {
+        if self.parts.remote_domains.has(&account.to_jid()) {
             return false;
         }
         let known = self.parts.facts.load(account).await;
-        let is_free = |facts: &Facts| account == service || !facts.blocks(&service.to_jid());
+        let is_free =
+            |facts: &CachedAccount| account == service || !facts.blocks(&service.to_jid());
         !known.is_ok_and(|facts| facts.is_some_and(|facts| is_free(&facts)))
     }
 
@@ -61,8 +67,8 @@ impl Pep {
             return;
         }
         let addressed = stanza.rewrite().to(to.clone()).build();
-        if self.parts.outside.has(to) {
-            return self.parts.outside.tell(addressed);
+        if self.parts.remote_domains.has(to) {
+            return self.parts.remote_domains.tell(addressed);
         }
         for session in self.parts.sessions.of(to.bare_str()) {
             if session.full == *to || (to.is_bare() && session.takes_messages()) {

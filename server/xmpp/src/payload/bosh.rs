@@ -84,7 +84,7 @@ pub struct Created {
 
 /// Why a session ends (XEP-0124 §17.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum End {
+pub enum Termination {
     /// As one side wished.
     Closed,
     /// Only the request does: its client has sent it again (XEP-0124 §14.3).
@@ -101,15 +101,15 @@ pub enum End {
     StreamError,
 }
 
-impl End {
+impl Termination {
     fn condition(self) -> Option<&'static str> {
         Some(match self {
-            End::Closed | End::Repeated => return None,
-            End::BadRequest => "bad-request",
-            End::ItemNotFound => "item-not-found",
-            End::PolicyViolation => "policy-violation",
-            End::StreamLost => "remote-connection-failed",
-            End::StreamError => "remote-stream-error",
+            Termination::Closed | Termination::Repeated => return None,
+            Termination::BadRequest => "bad-request",
+            Termination::ItemNotFound => "item-not-found",
+            Termination::PolicyViolation => "policy-violation",
+            Termination::StreamLost => "remote-connection-failed",
+            Termination::StreamError => "remote-stream-error",
         })
     }
 }
@@ -117,7 +117,7 @@ impl End {
 /// An answer with these elements.
 pub fn answer(
     created: Option<(&Created, &StreamHeader)>,
-    end: Option<End>,
+    end: Option<Termination>,
     elements: &[u8],
 ) -> Vec<u8> {
     let mut text = String::from("<body");
@@ -141,7 +141,7 @@ pub fn answer(
     }
     match end {
         None => {}
-        Some(End::Repeated) => attribute("type", "error"),
+        Some(Termination::Repeated) => attribute("type", "error"),
         Some(end) => {
             attribute("type", "terminate");
             end.condition()

@@ -131,7 +131,7 @@ fn parse_groups(item: &Element, limits: &Limits) -> Result<Vec<String>, Error> {
 
 /// An item as shown to a client.
 #[derive(Debug, Clone, Copy)]
-pub struct Shown<'a> {
+pub struct ItemView<'a> {
     /// The contact.
     pub jid: &'a str,
     /// Its handle.
@@ -146,7 +146,7 @@ pub struct Shown<'a> {
     pub groups: &'a [String],
 }
 
-impl Shown<'_> {
+impl ItemView<'_> {
     /// `<item/>`.
     pub fn to_element(&self) -> Element {
         let mut item = Element::new("item", ns::ROSTER).with_attr("jid", self.jid);
@@ -255,7 +255,7 @@ mod tests {
 
     #[test]
     fn shown_items_say_what_holds() {
-        let item = Shown {
+        let item = ItemView {
             jid: "a@b",
             name: Some("A"),
             subscription: "from",

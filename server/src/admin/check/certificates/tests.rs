@@ -125,9 +125,9 @@ fn a_key_that_all_can_read_is_found_where_they_get_to_it() {
     let mut config = config(&folder, &["a.example"]);
     config.data_directory = folder.0.clone();
     let found = check(&config, 150 * DAY, &[]);
-    if rights::lets_all_in(&folder.0.canonicalize().unwrap()) {
+    if permissions::lets_all_in(&folder.0.canonicalize().unwrap()) {
         assert_eq!(ids(&found), ["certificate-key-readable"]);
-        let remedy = format!("chown {} ", rights::server_user(&config));
+        let remedy = format!("chown {} ", permissions::server_user(&config));
         assert!(found[0].remedy.starts_with(&remedy), "{found:?}");
     }
     set(folder.0.clone(), 0o700);

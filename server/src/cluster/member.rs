@@ -1,0 +1,510 @@
+//! The composition of a member: what a single server has, behind the question where the accounts are served.
+
+mod autoscaling;
+pub mod certificate_store;
+mod client_streams;
+mod commands;
+pub mod dispatch;
+mod duties;
+mod failed_logins;
+mod joining;
+mod local_ca;
+mod lost_cluster;
+mod record;
+pub mod recovery;
+mod removal;
+mod requests;
+pub mod server_streams;
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use eider_storage::Storage;
+use eider_xmpp::sasl::DecoySecret;
+use futures_util::FutureExt as _;
+use parking_lot::Mutex;
+use raft_store::{FatalWatch, Store};
+use tokio::runtime::{Handle, Runtime};
+use tokio::sync::{OnceCell, watch};
+use tokio_util::sync::CancellationToken;
+
+use super::member::autoscaling::Machine;
+use super::member::certificate_store::SharedRecords;
+use super::member::client_streams::Redirects;
+use super::member::commands::MemberCommands;
+use super::member::duties::{self, PARCELS, PARCELS_ONWARD};
+use super::member::failed_logins::{self, FAILED_LOGINS};
+use super::member::joining::join;
+use super::member::requests::{
+    self, AtHome, BOSH, COMMAND, OtherMembers, REGISTRATION, Registrations,
+};
+use super::member::server_streams::{COMPONENT, SERVER, SERVER_HANDED};
+use super::member::{local_ca, record};
+use crate::access::Attempts;
+use crate::admin::commands::{Answers, ClusterCommands};
+use crate::admin::{health, socket};
+use crate::c2s::mirrors::Mirrors;
+use crate::clock;
+use crate::cluster::peers::Peers;
+use crate::cluster::{self, KeeperElection, Rebalancer, WireEnd};
+use crate::lifecycle::{self, Lifecycle, Readiness};
+use crate::listener;
+use crate::server::core::{Core, secret};
+use crate::server::{self, Begun, Error, certificates, listeners};
+use crate::stream::{BeforeLogin, Revocations, StreamParts};
+use crate::tls::TlsContext;
+use crate::uploads::store::{Files, Trouble};
+use crate::web::Bosh;
+
+/// A member whose run others have, or will have, declared dead ends with this code: whoever starts it starts it again.
+pub const EXIT_FENCED: i32 = 75;
+/// How often a member looks whether the database answers.
+const READINESS: Duration = Duration::from_secs(1);
+/// Without a way to the home for so long, a member sends clients elsewhere.
+const UNREACHED: Duration = Duration::from_secs(10);
+const NOT_SERVED: &str = "no member that serves the accounts can be reached from here";
+/// How long answers from other members may take when all are stopping.
+const LAST_ANSWERS: Duration = Duration::from_secs(2);
+/// Until another member leads.
+const LEADERSHIP: Duration = Duration::from_secs(5);
+/// Passing the only vote on takes about ten round trips.
+const PASS_VOTE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// See the module's documentation.
+pub(crate) struct Member {
+    pub begun: Begun,
+    pub storage: Arc<dyn Storage>,
+    pub files: Option<Arc<Files>>,
+    /// The runtime of everything but the cluster's own work.
+    pub clients: Handle,
+    pub election: Arc<OnceCell<Arc<KeeperElection>>>,
+    pub peers: Peers,
+    /// Whether this member is the keeper.
+    pub keeps: watch::Sender<bool>,
+    /// Held while it becomes that, and while it takes slots.
+    pub begins: tokio::sync::Mutex<()>,
+    /// Until it ends.
+    core: Arc<Mutex<Option<Core>>>,
+    tls: Arc<TlsContext>,
+    attempts: Arc<Attempts>,
+    /// Where public certificates lie, and whose turn it is to order them.
+    records: Arc<SharedRecords>,
+    listeners: Vec<String>,
+    operating: Arc<MemberCommands>,
+    pub store: Store,
+    /// When the next socket may be cut.
+    pub cuts: Mutex<Instant>,
+    pub redirects: Redirects,
+    bosh: OnceCell<Arc<Bosh>>,
+}
+
+/// Runs a member until it is told to stop.
+pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
+    let config = begun.reloader.current();
+    let Some((members, joined)) = join(&begun).await? else {
+        return Ok(());
+    };
+    let (member, streams, bound) = compose(begun, &joined).await?;
+    member.answer();
+    let readiness = member.begun.lifecycle.readiness();
+    record::keep(
+        &joined.store,
+        &members,
+        &streams,
+        &member.election,
+        readiness,
+    );
+    let (store, home) = (joined.store.clone(), member.clone());
+    let started = async move {
+        let election = KeeperElection::start(store, members, joined.run, home.clone());
+        // Before any slot can come.
+        let _ = home.election.set(election.clone());
+        (election.clone(), Rebalancer::start(election, home))
+    };
+    let started = joined.runtime.spawn(started).await;
+    let (election, spread) = started.map_err(|e| Error::system("the cluster")(e.into()))?;
+    let _ = member.operating.spread.set(spread.clone());
+    end_with_the_lease(&joined.runtime, &member, joined.store.clone(), joined.fatal);
+
+    let begun = &member.begun;
+    let serving = member.clone();
+    let serve = move |authenticated| serving.clone().serve(authenticated);
+    let open = watch::Sender::new(true);
+    let (lifecycle, others) = (&begun.lifecycle, Arc::new(OtherMembers(election.clone())));
+    let bosh = listeners::bosh(&streams, lifecycle, serve.clone(), Some(others));
+    let bosh = member.bosh.get_or_init(async || bosh).await.clone();
+    let router = begun.pages(&member.storage, member.files.as_ref(), bosh, &streams.tls);
+    let watched = open.subscribe();
+    let meeting = member.clone();
+    let meet = move |connection, guest| {
+        let member = meeting.clone();
+        async move { _ = member.meet(connection, guest).await }
+    };
+    listeners::accept(
+        bound,
+        &watched,
+        &streams,
+        &begun.lifecycle,
+        router,
+        (serve, meet),
+    );
+    begun.lifecycle.set_readiness(Readiness::Ready);
+    tokio::spawn(member.clone().show_readiness(election.clone(), open));
+    tokio::spawn(failed_logins::tell(
+        election.clone(),
+        member.attempts.clone(),
+    ));
+    server::announce(&config, &member.listeners, &begun.program);
+    let writing = member.clone();
+    lifecycle::tell_systemd_ready(&begun.lifecycle, "serving", move || writing.beats());
+    let ready_ms = begun.started.elapsed().as_millis() as u64;
+    tracing::info!(ready_ms, "ready");
+
+    let operating: Arc<dyn ClusterCommands> = member.operating.clone();
+    let machine = Machine::follow(&config.cluster, operating, &begun.lifecycle);
+    begun.lifecycle.soft_stop().cancelled().await;
+    lifecycle::patiently(member.leave(&election, &spread, joined.store)).await;
+    machine.let_go().await;
+    Ok(())
+}
+
+/// What a member consists of, before it knows who serves the accounts.
+async fn compose(
+    begun: Begun,
+    joined: &cluster::Joined,
+) -> Result<(Arc<Member>, Arc<StreamParts>, Vec<listener::Bound>), Error> {
+    let config = begun.reloader.current();
+    let storage = server::database::open_for(&begun.reloader, joined.run).await?;
+    local_ca::share(storage.as_ref(), &config, clock::now()).await?;
+    let (tls, policy) = server::follow(&begun.reloader)?;
+    server::look_at_certificates(&begun.reloader, &tls, &begun.lifecycle);
+    let records = certificates::share(&joined.store, &begun.reloader, &tls, &begun.lifecycle).await;
+    let (bound, mut listeners) = listeners::bind(&config)?;
+    listeners.extend(begun.probes.clone());
+    let revocations = Arc::<Revocations>::default();
+    let election = Arc::new(OnceCell::new());
+    let peers = duties::peers(&begun, joined.run, &election);
+    let files = open_files(&begun, &storage).await;
+    let (shown, ended) = ((&tls, &policy), revocations.clone());
+    let core = server::build(
+        &begun,
+        &storage,
+        files.as_ref(),
+        shown,
+        ended,
+        peers.clone(),
+    )
+    .await?;
+    core.look_after().await;
+    let mirrors = core.between.mirrors.clone();
+    let operating = operating(&begun, joined, (&election, &peers), mirrors);
+    let core = Arc::new(Mutex::new(Some(core)));
+    let here = core.clone();
+    let registrations = Arc::new(Registrations {
+        config: begun.reloader.watch(),
+        policy: policy.clone(),
+        election: election.clone(),
+        here: Arc::new(move || registration(&here)),
+    });
+    let decoys = decoys(storage.as_ref()).await?;
+    let held = cluster::Held::new(joined.store.lease());
+    let shown = (tls, policy);
+    let mut streams = begun.streams(shown, storage.clone(), revocations, decoys, registrations);
+    streams.may_speak = Some(Arc::new(move || held.is_held()));
+    let streams = Arc::new(streams);
+    let member = Arc::new(Member {
+        storage,
+        files,
+        election,
+        peers,
+        clients: Handle::current(),
+        keeps: watch::Sender::default(),
+        redirects: Redirects::default(),
+        begins: tokio::sync::Mutex::default(),
+        core,
+        tls: streams.tls.clone(),
+        attempts: streams.attempts.clone(),
+        records,
+        listeners,
+        operating,
+        store: joined.store.clone(),
+        cuts: Mutex::new(Instant::now()),
+        bosh: OnceCell::new(),
+        begun,
+    });
+    Ok((member, streams, bound))
+}
+
+fn operating(
+    begun: &Begun,
+    joined: &cluster::Joined,
+    (election, peers): (&Arc<OnceCell<Arc<KeeperElection>>>, &Peers),
+    mirrors: Arc<Mirrors>,
+) -> Arc<MemberCommands> {
+    let operating = Arc::new(MemberCommands {
+        store: joined.store.clone(),
+        election: election.clone(),
+        spread: OnceCell::new(),
+        peers: peers.clone(),
+        mirrors,
+        data_directory: begun.reloader.current().data_directory.clone(),
+    });
+    operating.show(&begun.metrics);
+    operating
+}
+
+async fn open_files(begun: &Begun, storage: &Arc<dyn Storage>) -> Option<Arc<Files>> {
+    let files = server::open_files(&begun.reloader.current(), storage, &begun.lifecycle).await;
+    match &files {
+        Some(files) => drop(tokio::spawn(need(files.trouble(), begun.lifecycle.clone()))),
+        None => tracing::info!(
+            "no files are taken: the section uploads names neither a bucket nor a folder that all members see"
+        ),
+    }
+    files
+}
+
+/// A run that has lost its lease owns nothing any more, and says nothing more to anybody.
+fn end_with_the_lease(
+    runtime: &Runtime,
+    member: &Arc<Member>,
+    store: Store,
+    mut fatal: FatalWatch,
+) {
+    let stop = member.begun.lifecycle.soft_stop().clone();
+    let storage = member.storage.clone();
+    runtime.spawn(async move {
+        let lease = store.lease();
+        let why = tokio::select! {
+            biased;
+            failed = fatal.wait() => match failed {
+                Some(failed) => failed.to_string(),
+                None => return,
+            },
+            taken = health::taken(&*storage) => taken.to_string(),
+            () = lease.lost() => "its lease is lost: it was cut off, stopped, or without a majority for too long".to_owned(),
+        };
+        if !stop.is_cancelled() {
+            tracing::error!("this member ends: {why}");
+            std::process::exit(EXIT_FENCED);
+        }
+    });
+}
+
+/// Who cannot read what users of another member have uploaded is not ready. One that could and gets no answer any more stays so:
+/// a bucket that is away is away for all, and clients would find no member at all.
+async fn need(mut trouble: watch::Receiver<Option<Trouble>>, lifecycle: Lifecycle) {
+    let mut has_served = false;
+    loop {
+        let found = trouble.borrow_and_update().clone();
+        has_served |= found.is_none();
+        let lacks = found.filter(|found| !(has_served && found.is_away));
+        lifecycle.obstruct(lacks.map(|found| format!("files are not served: {}", found.why)));
+        if trouble.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Salts of accounts that do not exist are the same on all members: else they would tell who does.
+async fn decoys(storage: &dyn Storage) -> Result<DecoySecret, eider_storage::Error> {
+    let key = secret::<32>(storage, "decoy_key").await?;
+    Ok(DecoySecret::new(&key))
+}
+
+/// What answers registrations, where this member is the keeper.
+fn registration(core: &Mutex<Option<Core>>) -> Option<Arc<dyn BeforeLogin>> {
+    let core = core.lock();
+    let core = core.as_ref().filter(|core| core.hosts().is_some());
+    Some(core?.extensions.registration.clone())
+}
+
+impl Member {
+    /// What serves the slots of this member, until it ends.
+    pub fn core(&self) -> Option<Core> {
+        self.core.lock().clone()
+    }
+
+    /// Whether the archive writer is at work.
+    fn beats(&self) -> bool {
+        let pulse = self.core().map(|core| core.parts.writer.pulse());
+        pulse.is_none_or(|pulse| pulse.beats(tokio::time::Instant::now()))
+    }
+
+    /// Nobody logs in here without the database, nor without a way to the keeper: then listeners close, so that clients
+    /// try another member. Once this member is the keeper, `health::watch` says more.
+    async fn show_readiness(
+        self: Arc<Self>,
+        election: Arc<KeeperElection>,
+        open: watch::Sender<bool>,
+    ) {
+        let lifecycle = &self.begun.lifecycle;
+        let mut keeps = self.keeps.subscribe();
+        let mut found = Instant::now();
+        loop {
+            tokio::select! {
+                () = tokio::time::sleep(READINESS) => {}
+                _ = keeps.wait_for(|keeps| *keeps) => {
+                    open.send_replace(true);
+                    lifecycle.set_readiness(Readiness::Ready);
+                    return;
+                }
+                () = lifecycle.soft_stop().cancelled() => return,
+            }
+            if election.found().now_or_never().is_some() {
+                found = Instant::now();
+            }
+            let is_served = found.elapsed() < UNREACHED;
+            if open.send_if_modified(|open| std::mem::replace(open, is_served) != is_served) {
+                match is_served {
+                    true => tracing::info!("listeners for clients are open again"),
+                    false => tracing::warn!("{NOT_SERVED}: listeners for clients are closed"),
+                }
+            }
+            let Some(pulse) = self.core().map(|core| core.parts.writer.pulse()) else {
+                return;
+            };
+            lifecycle.set_readiness(match health::trouble(&*self.storage, &pulse).await {
+                _ if !is_served => Readiness::Closed(NOT_SERVED.to_owned()),
+                None => Readiness::Ready,
+                Some(trouble) => Readiness::Degraded(trouble),
+            });
+        }
+    }
+
+    /// Answers the control socket: commands about accounts go to the keeper, wherever it is.
+    pub fn answer(&self) {
+        let Some(core) = self.core() else { return };
+        let home = AtHome {
+            election: self.election.clone(),
+            peers: self.peers.clone(),
+            keeps: core.hosts().is_some(),
+        };
+        self.begun.answer(
+            &self.storage,
+            core.extensions.changes.clone(),
+            Some(Arc::new(home)),
+            (&self.tls, &self.attempts, self.files.as_ref()),
+            &self.listeners,
+            (core.hosts(), Some(self.operating.clone())),
+        );
+    }
+
+    /// Ends in order: slots go to who can take them, and the sessions of the rest are saved before another member takes them.
+    async fn leave(&self, election: &KeeperElection, spread: &Rebalancer, store: Store) {
+        let (begun, config) = (&self.begun, self.begun.reloader.current());
+        let grace = Duration::from_secs(config.shutdown.grace_seconds.into());
+        // If all members stop at once, the last ones have no majority, and every write would run into its timeout.
+        let no_majority = CancellationToken::new();
+        let (watched, cancel) = (store.clone(), no_majority.clone());
+        let watching = tokio::spawn(async move {
+            watched.majority_lost().await;
+            tracing::info!("no majority is left: this member stops without handing anything over");
+            cancel.cancel();
+        });
+        let leaving = async {
+            let announce = async {
+                spread.leave(grace / 2).await;
+                election.leave().await;
+            };
+            no_majority.run_until_cancelled(announce).await;
+            // A home that has only begun has sessions to save too.
+            self.begins.lock().await
+        };
+        let begins = begun
+            .lifecycle
+            .hard_stop()
+            .run_until_cancelled(leaving)
+            .await;
+        begun.commands.send_replace(Answers::Nothing);
+        let core = self.core.lock().take();
+        drop(begins);
+        if let Some(core) = core {
+            let mut drain = pin!(server::drain(
+                &config,
+                &begun.lifecycle,
+                core,
+                &*self.storage
+            ));
+            tokio::select! {
+                () = &mut drain => {}
+                () = self.abandon_peers(spread, &no_majority) => drain.await,
+            }
+        }
+        let hand_over = async {
+            election.give_away().await;
+            spread.end().await;
+            self.records.leave().await;
+            self.pass_vote(spread).await;
+            if let Err(error) = store.drain(tokio::time::Instant::now() + LEADERSHIP).await {
+                tracing::warn!(
+                    "this member led, and the others have to choose who does next: {error}"
+                );
+            }
+        };
+        no_majority.run_until_cancelled(hand_over).await;
+        watching.abort();
+        store.shutdown().await;
+    }
+
+    /// A cluster of two has one voter. Without its vote the other member would lose its lease.
+    async fn pass_vote(&self, spread: &Rebalancer) {
+        let mut candidates = spread.staying();
+        candidates.retain(|member| {
+            let part = record::of(&self.store, *member).and_then(|about| about.part);
+            part.is_some_and(|part| part.takes_vote)
+        });
+        let deadline = tokio::time::Instant::now() + PASS_VOTE_TIMEOUT;
+        if !candidates.is_empty() && !self.store.pass_vote(&candidates, deadline).await {
+            tracing::warn!(
+                "no other member has taken this member's vote: the cluster is down until this member is back"
+            );
+        }
+    }
+
+    /// Once no member is left to take over, sessions stop waiting for answers from other homes.
+    async fn abandon_peers(&self, spread: &Rebalancer, no_majority: &CancellationToken) {
+        loop {
+            tokio::time::sleep(LAST_ANSWERS).await;
+            if no_majority.is_cancelled() || spread.staying().is_empty() {
+                return self.peers.abandon();
+            }
+        }
+    }
+
+    /// Whatever else a member asks of this one.
+    pub async fn asked(&self, kind: u8, said: Bytes, asker: WireEnd) {
+        match kind {
+            REGISTRATION => {
+                if let Some(registration) = registration(&self.core) {
+                    requests::register(&*registration, &said, asker).await;
+                }
+            }
+            COMMAND => {
+                let commands = self.begun.commands.subscribe();
+                socket::connection(asker, commands, &self.begun.lifecycle).await;
+            }
+            FAILED_LOGINS => {
+                let config = self.begun.reloader.watch();
+                failed_logins::learn(&self.attempts, &config, asker).await;
+            }
+            BOSH => {
+                if let Some(bosh) = self.bosh.get() {
+                    requests::bosh(bosh, &said, asker).await;
+                }
+            }
+            SERVER | SERVER_HANDED | COMPONENT => _ = self.meet_relayed(kind, &said, asker).await,
+            PARCELS_ONWARD => _ = self.forward(said, asker).await,
+            PARCELS => {
+                if let Some(run) = said.first_chunk() {
+                    self.peers
+                        .read(u64::from_be_bytes(*run), Box::new(asker))
+                        .await;
+                }
+            }
+            _ => {}
+        }
+    }
+}

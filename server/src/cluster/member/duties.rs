@@ -1,0 +1,342 @@
+//! What a member does when it becomes the keeper, and when slots come and go.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::{Buf, Bytes};
+use eider_storage::Timestamp;
+use raft_store::Expect;
+use raft_store::ids::MemberId;
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
+
+use super::client_streams::{CLIENT, CLIENT_SINCE};
+use super::{EXIT_FENCED, Member};
+use super::{record, requests};
+use crate::cluster::peers::{Peers, Pipe};
+use crate::cluster::slots::{self, Run, Slot, Slots, View};
+use crate::cluster::{self, KeeperElection, Serving, Standing, Version, WireEnd};
+use crate::server::core::Core;
+use crate::server::{self, Begun, session_transfer};
+use crate::stream::Transport;
+
+/// What a wire is for, in its first byte: it carries the channel of another home.
+pub(super) const PARCELS: u8 = b'p';
+/// The same for a home that the sender cannot reach. The receiving run and the sending run follow.
+pub(super) const PARCELS_ONWARD: u8 = b'P';
+/// A forwarded wire is closed after this time, so that its channel returns to the direct link once that works again.
+const FORWARD_LIFETIME: Duration = Duration::from_secs(30);
+/// Between two tries to begin as a home.
+const RETRY: Duration = Duration::from_millis(500);
+/// The key in the Raft store of the last takeover's time, in microseconds. Older versions ignore it.
+const TAKEOVER: &[u8] = b"takeover";
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The other homes, reached by wires.
+pub(super) fn peers(
+    begun: &Begun,
+    run: eider_storage::Run,
+    election: &Arc<OnceCell<Arc<KeeperElection>>>,
+) -> Peers {
+    let started = election.clone();
+    // The version that added this flag also added the features that older members would damage.
+    let has_older = move || {
+        started
+            .get()
+            .is_some_and(|election| !record::all_avoid_gaps(election.store()))
+    };
+    let (election, own) = (election.clone(), run.incarnation);
+    let connect = move |to: Run| {
+        let (election, from) = (election.get()?, own.to_be_bytes());
+        let wire = match election.link(to) {
+            Some(link) => link.open(requests::purpose(PARCELS, &from)),
+            None => {
+                let runs = [to.to_be_bytes(), from].concat();
+                election
+                    .detour(to)?
+                    .open(requests::purpose(PARCELS_ONWARD, &runs))
+            }
+        };
+        // The channel counts what has arrived by itself.
+        wire.relax();
+        Some(Box::new(wire) as Box<dyn Pipe>)
+    };
+    let (config, metrics) = (begun.reloader.watch(), begun.metrics.clone());
+    let peers = Peers::new(
+        own,
+        slots::key(run.cluster),
+        config,
+        metrics,
+        Box::new(connect),
+    );
+    peers.set_version_check(has_older);
+    peers
+}
+
+impl Member {
+    /// Carries a channel between two members that cannot reach each other. Without a link to the receiver the wire is
+    /// dropped, and the sender tries again.
+    pub(super) async fn forward(&self, mut runs: Bytes, mut sender: WireEnd) -> Option<()> {
+        let link = self.election.get()?.link(runs.try_get_u64().ok()?)?;
+        let mut receiver = link.open(requests::purpose(PARCELS, &runs));
+        sender.relax();
+        receiver.relax();
+        let copying = tokio::io::copy_bidirectional(&mut sender, &mut receiver);
+        let _ = tokio::time::timeout(FORWARD_LIFETIME, copying).await;
+        Some(())
+    }
+
+    /// Does work for clients and waits for it. Not where the cluster's own work is done: that would hold up its heartbeats.
+    async fn with_clients<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> T {
+        match self.clients.spawn(work).await {
+            Ok(done) => done,
+            Err(error) if error.is_panic() => cluster::Home::end(self, "it cannot serve accounts"),
+            // The process ends.
+            Err(_) => std::future::pending().await,
+        }
+    }
+
+    /// Tries until the database lets it; `None` where the server is told to stop meanwhile. A run that was declared dead ends.
+    async fn persist<T, F>(&self, mut attempt: impl FnMut() -> F) -> Option<T>
+    where
+        F: Future<Output = Result<T, eider_storage::Error>>,
+    {
+        loop {
+            match attempt().await {
+                Ok(done) => return Some(done),
+                Err(error) => self.wait_after(&error).await?,
+            }
+        }
+    }
+
+    async fn wait_after(&self, error: &eider_storage::Error) -> Option<()> {
+        if *error == eider_storage::Error::Fenced {
+            cluster::Home::end(self, "others have declared it dead");
+        }
+        tracing::error!("cannot serve the accounts yet: {error}");
+        let stop = self.begun.lifecycle.soft_stop();
+        stop.run_until_cancelled(tokio::time::sleep(RETRY)).await
+    }
+
+    /// Has what the service has once from now on, as soon as the database lets it.
+    async fn become_keeper(&self) -> Option<()> {
+        let _begins = self.begins.lock().await;
+        let (core, begun) = (self.core()?, &self.begun);
+        let opened = self.persist(|| async {
+            self.storage.claim().await?;
+            core.open_ways().await
+        });
+        let stop = begun.lifecycle.soft_stop();
+        stop.run_until_cancelled(opened).await??;
+        server::keep_house(
+            &begun.reloader,
+            &core,
+            self.files.as_ref(),
+            &begun.lifecycle,
+        );
+        self.answer();
+        self.keeps.send_replace(true);
+        Some(())
+    }
+
+    /// Gets ready to serve these slots: nothing that memory says of them holds, and their sessions are here.
+    async fn take_slots(&self, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
+        let _begins = self.begins.lock().await;
+        let core = self.core()?;
+        self.persist(|| self.storage.claim()).await?;
+        let (domains, names): (Slots, Slots) = slots.iter().partition(|slot| slot.is_of_domains());
+        let (domains, names) = (
+            self.take_domains(&core, &domains),
+            self.take_names(&core, &names, runs),
+        );
+        let (domains, names) = tokio::join!(domains, names);
+        domains.and(names)
+    }
+
+    async fn take_domains(&self, core: &Core, slots: &Slots) -> Option<()> {
+        if !slots.is_empty() {
+            // What an account has sent to other servers is read once for all of them.
+            core.parts.resends.federation.forget_read(|_| true);
+            self.persist(|| core.take_up_domains(slots)).await?;
+            tracing::info!(slots = slots.len(), "slots of domains have come here");
+        }
+        Some(())
+    }
+
+    /// When a member last took over slots of a failed one; the epoch if that is not known.
+    fn last_takeover(&self) -> Timestamp {
+        let found = self.store.get(TAKEOVER).ok().and_then(|(found, _)| found);
+        let micros = found.and_then(|found| found.value.first_chunk().copied());
+        Timestamp(micros.map_or(0, i64::from_be_bytes))
+    }
+
+    /// Records the present time for later homes of the slots. If the write fails, they report absent clients early.
+    fn note_takeover(&self) -> Timestamp {
+        let (store, now) = (self.store.clone(), crate::clock::timestamp());
+        tokio::spawn(async move {
+            let value = Bytes::copy_from_slice(&now.0.to_be_bytes());
+            let deadline = Instant::now() + TAKEOVER_TIMEOUT;
+            if let Err(error) = store
+                .put_if(TAKEOVER, value, Expect::Any, None, deadline)
+                .await
+            {
+                tracing::debug!(%error, "the time of a takeover is not recorded");
+            }
+        });
+        now
+    }
+
+    async fn take_names(&self, core: &Core, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
+        if slots.is_empty() {
+            return Some(());
+        }
+        let (parts, peers) = (&core.parts, &self.peers);
+        let is_new =
+            |name: &str| slots.contains(&peers.slot(name.split('/').next().unwrap_or(name)));
+        core.between.facts.forget_where(is_new);
+        core.between.rosters.forget_all();
+        core.extensions.avatars.forget_all();
+        parts.resends.suspect_all(is_new);
+        let mirrored = (core.between.mirrors).inherit(|run| !runs.contains(&run), slots);
+        let mut mirrored: Vec<_> = mirrored.collect();
+        let (mirrors, mut taken) = (mirrored.len(), Vec::new());
+        while let Err(error) =
+            session_transfer::take(parts, is_new, &mut mirrored, &mut taken).await
+        {
+            if self.wait_after(&error).await.is_none() {
+                break;
+            }
+        }
+        let sessions = session_transfer::restore(parts, taken);
+        tracing::info!(
+            slots = slots.len(),
+            sessions,
+            mirrors,
+            "slots have come here"
+        );
+        let before = peers.views()?.borrow().clone();
+        let has_come = |slot, from| slots.contains(&slot) && before.home(slot) == from;
+        session_transfer::restore_anonymous(parts, core.between.anonymous.take(has_come));
+        let is_given = slots.iter().all(|slot| runs.contains(&before.home(*slot)));
+        let takeover = match is_given {
+            true => self.last_takeover(),
+            false => self.note_takeover(),
+        };
+        let telling = parts.presence.look_for_left(slots, is_given, takeover);
+        tokio::spawn(parts.draining.clone().run_until_cancelled_owned(telling));
+        if slots.contains(&Slot::KEEPER) {
+            parts.router.pubsub().start();
+        }
+        Some(())
+    }
+}
+
+#[async_trait]
+impl cluster::Home for Member {
+    fn version(&self, member: MemberId) -> Version {
+        let about = record::of(&self.store, member).unwrap_or_default();
+        Version::parse(&about.version)
+    }
+
+    fn end(&self, why: &str) -> ! {
+        tracing::error!("this member ends: {why}");
+        std::process::exit(EXIT_FENCED);
+    }
+
+    async fn begin(self: Arc<Self>) {
+        let this = self.clone();
+        self.with_clients(async move { this.become_keeper().await })
+            .await;
+    }
+
+    fn opened(self: Arc<Self>, mut purpose: Bytes, end: WireEnd) {
+        let Ok(kind) = purpose.try_get_u8() else {
+            return;
+        };
+        let (tasks, clients) = (self.begun.lifecycle.tasks().clone(), self.clients.clone());
+        if kind == CLIENT || kind == CLIENT_SINCE {
+            let since = (kind == CLIENT_SINCE).then(|| purpose.try_get_u64().ok());
+            let since = since.flatten();
+            let socket = Transport::relayed(end, since.is_some());
+            let serving = self.serve_relayed(purpose, since.unwrap_or_default(), socket);
+            tasks.spawn_on(serving, &clients);
+        } else {
+            // No drain waits for it: whoever traces an account does so as long as the server lives.
+            let stop = self.begun.lifecycle.hard_stop().clone();
+            let asked = async move { self.asked(kind, purpose, end).await };
+            clients.spawn(stop.run_until_cancelled_owned(asked));
+        }
+    }
+}
+
+#[async_trait]
+impl Serving for Member {
+    fn standing(&self, member: MemberId) -> Standing {
+        let Some(about) = record::of(&self.store, member) else {
+            return Standing::Unknown;
+        };
+        match about.part {
+            None => Standing::Older,
+            Some(part) if !part.spreads => Standing::Together,
+            // Homes that do not hear each other cannot serve people who talk.
+            Some(_) if !about.unheard.is_empty() && record::all_avoid_gaps(&self.store) => {
+                Standing::Partitioned
+            }
+            Some(part) if part.takes && about.unheard.is_empty() => Standing::Takes,
+            Some(_) => Standing::Waits,
+        }
+    }
+
+    fn knows_domains(&self, member: MemberId) -> bool {
+        let part = record::of(&self.store, member).and_then(|about| about.part);
+        part.is_some_and(|part| part.domains)
+    }
+
+    async fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> bool {
+        let this = self.clone();
+        let taken = async move { this.take_slots(&slots, &runs).await };
+        self.with_clients(taken).await.is_some()
+    }
+
+    async fn follow(self: Arc<Self>, view: View, opened: Slots) {
+        let (peers, storage) = (self.peers.clone(), self.storage.clone());
+        self.with_clients(async move {
+            let serves = |view: &View| view.election.iter().any(|home| peers.is_own(*home));
+            let had_slots = peers.views().is_some_and(|before| serves(&before.borrow()));
+            let is_idle = had_slots && !serves(&view);
+            peers.follow(view, &opened);
+            // A member of an older version can become the keeper only with the archives to itself.
+            if is_idle && let Err(error) = storage.release().await {
+                tracing::warn!(%error, "this member has no slots, and still holds the archives");
+            }
+        })
+        .await;
+    }
+
+    async fn close(self: Arc<Self>, slots: Slots, patience: Duration) -> Slots {
+        let Some(core) = self.core() else {
+            return Slots::new();
+        };
+        let onward = self.clone();
+        let giving = async move {
+            match slots.iter().all(|slot| slot.is_of_domains()) {
+                true => {
+                    session_transfer::give_domains(
+                        &core.parts,
+                        &core.between.servers,
+                        slots,
+                        patience,
+                    )
+                    .await
+                }
+                false => session_transfer::give_away(&core.parts, slots, patience, onward).await,
+            }
+        };
+        self.with_clients(giving).await
+    }
+}

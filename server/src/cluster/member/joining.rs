@@ -1,0 +1,45 @@
+//! From a member's start to its place in the cluster.
+
+use std::sync::Arc;
+
+use eider_storage::Members;
+
+use super::EXIT_FENCED;
+use super::autoscaling;
+use super::lost_cluster::LostCluster;
+use crate::admin::commands::Answers;
+use crate::cluster::{self, Joined};
+use crate::lifecycle;
+use crate::server::{Begun, Error, database};
+
+/// Finds the cluster, or founds it. `None` where the server is told to stop meanwhile.
+pub(super) async fn join(begun: &Begun) -> Result<Option<(Arc<Members>, Joined)>, Error> {
+    let lifecycle = &begun.lifecycle;
+    let joining = async {
+        let members = database::members(&begun.reloader, lifecycle).await?;
+        lifecycle.begin("looks for the cluster".to_owned());
+        let joined = found(begun, &members).await;
+        if let Err(Error::Cluster(removed @ cluster::Error::Removed(_))) = &joined {
+            tracing::warn!("this member ends: {removed}");
+            std::process::exit(EXIT_FENCED);
+        }
+        Ok((members, joined?))
+    };
+    tokio::select! {
+        joined = lifecycle::patiently(joining) => joined.map(Some),
+        () = lifecycle.soft_stop().cancelled() => Ok(None),
+    }
+}
+
+async fn found(begun: &Begun, members: &Arc<Members>) -> Result<Joined, Error> {
+    let config = begun.reloader.current();
+    let opened = cluster::open(&config, members.clone()).await?;
+    let lost = LostCluster::new(members.clone(), &opened, &begun.program);
+    begun.commands.send_replace(Answers::Recovery(lost.clone()));
+    let waits = |what| begun.lifecycle.begin(lost.advice().unwrap_or(what));
+    tokio::select! {
+        joined = opened.join(&config, waits) => Ok(joined?),
+        never = lost.follow() => match never {},
+        never = autoscaling::kept(&config.cluster, || lost.advice().is_some()) => match never {},
+    }
+}

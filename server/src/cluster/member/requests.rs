@@ -1,0 +1,254 @@
+//! What a member asks of others: registrations and commands of administrators of the home, requests of BOSH of all.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::{BufMut, Bytes, BytesMut};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::stanza::{Stanza, error_reply};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::sync::OnceCell;
+use tokio::time::timeout;
+
+use crate::access::Policy;
+use crate::admin::commands::{HomeCommands, Replies};
+use crate::admin::protocol::{Failure, FailureKind, Reply, Request};
+use crate::cluster::peers::Peers;
+use crate::cluster::{KeeperElection, KeeperLocation, WireEnd};
+use crate::config::ConfigWatch;
+use crate::errors::unconfirmed;
+use crate::stream::BeforeLogin;
+use crate::web::{Bosh, BoshForwarder};
+use crate::xep::register;
+
+/// What a wire is for, in its first byte: a registration.
+pub const REGISTRATION: u8 = b'r';
+/// A command of an administrator.
+pub const COMMAND: u8 = b'a';
+/// A request of BOSH, whose session is not with the member that has got it.
+pub const BOSH: u8 = b'b';
+
+/// How long a home is waited for, and an answer of it.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// The longest answer to a registration.
+const ANSWER_BYTES: u64 = 64 * 1024;
+
+/// What a wire is for, and what it begins with.
+pub fn purpose(kind: u8, said: &[u8]) -> Bytes {
+    let mut bytes = BytesMut::with_capacity(1 + said.len());
+    bytes.put_u8(kind);
+    bytes.put_slice(said);
+    bytes.freeze()
+}
+
+/// The homes, once they are known.
+type Known = Arc<OnceCell<Arc<KeeperElection>>>;
+
+/// A wire to the home; `None` where there is none in time, or it is this member.
+async fn wire(election: &Known, kind: u8, said: &[u8]) -> Option<WireEnd> {
+    let election = election.get()?;
+    match timeout(PATIENCE, election.found()).await.ok()? {
+        KeeperLocation::There(link) => Some(link.open(purpose(kind, said))),
+        KeeperLocation::Here | KeeperLocation::Nowhere => None,
+    }
+}
+
+/// Who asks for an account.
+#[derive(Serialize, Deserialize)]
+struct Asker {
+    host: String,
+    peer: SocketAddr,
+    stanza: String,
+}
+
+/// Registration where this member may not be the home.
+pub struct Registrations {
+    /// The configuration valid now.
+    pub config: ConfigWatch,
+    /// Access rules.
+    pub policy: Arc<Policy>,
+    /// Where accounts are.
+    pub election: Known,
+    /// Answers where they are here.
+    pub here: Arc<dyn Fn() -> Option<Arc<dyn BeforeLogin>> + Send + Sync>,
+}
+
+#[async_trait]
+impl BeforeLogin for Registrations {
+    fn is_offered(&self, host: &str, peer: SocketAddr) -> bool {
+        register::is_offered(&self.config.borrow(), &self.policy, host, peer)
+    }
+
+    async fn answer(&self, host: &str, peer: SocketAddr, request: &Stanza) -> Option<Stanza> {
+        if let Some(here) = (self.here)() {
+            return here.answer(host, peer, request).await;
+        }
+        let asker = Asker {
+            host: host.to_owned(),
+            peer,
+            stanza: String::from_utf8_lossy(request.as_bytes()).into_owned(),
+        };
+        let asker = serde_json::to_vec(&asker).expect("texts");
+        let (mut answer, mut is_whole) = (Vec::new(), false);
+        if let Some(home) = wire(&self.election, REGISTRATION, &asker).await {
+            let mut home = home.take(ANSWER_BYTES);
+            let reading = home.read_to_end(&mut answer);
+            is_whole = matches!(timeout(PATIENCE, reading).await, Ok(Ok(_)));
+        }
+        if !is_whole {
+            // An answer that breaks off is none.
+            answer.clear();
+        } else if answer.is_empty() {
+            return None;
+        }
+        Stanza::parse_stored(answer.into())
+            .ok()
+            .or_else(|| error_reply(request, &unconfirmed()))
+    }
+}
+
+/// Answers a registration that another member was asked for; without a word where the stanza is none.
+pub async fn register(registration: &dyn BeforeLogin, said: &[u8], mut asker: WireEnd) {
+    let Ok(asked) = serde_json::from_slice::<Asker>(said) else {
+        return;
+    };
+    let Ok(stanza) = Stanza::parse_stored(asked.stanza.into()) else {
+        return;
+    };
+    let answer = registration.answer(&asked.host, asked.peer, &stanza).await;
+    if let Some(answer) = answer {
+        // Who asked may be gone.
+        let _ = asker.write_all(answer.as_bytes()).await;
+    }
+    // A shutdown would wait until a client has taken the answer.
+    asker.close();
+}
+
+/// Asks the keeper what administrators want of accounts and sessions, and the home of an account what that alone sees.
+pub struct AtHome {
+    pub election: Known,
+    pub peers: Peers,
+    /// Whether this member is the keeper.
+    pub keeps: bool,
+}
+
+impl AtHome {
+    /// A wire to the home of an account; `None` where that is this member.
+    fn to_home(&self, account: &str) -> Option<Option<WireEnd>> {
+        let slot = self.peers.slot(BareJid::parse(account).ok()?.as_str());
+        let home = self.peers.views()?.borrow().home(slot);
+        let link = self.election.get().and_then(|election| election.link(home));
+        (!self.peers.is_own(home)).then(|| link.map(|link| link.open(purpose(COMMAND, &[]))))
+    }
+}
+
+#[async_trait]
+impl HomeCommands for AtHome {
+    async fn ask(&self, request: &Request, replies: &Replies) -> bool {
+        let way = match request {
+            Request::Trace { account } => self.to_home(account),
+            _ if self.keeps => None,
+            _ => Some(wire(&self.election, COMMAND, &[]).await),
+        };
+        let Some(way) = way else { return false };
+        let failed = match way {
+            None => "no member serves the accounts now",
+            Some(home) => {
+                if command(home, request, replies).await {
+                    return true;
+                }
+                "the member that serves the accounts has ended: whether it was done is not known"
+            }
+        };
+        let failure = Failure::new(FailureKind::Failed, failed).hint("eider cluster status");
+        // The asker may be gone.
+        let _ = replies.send(Reply::Failed { failure }).await;
+        true
+    }
+}
+
+/// Asks the member at the other end of a wire for [`COMMAND`], and passes every reply on; false where the last is missing.
+pub async fn command(mut member: WireEnd, request: &Request, replies: &Replies) -> bool {
+    let mut line = serde_json::to_vec(request).unwrap_or_default();
+    line.push(b'\n');
+    let mut sent = member.write_all(&line).await.is_ok();
+    let mut lines = BufReader::new(member).lines();
+    while sent {
+        let reply = tokio::select! {
+            line = lines.next_line() => line.ok().flatten(),
+            () = replies.closed() => return true,
+        };
+        let reply = reply.and_then(|line| serde_json::from_str::<Reply>(&line).ok());
+        let Some(reply) = reply else { return false };
+        let is_last = matches!(reply, Reply::Done { .. } | Reply::Failed { .. });
+        sent = replies.send(reply).await.is_ok();
+        if is_last {
+            return true;
+        }
+    }
+    false
+}
+
+/// The members among which a request's session may be: a balancer knows nothing of sessions.
+pub struct OtherMembers(pub Arc<KeeperElection>);
+
+#[async_trait]
+impl BoshForwarder for OtherMembers {
+    async fn ask(&self, request: &Bytes) -> Option<Bytes> {
+        let links = self.0.links();
+        let answers = links.iter().map(|link| {
+            let mut member = link.open(purpose(BOSH, request));
+            Box::pin(async move {
+                let mut answer = Vec::new();
+                // An answer that breaks off is none.
+                member.read_to_end(&mut answer).await.ok()?;
+                (!answer.is_empty()).then_some(answer)
+            })
+        });
+        let mut answers: FuturesUnordered<_> = answers.collect();
+        while let Some(answer) = answers.next().await {
+            if let Some(answer) = answer {
+                return Some(answer.into());
+            }
+        }
+        None
+    }
+}
+
+/// Answers a request that another member has got; without a word where its session is not here.
+pub async fn bosh(bosh: &Bosh, request: &[u8], mut asker: WireEnd) {
+    if let Some(answer) = bosh.ask(request).await {
+        // Who asked may be gone, and asks again.
+        let _ = asker.write_all(&answer).await;
+    }
+    asker.close();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::member::client_streams::{CLIENT, CLIENT_SINCE};
+    use crate::cluster::member::duties::PARCELS;
+    use crate::cluster::member::failed_logins::FAILED_LOGINS;
+    use crate::cluster::member::server_streams::{COMPONENT, SERVER, SERVER_HANDED};
+
+    /// The first byte of a wire is read by another member, which may run another version.
+    #[test]
+    fn wires_keep_their_kinds() {
+        assert_eq!([CLIENT, CLIENT_SINCE, PARCELS, FAILED_LOGINS], *b"cCpf");
+        assert_eq!([REGISTRATION, COMMAND, BOSH], *b"rab");
+        assert_eq!([COMPONENT, SERVER, SERVER_HANDED], *b"ksS");
+    }
+
+    #[test]
+    fn a_registration_keeps_its_json() {
+        let pinned = r#"{"host":"h","peer":"192.0.2.1:4711","stanza":"<iq/>"}"#;
+        let asker: Asker = serde_json::from_str(pinned).expect("it is read");
+        assert_eq!(serde_json::to_string(&asker).expect("JSON"), pinned);
+    }
+}

@@ -1,0 +1,282 @@
+//! The messages that members send each other: number, fields, reply and route of each.
+//!
+//! Members of neighbouring versions talk to each other during a rolling upgrade, so the number, the fields and the reply of a
+//! released message never change, and a number is never reused. `docs/recipes.md` describes how to add a message.
+
+use std::net::IpAddr;
+
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::Stanza;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::payload;
+use super::protocol::{self, Route};
+use super::reply::{Json, Verdict};
+use crate::cluster::slots::{Slot, Slots};
+
+/// A session, as other homes know it: there it is a guest.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Who {
+    /// Tells it from every other session of the cluster.
+    pub key: u64,
+    /// The revision by which its slot came to its home: of two homes that speak for one client, the later one is right.
+    pub epoch: u64,
+    pub full: Jid,
+    pub account: Option<i64>,
+    /// Of its traffic class.
+    pub weight: u32,
+    pub is_awake: bool,
+    pub peer: Option<IpAddr>,
+}
+
+/// Why a message may have come before: the sessions that its client could not resume, each by the digest of its JID and its
+/// beginning, and since when.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Doubt {
+    /// The session that has it: the next one of its client has its own. No session has the keys 0 and 1.
+    pub by: u64,
+    pub since: i64,
+    pub failed: Vec<(u64, i64)>,
+}
+
+impl Doubt {
+    /// Whether a gate or a client may be repeating it, and not just a stream.
+    pub fn is_repeated(&self) -> bool {
+        !self.failed.is_empty()
+    }
+}
+
+/// What the sender's account keeps of a private message in a room.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct Kept {
+    /// The account, where it archives the message.
+    pub archive: Option<i64>,
+    /// Whether its other clients get a copy.
+    pub carbons: bool,
+}
+
+/// What has become of a session since its mirror was told last.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct MirrorNews {
+    pub key: u64,
+    /// All that seldom changes, where it has: slot, id, account, and the session as it is saved but for its queue.
+    pub state: Option<(Slot, String, i64, String)>,
+    /// Whether what the mirror had is void.
+    pub is_whole: bool,
+    /// XEP-0352.
+    pub is_inactive: bool,
+    pub handled: u32,
+    pub acknowledged: u32,
+    /// Stanzas sent to the client since, each with its debt and whether it is a copy.
+    pub sent: Vec<(String, Option<i64>, bool)>,
+    /// How far the session has heard its rooms, by their places in `state`.
+    pub heard: Vec<(u32, i64)>,
+    /// What its account has acknowledged: all up to a position, and ranges above.
+    pub paid: (i64, Vec<(i64, i64)>),
+}
+
+/// A session without an account whose slot is being given away.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Moving {
+    pub slot: Slot,
+    /// See [`Who::epoch`].
+    pub epoch: u64,
+    /// What its stream finds it by.
+    pub id: String,
+    /// As it is saved.
+    pub state: String,
+}
+
+protocol::messages! {
+    /// A message stanza that has passed its sender's stages.
+    0 => Message {
+        stanza: Stanza,
+        /// The weight of the sender's traffic class.
+        weight: u32,
+        /// It must not overtake messages that wait for their commit.
+        is_behind: bool,
+        doubt: Option<Doubt>,
+    } -> Verdict, route: |m| Route::by(m.stanza.from()).to(m.stanza.to());
+
+    /// A message stanza for a room that has passed its sender's stages.
+    1 => RoomMessage { who: Who, stanza: Stanza, kept: Kept, doubt: Option<Doubt> } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str()).to(m.stanza.to());
+
+    /// A room has passed a private message on, and its sender's account stores it.
+    2 => Whispered { stanza: Stanza, kept: Kept } -> (), route: |m| Route::by(m.stanza.from());
+
+    /// Any other stanza of a session that is handled at the home of its addressee.
+    3 => SessionStanza { who: Who, stanza: Stanza } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str()).to(m.stanza.to()).lasting_if_presence(&m.stanza);
+
+    /// An error for a client whose stanza could not be delivered.
+    4 => Bounce { error: Stanza } -> (), route: |m| Route::by(m.error.from()).without_author();
+
+    /// A presence for the available clients of a contact.
+    5 => Presence { to: BareJid, stanza: Stanza } -> (),
+        route: |m| Route { addressee: Some(m.to.as_str()), ..Route::by(m.stanza.from()).lasting() };
+
+    /// A directed presence.
+    6 => Directed { to: Jid, stanza: Stanza } -> (),
+        route: |m| Route::by(m.stanza.from()).to(Some(&m.to)).lasting();
+
+    /// Shows the presence of a contact to a session.
+    7 => Show {
+        viewer: Who,
+        contact: BareJid,
+        /// Whether an unavailable presence is sent first: 0 never, 1 if the contact is offline, 2 always.
+        before: u8,
+    } -> (), route: |m| Route { author: Some(m.viewer.full.bare_str()), ..Route::default().lasting() };
+
+    /// A stanza that manages a subscription. The reply is `None` if the recipient ignores it.
+    8 => Subscription { stanza: Stanza } -> Json<Option<payload::Follows>>,
+        route: |m| Route::by(m.stanza.from()).to(m.stanza.to()).lasting();
+
+    /// Shows the presence of one account to another.
+    9 => Shown {
+        from: BareJid,
+        to: BareJid,
+        /// Its clients are shown as unavailable.
+        gone: bool,
+        /// A subscription has changed.
+        is_news: bool,
+    } -> ();
+
+    /// Lists the available clients of an account, and whether each wants notifications from a pubsub node.
+    10 => Resources { account: BareJid, node: String } -> Json<Vec<(Jid, bool)>>;
+
+    /// A pubsub notification for the clients that are online now.
+    11 => Notice {
+        to: Jid,
+        stanza: Stanza,
+        /// The node belongs to an account, not to a pubsub service.
+        is_pep: bool,
+    } -> (), route: |m| Route::by(m.stanza.from()).to(Some(&m.to));
+
+    /// The viewer may now see more of an account, so its clients get that account's last items.
+    12 => LastItems { viewer: BareJid, account: BareJid } -> ();
+
+    /// A session or its room has a new home. The session is the occupant `address`, and has received the room's archive up
+    /// to `position`.
+    13 => Back { who: Who, address: Jid, position: i64 } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str()).lasting();
+
+    /// A session has become inactive, or wants all traffic of a room again.
+    14 => Awake { who: Who, room: BareJid } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str()).lasting();
+
+    /// An administrator changes or destroys a room.
+    15 => RoomOrder { room: BareJid, #[serde(with = "payload::json")] order: payload::Order } -> ();
+
+    /// Creates, changes or removes an account. The reply is the number of sessions that were closed.
+    16 => Change { account: BareJid, #[serde(with = "payload::json")] change: payload::Change }
+        -> Json<Result<usize, payload::Told>>;
+
+    /// An administrator closes one session, or all of an account. The reply is their number.
+    17 => Kick { jid: Jid } -> Json<usize>;
+
+    /// A stanza from a remote server or a component.
+    18 => Arrived { stanza: Stanza, doubt: Option<Doubt> } -> (), route: |m| Route {
+        is_from_stream: true,
+        ..Route::by(m.stanza.from()).to(m.stanza.to()).without_author().lasting_if_presence(&m.stanza)
+    };
+
+    /// A stanza for a remote server or a component.
+    19 => Outward {
+        stanza: Stanza,
+        /// It is stored in the outbox until it is delivered.
+        is_kept: bool,
+    } -> (), route: |m| Route::by(m.stanza.from()).to(m.stanza.to()).lasting_if_presence(&m.stanza);
+
+    /// An error for an account whose message never reached a remote server. The reply is whether the account exists, or
+    /// `None` if the database failed.
+    20 => Returned { error: Stanza } -> Json<Option<bool>>,
+        route: |m| Route::by(m.error.from()).without_author();
+
+    /// An IQ response to a host or a service, which any member may be waiting for.
+    21 => Answer { stanza: Stanza } -> ();
+
+    /// Presence may have been lost on the way to this domain.
+    22 => Gap { domain: String } -> ();
+
+    /// This domain has opened a stream.
+    23 => Met { domain: String } -> ();
+
+    /// A presence was not delivered.
+    24 => NotTold { from: Jid, to: Jid } -> (), route: |_m| Route::default().lasting();
+
+    /// The cached facts of an account are out of date.
+    25 => FactsChanged { account: BareJid } -> ();
+
+    /// The cached roster of an account is out of date.
+    26 => RosterChanged { account: i64 } -> ();
+
+    /// An account was removed.
+    27 => AccountGone { account: BareJid } -> ();
+
+    /// A command has added or removed components.
+    28 => ComponentsChanged {} -> ();
+
+    /// A ban list has gained and lost entries.
+    29 => BanList {
+        /// The address that subscribes to the list.
+        reader: String,
+        list: String,
+        added: Vec<u8>,
+        gone: Vec<u8>,
+        /// All earlier entries are removed.
+        is_purged: bool,
+    } -> (), route: |m| Route::by_name(&m.reader);
+
+    /// Lists the sessions of a run, or those of one account.
+    30 => Sessions { account: Option<String> } -> Json<Vec<payload::SessionInfo>>;
+
+    /// A room has admitted the session `key` as the occupant `address`, when its archive ended at `position`.
+    31 => Seated { key: u64, address: Jid, position: i64 } -> ();
+
+    /// The mailbox of a guest's session is full, or has room again.
+    32 => Full { account: BareJid, key: u64, is_full: bool } -> ();
+
+    /// The session of a guest is no longer at this run.
+    33 => Gone { account: BareJid, key: u64 } -> ();
+
+    /// Updates the mirror of a session.
+    34 => Mirror { news: MirrorNews } -> ();
+
+    /// The session no longer needs this mirror.
+    35 => Unmirror { key: u64 } -> ();
+
+    /// These slots were closed for a move, and stay where they were.
+    36 => Reopened { slots: Slots } -> ();
+
+    /// A stanza from a room did not reach an occupant on a remote server or a component.
+    37 => Missed { room: BareJid, visitor: Jid } -> (), route: |_m| Route::default().lasting();
+
+    /// Answered once the queue to this domain is half empty.
+    38 => HalfEmpty { domain: String } -> ();
+
+    /// An anonymous session, for whichever run gets its slot.
+    39 => Anonymous { session: Moving } -> ();
+
+    /// An administrator lists, retries or closes a run's streams with remote servers.
+    40 => Federation { #[serde(with = "payload::json")] request: payload::FederationRequest }
+        -> Json<payload::Done>;
+
+    /// Lists the names that cause most of a run's traffic to other members, with their messages per second.
+    41 => Talkers {} -> Json<Vec<(String, f64)>>;
+
+    /// For the heir of a room: the occupant `address` has come or gone, which may not be stored yet.
+    42 => OccupantChanged { address: Jid } -> ();
+}
+
+/// As it travels.
+pub fn encode(what: &impl Serialize) -> Vec<u8> {
+    let bytes = Vec::with_capacity(256);
+    postcard::to_extend(what, bytes).expect("lists know their lengths")
+}
+
+/// `None`: of a newer version.
+pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    postcard::from_bytes(bytes).ok()
+}

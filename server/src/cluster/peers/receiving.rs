@@ -1,0 +1,349 @@
+//! What comes by a channel. Its reader waits for nothing, so that answers always get through.
+
+use std::collections::VecDeque;
+use std::marker::PhantomData;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_storage::Timestamp;
+use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::channel::{Channel, Incoming, Pipe};
+use super::frame::{Address, Frame};
+use super::messages::{self, AnyMessage, Message, Outward};
+use super::open_slots::Stay;
+use super::protocol::DecodeError;
+use super::reply::{Reply, ReplyKind, Verdict};
+use super::{Peer, Peers, Shared};
+use crate::cluster::slots::{Run, Slot, Slots};
+use crate::destination::is_served;
+
+/// Messages that cannot be decoded are logged at most once in this interval.
+pub(super) const REJECTION_LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Takes what other homes send.
+pub trait Taker: Send + Sync {
+    /// Takes a parcel. The next one of its sender waits for what is returned, which must wait for the database alone
+    /// unless the parcel has come by a stream.
+    fn take(self: Arc<Self>, arrival: Arrival) -> BoxFuture<'static, ()>;
+
+    /// A stanza for a session here, which is a guest of that run. Must not wait.
+    fn pushed(&self, run: Run, key: u64, push: &Push);
+
+    /// These slots get another home, and these runs are dead. What the new homes have to know before anything else. Must not
+    /// wait.
+    fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, messages::Back)>;
+
+    /// These slots have another heir by now. Must not wait.
+    fn have_heirs(&self, slots: &Slots);
+}
+
+/// What a mailbox is given.
+pub struct Push {
+    pub stanza: Stanza,
+    pub origin: u8,
+    pub position: i64,
+}
+
+/// A parcel that has come.
+pub struct Arrival {
+    pub source: Source,
+    pub parcel: AnyMessage,
+    pub receipt: RawReceipt,
+}
+
+/// Where a parcel comes from.
+#[derive(Clone, Copy)]
+pub struct Source {
+    /// The run that sent it.
+    pub run: Run,
+    /// Where it went to a home before that has died: it was sent after this time.
+    pub repeated: Option<Timestamp>,
+}
+
+/// The untyped part of a [`Receipt`]. Dropping it without a reply sends [`Reply::Failed`].
+pub struct RawReceipt {
+    channel: Arc<Channel>,
+    /// 0 once nobody waits.
+    owed: Mutex<(u64, Stay)>,
+}
+
+impl std::fmt::Debug for RawReceipt {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Receipt({})", self.owed.lock().0)
+    }
+}
+
+impl RawReceipt {
+    /// Answers; only the first counts.
+    pub(super) fn answer(&self, reply: &Reply) {
+        let number = std::mem::take(&mut self.owed.lock().0);
+        if number != 0 {
+            let reply = messages::encode(reply).into();
+            self.channel.send(&Frame::Answer(number, reply));
+        }
+    }
+
+    fn begun(&self) -> Stay {
+        let mut owed = self.owed.lock();
+        if owed.0 != 0 {
+            self.channel.send(&Frame::Begun(owed.0));
+        }
+        std::mem::take(&mut owed.1)
+    }
+}
+
+impl Drop for RawReceipt {
+    fn drop(&mut self) {
+        self.answer(&Reply::Failed);
+    }
+}
+
+/// The reply that a handler owes, of the kind that its message declares. Dropping it without a reply reports a failure.
+#[derive(Debug)]
+pub struct Receipt<K = ()>(RawReceipt, PhantomData<fn(K)>);
+
+impl<K: ReplyKind> Receipt<K> {
+    pub(super) fn new(raw: RawReceipt) -> Receipt<K> {
+        Receipt(raw, PhantomData)
+    }
+
+    /// Sends the reply. Only the first call has an effect.
+    pub fn answer(&self, value: K::Value) {
+        self.0.answer(&K::encode(value));
+    }
+
+    /// The answer may take long, or wait for other members: no gate waits for it. The slot stays here while the result lives.
+    pub fn begun(&self) -> Stay {
+        self.0.begun()
+    }
+}
+
+impl Receipt {
+    /// Acknowledges the message.
+    pub fn done(&self) {
+        self.0.answer(&Reply::Done);
+    }
+}
+
+impl Receipt<Verdict> {
+    /// For a stanza that can no longer be refused: [`Receipt::done`] on the result replies [`Verdict::Accepted`].
+    pub fn accepting(self) -> Receipt {
+        Receipt::new(self.0)
+    }
+}
+
+/// Limits the log to one line per interval about messages that cannot be decoded.
+#[derive(Default)]
+pub(super) struct Rejections {
+    logged: Option<Instant>,
+    /// Rejections since the last line.
+    suppressed: u64,
+}
+
+impl Rejections {
+    fn log(&mut self, run: Run, error: &DecodeError) {
+        if self
+            .logged
+            .is_some_and(|at| at.elapsed() < REJECTION_LOG_INTERVAL)
+        {
+            self.suppressed += 1;
+            return;
+        }
+        self.logged = Some(Instant::now());
+        let suppressed = std::mem::take(&mut self.suppressed);
+        tracing::warn!(
+            run,
+            %error,
+            suppressed,
+            "rejected a message from another member; if that member runs a newer version, upgrade this one"
+        );
+    }
+}
+
+/// A parcel for a slot, with its number.
+pub(super) type Ask = (u64, Address, Bytes);
+
+/// What is known of one channel's frames.
+#[derive(Default)]
+pub(super) struct Reading {
+    incoming: Incoming,
+    pushed: Option<Push>,
+}
+
+impl Peers {
+    /// Reads a connection that carries the channel of another run, to its end.
+    pub async fn read(&self, run: Run, pipe: Box<dyn Pipe>) {
+        if let Some(shared) = &self.0 {
+            shared.read(run, pipe).await;
+        }
+    }
+}
+
+impl Shared {
+    pub(super) async fn read(self: &Arc<Self>, run: Run, mut pipe: Box<dyn Pipe>) {
+        let Some(peer) = self.peer(run) else { return };
+        let reading = async {
+            let mut reading = peer.reading.lock().await;
+            reading.incoming.begin(&mut *pipe).await?;
+            loop {
+                let frame = reading.incoming.next(&mut *pipe).await?;
+                self.arrived(run, &peer, &mut reading.pushed, frame);
+            }
+        };
+        let _: Option<std::io::Result<()>> = peer.channel.over.run_until_cancelled(reading).await;
+    }
+
+    fn arrived(
+        self: &Arc<Self>,
+        run: Run,
+        peer: &Arc<Peer>,
+        pushed: &mut Option<Push>,
+        frame: Frame,
+    ) {
+        let channel = &peer.channel;
+        let key = match frame {
+            Frame::Ask(number, address, parcel) => {
+                return self.asked(run, peer, (number, address, parcel));
+            }
+            Frame::Tell(number, parcel) => {
+                return self.take(run, channel, (number, Stay::default()), &parcel, false);
+            }
+            Frame::Begun(number) => {
+                return self.with_gates(|gates, view| gates.begun(number, view, &**self));
+            }
+            Frame::NotHere(number) => {
+                return self.with_gates(|gates, view| gates.not_here(number, view, &**self));
+            }
+            Frame::Answer(number, reply) => {
+                channel.is_slow.store(false, Ordering::Relaxed);
+                if let Some(waiter) =
+                    self.with_gates(|gates, view| gates.end(number, view, &**self))
+                {
+                    waiter(messages::decode(&reply).unwrap_or(Reply::Failed));
+                }
+                return;
+            }
+            Frame::Push(key, origin, position, stanza) => {
+                // With bytes of its own: a queue may hold it for long, and would hold all that came with it.
+                let stanza = Stanza::parse_stored(Bytes::copy_from_slice(&stanza)).ok();
+                *pushed = stanza.map(|stanza| Push {
+                    stanza,
+                    origin,
+                    position,
+                });
+                key
+            }
+            Frame::PushAgain(key) => key,
+        };
+        if let Some((taker, push)) = self.taker().zip(pushed.as_ref()) {
+            taker.pushed(run, key, push);
+        }
+    }
+
+    /// Takes an ask, behind those of its slot that wait for this run's view.
+    fn asked(self: &Arc<Self>, run: Run, peer: &Arc<Peer>, ask: Ask) {
+        let (slot, mut early) = (ask.1.slot, peer.early.lock());
+        if let Some(waiting) = early.get_mut(&slot) {
+            waiting.push_back(ask);
+        } else if let Some(ask) = self.admit(run, peer, ask) {
+            early.insert(slot, VecDeque::from([ask]));
+            let waiting = self.clone().admit_early(run, peer.clone(), slot);
+            tokio::spawn(peer.channel.over.clone().run_until_cancelled_owned(waiting));
+        }
+    }
+
+    /// Opening slots may take seconds, and holds up no other.
+    async fn admit_early(self: Arc<Self>, run: Run, peer: Arc<Peer>, slot: Slot) {
+        let mut view = self.view.subscribe();
+        loop {
+            {
+                let mut early = peer.early.lock();
+                let mut waiting = early.remove(&slot).unwrap_or_default();
+                let mut asks = std::iter::from_fn(|| waiting.pop_front());
+                let Some(first) = asks.find_map(|ask| self.admit(run, &peer, ask)) else {
+                    return;
+                };
+                waiting.push_front(first);
+                early.insert(slot, waiting);
+            }
+            self.ending.run_until_cancelled(view.changed()).await;
+        }
+    }
+
+    /// Takes an ask where its slot is served, and refuses it where not. Gives it back where its sender has seen more.
+    fn admit(&self, run: Run, peer: &Peer, ask: Ask) -> Option<Ask> {
+        let ((number, address, parcel), ends) = (&ask, self.ending.is_cancelled());
+        // First: doors open before the view shows it.
+        let has_seen = self.view.borrow().revision >= address.revision;
+        let stay = self.doors.enter(address.slot);
+        if stay.is_none() && !has_seen && !ends {
+            return Some(ask);
+        }
+        let is_open = self.doors.of(address.slot).opened() <= address.revision;
+        let stay = stay.and_then(|stay| match self.meant(run, address.slot, parcel) {
+            Some(slot) => self.doors.enter(slot),
+            None => Some(stay),
+        });
+        match stay.filter(|_| is_open && !ends) {
+            Some(stay) => self.take(
+                run,
+                &peer.channel,
+                (*number, stay),
+                parcel,
+                address.is_repeated,
+            ),
+            None => peer.channel.send(&Frame::NotHere(*number)),
+        }
+        None
+    }
+
+    /// The slot of the domain that a parcel is for, where its run knows none of these and has named the keeper's.
+    fn meant(&self, run: Run, named: Slot, parcel: &[u8]) -> Option<Slot> {
+        if named != Slot::KEEPER || self.view.borrow().knows_domains(run) {
+            return None;
+        }
+        let (AnyMessage::Message(Message { stanza, .. })
+        | AnyMessage::Outward(Outward { stanza, .. })) = AnyMessage::decode(parcel).ok()?
+        else {
+            return None;
+        };
+        let to = stanza
+            .to()
+            .filter(|to| !is_served(&self.config.borrow(), to))?;
+        Some(Slot::of_domain(self.key, to.domain()))
+    }
+
+    fn take(
+        &self,
+        run: Run,
+        channel: &Arc<Channel>,
+        owed: (u64, Stay),
+        parcel: &[u8],
+        is_repeated: bool,
+    ) {
+        let receipt = RawReceipt {
+            channel: channel.clone(),
+            owed: Mutex::new(owed),
+        };
+        // An early return drops the receipt, which replies with a failure that every version understands.
+        let Some(taker) = self.taker() else { return };
+        let parcel = match AnyMessage::decode(parcel) {
+            Ok(parcel) => parcel,
+            Err(error) => return self.rejections.lock().log(run, &error),
+        };
+        let lane = self.lanes.of(&parcel.message().route());
+        let repeated = is_repeated.then(|| Timestamp(self.repeated.load(Ordering::Relaxed)));
+        let arrival = Arrival {
+            source: Source { run, repeated },
+            parcel,
+            receipt,
+        };
+        self.lanes.run(lane, taker.take(arrival));
+    }
+}

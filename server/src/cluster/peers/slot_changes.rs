@@ -1,0 +1,236 @@
+//! Slots come and go, and runs with them.
+
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::open_slots::State;
+use super::protocol::Encode as _;
+use super::reply::Reply;
+use super::slot_queues::Waiting;
+use super::{Peer, Peers, Shared, messages};
+use crate::cluster::slots::{NOBODY, Run, Slot, Slots, View};
+use crate::tasks::until;
+
+/// Between two looks at what waits for too long.
+const SWEEP: Duration = Duration::from_secs(1);
+/// Between two tries to reach a run.
+const RETRY: Duration = Duration::from_millis(50);
+/// No parcel that is repeated was first sent longer before its slot came here, whatever clocks differ by.
+const REPEATED_SECONDS: u64 = 180;
+/// Room of the connection of a run with itself.
+const LOOP_BYTES: usize = 64 * 1024;
+
+impl Peers {
+    /// Goes by this view from now on, by which the slots `opened` have come here.
+    pub fn follow(&self, view: View, opened: &Slots) {
+        let Some(shared) = &self.0 else { return };
+        let before = shared.view.borrow().clone();
+        let dead: Vec<Run> = before.runs.difference(&view.runs).copied().collect();
+        let (homes, heirs) = shared.changes(&before, &view, opened);
+        for slot in opened {
+            shared.doors.of(*slot).begin(view.revision);
+        }
+        let first = shared.taker().map(|one| one.moved(&homes, &dead));
+        view.runs.iter().for_each(|run| drop(shared.peer(*run)));
+        for run in &dead {
+            shared.part(*run);
+        }
+        if !opened.is_empty() {
+            let since = crate::clock::timestamp().minus_seconds(REPEATED_SECONDS);
+            shared.repeated.store(since.0, Ordering::Relaxed);
+            if opened
+                .iter()
+                .any(|slot| !view.runs.contains(&before.home(*slot)))
+            {
+                *shared.inherited.lock() = Some((Instant::now(), since));
+            }
+        }
+        let mut gates = shared.gates.lock();
+        let lost: Vec<_> = dead.iter().flat_map(|run| gates.dead(*run)).collect();
+        for (slot, parcel) in first.unwrap_or_default() {
+            let (from, parcel) = (shared.slot_of_author(&parcel.route()), parcel.encode());
+            gates.hold((from, slot), parcel, Waiting::First, Box::new(drop));
+            shared.doors.of(slot).is_busy.store(true, Ordering::SeqCst);
+        }
+        self.set(opened, State::Open);
+        let view = Arc::new(view);
+        shared.view.send_replace(view.clone());
+        gates.open_all(&view, &**shared);
+        drop(gates);
+        for waiter in lost {
+            waiter(Reply::Failed);
+        }
+        if let Some(taker) = shared.taker().filter(|_| !heirs.is_empty()) {
+            taker.have_heirs(&heirs);
+        }
+        // Nobody else can see that these were closed.
+        let stayed = opened
+            .iter()
+            .filter(|slot| before.home(**slot) == shared.own);
+        let stayed: Slots = stayed.copied().collect();
+        self.tell_all(|| (!stayed.is_empty()).then_some(messages::Reopened { slots: stayed }));
+    }
+
+    /// These slots take no new sessions.
+    pub fn leave(&self, slots: &Slots) {
+        self.set(slots, State::Leaving);
+    }
+
+    /// They take nothing any more. Those in which nobody is at work after `patience` at most.
+    pub async fn close(&self, slots: &Slots, patience: Duration) -> Slots {
+        let mut closed = slots.clone();
+        let Some(shared) = &self.0 else { return closed };
+        self.set(slots, State::Closing);
+        let is_empty = |slot: &Slot| shared.doors.of(*slot).is_empty();
+        if !until(patience, || slots.iter().all(is_empty)).await {
+            closed.retain(is_empty);
+        }
+        self.set(&closed, State::Closed);
+        closed
+    }
+
+    fn set(&self, slots: &Slots, state: State) {
+        if let Some(shared) = &self.0 {
+            for slot in slots {
+                shared.doors.of(*slot).set(state);
+            }
+        }
+    }
+
+    /// This run ends: what others send for its slots waits for their next homes.
+    pub fn end(&self) {
+        if let Some(shared) = &self.0 {
+            shared.ending.cancel();
+        }
+    }
+
+    /// The whole cluster is stopping: waiting parcels fail at the next sweep, and new ones at once.
+    pub fn abandon(&self) {
+        if let Some(shared) = &self.0 {
+            shared.gates.lock().is_abandoned = true;
+        }
+    }
+
+    /// Waits until others have taken all that was sent to them so far.
+    pub async fn flush(&self, patience: Duration) {
+        self.flush_from(|_| true, patience).await;
+    }
+
+    /// The same for what names of these slots have sent, so that nothing of their next home passes it; the slots of which some
+    /// is left. What others have sent may be for slots of a member that waits here too.
+    pub async fn flush_slots(&self, slots: &Slots, patience: Duration) -> Slots {
+        let is_theirs = |from: &Option<Slot>| from.is_some_and(|from| slots.contains(&from));
+        let left = self.flush_from(is_theirs, patience).await;
+        left.into_iter().flatten().collect()
+    }
+
+    /// The slots of the authors that count, and of which something is not taken in time.
+    async fn flush_from(
+        &self,
+        counts: impl Fn(&Option<Slot>) -> bool,
+        patience: Duration,
+    ) -> Vec<Option<Slot>> {
+        let Some(shared) = &self.0 else {
+            return Vec::new();
+        };
+        let mark = shared.gates.lock().mark();
+        let left = || {
+            shared.with_gates(|gates, view| {
+                let is_away = |to: Slot| ![shared.own, NOBODY].contains(&view.home(to));
+                let untaken = gates.untaken(mark).filter(|(_, to)| is_away(*to));
+                untaken
+                    .map(|(from, _)| from)
+                    .filter(&counts)
+                    .collect::<Vec<_>>()
+            })
+        };
+        let is_written = |peer: &Arc<Peer>| peer.channel.is_written() || !peer.channel.is_prompt();
+        let are_written = || shared.peers.read().values().flatten().all(is_written);
+        until(patience, || are_written() && left().is_empty()).await;
+        left()
+    }
+}
+
+impl Shared {
+    /// Slots that have a new home, and those that have a new heir.
+    fn changes(&self, before: &View, now: &View, opened: &Slots) -> (Slots, Slots) {
+        let homes = Slot::all().filter(|slot| {
+            let is_new = ![NOBODY, before.home(*slot)].contains(&now.home(*slot));
+            is_new || opened.contains(slot)
+        });
+        let heirs = Slot::all().filter(|slot| before.heir(*slot) != now.heir(*slot));
+        (
+            homes.collect(),
+            heirs.chain(opened.iter().copied()).collect(),
+        )
+    }
+
+    /// What there is between this run and another, unless that is dead.
+    pub(super) fn peer(self: &Arc<Self>, run: Run) -> Option<Arc<Peer>> {
+        let mut peers = self.peers.write();
+        let peer = peers.entry(run).or_insert_with(|| {
+            let peer = Arc::<Peer>::default();
+            tokio::spawn(carry(Arc::downgrade(self), run, peer.clone()));
+            Some(peer)
+        });
+        peer.clone()
+    }
+
+    /// Nothing of a dead run counts any more, and it never comes back.
+    fn part(&self, run: Run) {
+        if let Some(peer) = self.peers.write().insert(run, None).flatten() {
+            peer.channel.over.cancel();
+        }
+    }
+}
+
+/// Keeps the channel to a run connected until that is dead.
+async fn carry(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
+    let carrying = async {
+        while let Some(shared) = shared.upgrade() {
+            let pipe = match run == shared.own {
+                true => {
+                    let (here, there) = tokio::io::duplex(LOOP_BYTES);
+                    let reader = shared.clone();
+                    tokio::spawn(async move { reader.read(run, Box::new(there)).await });
+                    Some(Box::new(here) as _)
+                }
+                false => (shared.connect)(run),
+            };
+            let (metrics, is_own) = (shared.metrics.clone(), run == shared.own);
+            drop(shared);
+            if let Some(pipe) = pipe {
+                let count = |bytes| {
+                    if !is_own {
+                        metrics.between_homes_bytes.inc_by(bytes as u64);
+                    }
+                };
+                let _ = peer.channel.carry(pipe, count).await;
+            }
+            sleep(RETRY).await;
+        }
+    };
+    peer.channel.over.run_until_cancelled(carrying).await;
+}
+
+/// Tells who waits in vain, for as long as there are peers.
+pub(super) async fn sweep(shared: Weak<Shared>) {
+    loop {
+        sleep(SWEEP).await;
+        let Some(shared) = shared.upgrade() else {
+            return;
+        };
+        shared.talkers.lock().turn(Instant::now());
+        let late = shared.with_gates(|gates, view| gates.sweep(view, &*shared));
+        if !late.is_empty() {
+            let parcels = late.len();
+            tracing::warn!(parcels, "other homes have not answered in time");
+        }
+        for waiter in late {
+            waiter(Reply::Failed);
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Who was away when something was said in a room: accounts that belong to it and have no client inside. All that reaches
+//! people outside of rooms stands on [`WhoWasAway`].
+
+use std::collections::BTreeSet;
+
+use eider_storage::Timestamp;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::stanza::Stanza;
+
+use super::room::{Effect, Effects, Notification, Room};
+use super::task::{Known, Task};
+
+/// Hears of each message that a room keeps or shows to who enters later.
+pub trait WhoWasAway: Send + Sync {
+    /// Must not wait: the room goes on only after it. What is returned the room posts, in its order, and the message counts
+    /// as handled once that is stored.
+    fn said(&self, missed: &Missed<'_>) -> Vec<Notification>;
+}
+
+/// A message, and who was not there to hear it. Nothing is looked up before it is asked for: rooms have thousands of members.
+pub struct Missed<'a> {
+    pub(super) room: &'a Room,
+    /// The message as everybody inside got it.
+    pub message: &'a Stanza,
+    /// Where it lies in the room's archive; 0: it does not.
+    #[expect(dead_code, reason = "push notifications are to stand on it")]
+    pub position: i64,
+    /// When it was said.
+    pub at: Timestamp,
+}
+
+impl<'a> Missed<'a> {
+    /// The room's address.
+    pub fn room(&self) -> &'a BareJid {
+        &self.room.jid
+    }
+
+    /// Every account that was away, of whatever server, and whether the message mentions it.
+    #[cfg_attr(
+        not(test),
+        expect(dead_code, reason = "push notifications are to stand on it")
+    )]
+    pub fn accounts(&self) -> impl Iterator<Item = (&'a str, bool)> {
+        let mut away: BTreeSet<&str> = self.room.affiliations.members().collect();
+        self.remove_present(&mut away);
+        let mentioned = self.room.mentioned(self.message);
+        away.into_iter()
+            .map(move |account| (account, mentioned.contains(account)))
+    }
+
+    /// Those alone that the message mentions, without a look at all the others.
+    pub fn mentioned(&self) -> BTreeSet<&'a str> {
+        let mut mentioned = self.room.mentioned(self.message);
+        self.remove_present(&mut mentioned);
+        mentioned
+    }
+
+    fn remove_present(&self, accounts: &mut BTreeSet<&str>) {
+        for (_, occupant) in self.room.occupants.iter() {
+            if accounts.is_empty() {
+                return;
+            }
+            accounts.remove(occupant.account.as_str());
+        }
+    }
+}
+
+impl Task {
+    /// Says who was away when this was said; what is to be posted for it, to those who would have heard it inside.
+    pub(super) async fn report(&self, message: &Stanza, position: i64, at: Timestamp) -> Effects {
+        let Known::Room(room) = &self.known else {
+            return Effects::default();
+        };
+        let missed = Missed {
+            room,
+            message,
+            position,
+            at,
+        };
+        let who = self.shared.who_was_away.iter();
+        let letters: Vec<Notification> = who.flat_map(|one| one.said(&missed)).collect();
+        let mut out = Effects::default();
+        for letter in letters {
+            let account = letter.to.bare();
+            let known = self.shared.facts.load(&account).await.unwrap_or_default();
+            let blocks =
+                known.is_some_and(|facts| message.from().is_some_and(|by| facts.blocks(by)));
+            if !blocks && self.shared.banned(&account, self.jid.domain()).is_none() {
+                out.0.push(Effect::Post(Box::new(letter)));
+            }
+        }
+        out
+    }
+}

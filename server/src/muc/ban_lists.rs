@@ -1,0 +1,139 @@
+//! Who is on a ban list enters no room of a service that goes by it.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::muc::Role;
+use futures_util::stream::{self, StreamExt};
+
+use super::change::{NewRole, Ranks};
+use super::delivery;
+use super::room::{Effects, Event, Room};
+use super::service::{Rooms, Shared};
+use super::task::{Job, Known, Task, What};
+use crate::ban_lists::subscriber::{Bans, Follower, entries_max};
+use crate::ban_lists::{BanLists, Hashes, News, Source, has, restored};
+
+/// Rooms that are told of new entries at once.
+const ROOMS_AT_ONCE: usize = 16;
+
+impl Rooms {
+    /// The lists that rooms go by, and rules of federation.
+    pub fn ban_lists(&self) -> &Arc<BanLists> {
+        &self.0.ban_lists
+    }
+
+    /// Follows them until the server stops. To be called before anybody is served: what they said last holds then.
+    pub async fn follow_ban_lists(&self) {
+        let shared = &self.0;
+        let Some(routes) = shared.routes() else {
+            return;
+        };
+        let follower = Follower {
+            config: shared.config.clone(),
+            storage: shared.storage.clone(),
+            lists: shared.ban_lists.clone(),
+            bans: Arc::new(Enforcer(shared.clone())),
+            routes: Arc::downgrade(&routes),
+            remote_domains: shared.remote_domains.clone(),
+            metrics: shared.metrics.clone(),
+            peers: shared.sessions.peers.clone(),
+            closing: shared.closing.clone(),
+            tasks: shared.tasks.clone(),
+        };
+        Arc::new(follower).start().await;
+    }
+
+    /// See [`BanList`](crate::cluster::peers::messages::BanList).
+    pub async fn ban_list_news(
+        &self,
+        (reader, name): (&str, &str),
+        (added, gone): (&[u8], &[u8]),
+        is_purged: bool,
+    ) {
+        let Some(list) = Source::new(reader, name) else {
+            return;
+        };
+        let news = News {
+            added: restored(added),
+            gone: restored(gone),
+            is_purged,
+        };
+        let max = entries_max(&self.0.config.borrow(), &list);
+        let new = self.0.ban_lists.change(&list, news, max);
+        if !new.is_empty() {
+            Enforcer(self.0.clone()).banned(&list, new).await;
+        }
+    }
+}
+
+/// Puts those outside who are banned from now on.
+struct Enforcer(Arc<Shared>);
+
+#[async_trait]
+impl Bans for Enforcer {
+    async fn banned(&self, list: &Source, new: Hashes) {
+        let (new, name): (_, Arc<str>) = (Arc::new(new), list.name().into());
+        let rooms = self.0.loaded(|room| room.domain() == list.reader.as_str());
+        stream::iter(rooms)
+            .for_each_concurrent(ROOMS_AT_ONCE, |room| {
+                let what = What::Event(Event::Banned(new.clone(), name.clone()));
+                async move { self.0.tell(&room, Job { what, done: None }).await }
+            })
+            .await;
+    }
+}
+
+impl Shared {
+    /// Whether an account may not enter any room of a service, and what it is told.
+    pub(super) fn banned(&self, account: &BareJid, rooms: &str) -> Option<StanzaError> {
+        let has_lists = self.with_host(rooms, |host| !host.rooms.ban_lists.is_empty());
+        let list = has_lists.then(|| self.ban_lists.names(account, rooms))??;
+        let text = format!("your address or your server is on a ban list of this service: {list}");
+        Some(StanzaError::new(StanzaCondition::Forbidden).text(text))
+    }
+}
+
+impl Task {
+    /// Who is banned gets nothing from a room; who is inside is put outside by [`Event::Banned`].
+    pub(super) fn refuse_banned(&self, what: &What) -> Option<Effects> {
+        let (What::Event(Event::Asked(ask, _)) | What::Again(ask, ..)) = what else {
+            return None;
+        };
+        let is_inside = match &self.known {
+            Known::Room(room) => room.occupants().key_of(ask.from.key).is_some(),
+            Known::Unread(_) | Known::Nothing(_) => false,
+        };
+        if is_inside || delivery::is_farewell(&ask.stanza) {
+            return None;
+        }
+        let error = self.shared.banned(&ask.from.bare, self.jid.domain())?;
+        let mut out = Effects::default();
+        out.refuse(ask, &error.by(self.jid.to_jid()));
+        Some(out)
+    }
+}
+
+impl Room {
+    /// Puts those outside who are banned from now on. No affiliation changes: who is off the list again may enter again.
+    pub(super) fn put_outside(&mut self, banned: &Hashes, list: &str, out: &mut Effects) {
+        let all = self.occupants.iter();
+        let found = all.filter(|(_, occupant)| has(banned, &occupant.account));
+        let roles: Vec<NewRole> = found
+            .map(|(key, _)| NewRole {
+                key: key.clone(),
+                role: Role::None,
+                reason: Some(format!("on a ban list of this service: {list}")),
+            })
+            .collect();
+        if !roles.is_empty() {
+            let ranks = Ranks {
+                roles,
+                ..Ranks::default()
+            };
+            self.rank(ranks, 321, out);
+        }
+    }
+}

@@ -1,0 +1,311 @@
+//! Clients that could not be told something as it happened, see `hearing`: what they lack, in order, before anything newer.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_storage::{
+    AccountId, ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position, Storage,
+};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::stanza::Stanza;
+
+use super::delivery::{self, Late};
+use super::presence::not_inside;
+use super::read_position::{Heard, Hearing};
+use super::room::{Effects, Event, Frame};
+use super::task::{Job, Known, Task, What};
+use crate::sessions::SessionHandle;
+use crate::sessions::mailbox::Refused;
+
+/// Messages read at once, and bytes of them.
+const PAGE_MESSAGES: u32 = 100;
+const PAGE_BYTES: u64 = 64 * 1024;
+/// After this time an archive that could not be read is asked again, and a client that took nothing too.
+const RETRY: Duration = Duration::from_secs(2);
+
+/// What a client lacks, as far as it was read.
+pub struct Lacked {
+    rows: Vec<ArchivedRow>,
+    /// What lay up to here may be deleted.
+    floor: Position,
+}
+
+/// What became of telling a client what it had not heard.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Told {
+    All,
+    /// It had no room for the rest, and reads on.
+    Part,
+    /// Nobody knows it any more.
+    Nothing,
+}
+
+async fn read(storage: &dyn Storage, room: AccountId, after: Position) -> Result<Lacked, Error> {
+    let page = PageRequest {
+        direction: Direction::Forward,
+        anchor: Some(after),
+        limit: PAGE_MESSAGES,
+        bytes_max: PAGE_BYTES,
+        count_max: 0,
+    };
+    let rows = storage
+        .archive_query(room, &ArchiveFilter::default(), &page)
+        .await?
+        .rows;
+    // A page without a gap needs no floor. During that second query a busy room would move on, and the client would never
+    // catch up.
+    let last = rows.last().map(|row| row.pos.0);
+    let floor = match last == Some(after.0 + rows.len() as i64) {
+        true => Position::default(),
+        // Behind the rows: what was deleted before they were read is below it.
+        false => storage.archive_floor(room).await?,
+    };
+    Ok(Lacked { rows, floor })
+}
+
+impl Task {
+    /// Somebody was not told `frame` with all the others; `before`: how far everybody was.
+    pub(super) async fn tell_late(&mut self, late: Late, frame: &Frame, before: Heard) -> Effects {
+        let Late {
+            to,
+            stanza,
+            refused,
+        } = late;
+        let Some((room, hearing)) = self.room().and_then(|room| {
+            let hearing = room.hearing(to.key)?;
+            Some((room, hearing))
+        }) else {
+            return Effects::default();
+        };
+        // What it will not find in the archive nobody can tell it later.
+        let is_lost = delivery::is_only_live(frame);
+        match (hearing, refused) {
+            (Hearing::Live, None) => room.hear(to.key, Hearing::Dozing(before.step)),
+            (Hearing::Live, Some(Refused::Full | Refused::Owed)) | (Hearing::Behind(_), _)
+                if is_lost =>
+            {
+                return self.apply(Event::Lost(to));
+            }
+            (Hearing::Live, Some(refused)) => self.fall_behind(&to, before, refused),
+            (Hearing::Dozing(step), _) if delivery::wakes(frame) => {
+                let heard = Heard { step, ..before };
+                let told = self
+                    .tell_news(&to, heard, Some((stanza, frame.position)))
+                    .await;
+                if told == Told::Nothing || (told == Told::Part && is_lost) {
+                    return self.apply(Event::Lost(to));
+                }
+            }
+            _ => {}
+        }
+        Effects::default()
+    }
+
+    /// Does what concerns the hearing of clients alone.
+    pub(super) async fn tell_client(&mut self, what: What) -> Effects {
+        match what {
+            What::Awake(client) => self.wake(&client).await,
+            What::Read(client, lacked) => self.tell_read(&client, lacked).await,
+            What::Back(client, address, position) => {
+                delivery::note_blocks(&self.shared.facts, &client).await;
+                self.come_back(&client, &address, position)
+            }
+            What::Absent => self.give_up_absent(),
+            What::Missed(visitors) => self.lose_visitors(&visitors),
+            What::Event(_) | What::Again(..) | What::Close => Effects::default(),
+        }
+    }
+
+    /// A client is awake again. One that believes to be inside and is not learns it.
+    pub(super) async fn wake(&mut self, client: &Arc<SessionHandle>) -> Effects {
+        let known = self
+            .room()
+            .map(|room| (room.hearing(client.key), room.now()));
+        match known {
+            Some((Some(Hearing::Dozing(step)), now)) => {
+                let heard = Heard { step, ..now };
+                if self.tell_news(client, heard, None).await == Told::Nothing {
+                    return self.apply(Event::Lost(client.clone()));
+                }
+            }
+            Some((Some(_), _)) => {}
+            Some((None, _)) | None => {
+                let directed = client.directed();
+                let mut here = directed
+                    .iter()
+                    .filter(|to| to.bare_str() == self.jid.as_str());
+                let address: Option<&Jid> = here.next();
+                let mut out = Effects::default();
+                // Without a seat it was about to enter when its home died, and its client says that again.
+                let is_member = self.shared.sessions.peers.is_member();
+                if address.is_some() && (!is_member || client.is_seated(self.jid.as_str())) {
+                    out.send(client, not_inside(address));
+                }
+                return out;
+            }
+        }
+        Effects::default()
+    }
+
+    /// The room cannot be read now.
+    pub(super) fn later(&self, what: What) {
+        let (shared, jid) = (self.shared.clone(), self.jid.clone());
+        tokio::spawn(async move {
+            let pause = tokio::time::sleep(RETRY);
+            if shared.closing.run_until_cancelled(pause).await.is_some() {
+                shared.tell(&jid, Job { what, done: None }).await;
+            }
+        });
+    }
+
+    /// Tells a client who has come and gone, and what has to stand behind that.
+    async fn tell_news(
+        &mut self,
+        to: &Arc<SessionHandle>,
+        mut heard: Heard,
+        then: Option<(Stanza, i64)>,
+    ) -> Told {
+        let known = self
+            .room()
+            .map(|room| (room.news(to.key, heard.step), room.now()));
+        let Some((Some(news), now)) = known else {
+            return Told::Nothing;
+        };
+        let then = then.map(|stanza| (now.step, stanza));
+        let news = news.into_iter().map(|(step, stanza)| (step, (stanza, 0)));
+        for (step, stanza) in news.chain(then) {
+            if let Err(refused) = delivery::tell_one(to, stanza, &self.shared.facts).await {
+                self.fall_behind(to, heard, refused);
+                return Told::Part;
+            }
+            heard.step = step;
+        }
+        if let Some(room) = self.room() {
+            room.hear(to.key, Hearing::Live);
+        }
+        Told::All
+    }
+
+    /// A sleeping client need not know yet how it is seen itself.
+    pub(super) fn put_off(&mut self, to: &SessionHandle) {
+        if let Some(room) = self.room()
+            && room.hearing(to.key) == Some(Hearing::Live)
+        {
+            let step = room.now().step;
+            room.hear(to.key, Hearing::Dozing(step));
+        }
+    }
+
+    /// A client had no room for what only it was to be told.
+    pub(super) fn missed(&mut self, to: &Arc<SessionHandle>, refused: Refused) {
+        let heard = self.room().and_then(|room| match room.hearing(to.key)? {
+            Hearing::Live => Some(room.now()),
+            Hearing::Dozing(step) => Some(Heard { step, ..room.now() }),
+            Hearing::Behind(_) => None,
+        });
+        if let Some(heard) = heard {
+            self.fall_behind(to, heard, refused);
+        }
+    }
+
+    /// A client had no room for something: it reads on once it has. One whose session has ended does where that is resumed
+    /// after a restart.
+    fn fall_behind(&mut self, to: &Arc<SessionHandle>, heard: Heard, refused: Refused) {
+        if refused == Refused::Closed {
+            self.lose(to);
+        }
+        if to.mailbox.lost_since().is_some() {
+            self.await_absent();
+        }
+        if let Some(room) = self.room() {
+            room.hear(to.key, Hearing::Behind(heard));
+        }
+        if refused != Refused::Closed {
+            self.read_on(to.clone(), heard, Duration::ZERO);
+        }
+    }
+
+    /// Reads what a client lacks, as soon as it takes something again.
+    pub(super) fn read_on(&self, to: Arc<SessionHandle>, heard: Heard, pause: Duration) {
+        let Known::Room(room) = &self.known else {
+            return;
+        };
+        let (shared, jid, id) = (self.shared.clone(), self.jid.clone(), room.id());
+        tokio::spawn(async move {
+            let reading = async {
+                tokio::time::sleep(pause).await;
+                to.mailbox.half_empty().await;
+                loop {
+                    match read(&*shared.storage, id, Position(heard.position)).await {
+                        Ok(lacked) => return lacked,
+                        Err(error) => {
+                            tracing::warn!(room = %jid, %error, "what a client lacks is read later");
+                            tokio::time::sleep(RETRY).await;
+                        }
+                    }
+                }
+            };
+            // It holds what the server's end waits for.
+            if let Some(lacked) = shared.closing.run_until_cancelled(reading).await {
+                let job = Job {
+                    what: What::Read(to, lacked),
+                    done: None,
+                };
+                shared.tell(&jid, job).await;
+            }
+        });
+    }
+
+    /// Tells a client what was read for it. Rows that the room has not announced yet are left out: their commits are still
+    /// pending here, and the client gets them with everybody else or from the next page.
+    pub(super) async fn tell_read(&mut self, to: &Arc<SessionHandle>, lacked: Lacked) -> Effects {
+        let Known::Room(room) = &mut self.known else {
+            return Effects::default();
+        };
+        let Some(Hearing::Behind(mut heard)) = room.hearing(to.key) else {
+            return Effects::default();
+        };
+        let had = heard.position;
+        if lacked.floor.0 > had {
+            return self.apply(Event::Lost(to.clone()));
+        }
+        let (mut refused, announced) = (None, room.now().position);
+        for row in lacked.rows.iter().filter(|row| row.pos.0 > had) {
+            if row.pos.0 > announced {
+                heard.position = heard.position.max(announced);
+                break;
+            }
+            let told = match room.told_later(row) {
+                Some(stanza) => {
+                    delivery::tell_one(to, (stanza, row.pos.0), &self.shared.facts).await
+                }
+                None => Ok(()),
+            };
+            refused = told.err();
+            if refused.is_some() {
+                break;
+            }
+            heard.position = row.pos.0;
+        }
+        if refused.is_none() && heard.position >= announced {
+            // How it is seen itself may have changed too.
+            let own = room.own_presence(to.key).map(|own| (own, 0));
+            return match self.tell_news(to, heard, own).await {
+                Told::Nothing => self.apply(Event::Lost(to.clone())),
+                Told::Part | Told::All => Effects::default(),
+            };
+        }
+        room.hear(to.key, Hearing::Behind(heard));
+        if refused != Some(Refused::Closed) {
+            let pause = if heard.position > had {
+                Duration::ZERO
+            } else {
+                RETRY
+            };
+            self.read_on(to.clone(), heard, pause);
+        } else if self.is_visitor(to) {
+            return self.apply(Event::Lost(to.clone()));
+        }
+        Effects::default()
+    }
+}

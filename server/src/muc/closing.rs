@@ -1,0 +1,141 @@
+//! The end of what a room's task has in memory, and what is known of it when it is loaded again: after a panic, a change whose outcome
+//! is unknown, or the next start of the server.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_storage::{AccountId, Position, RoomOccupant};
+use eider_xmpp::jid::Jid;
+
+use super::change::Change;
+use super::read_position::{Heard, Hearing};
+use super::room::Room;
+use super::task::{Known, Task};
+use crate::sessions::SessionHandle;
+
+/// How often and after what time a write is tried again.
+const TRIES: u32 = 20;
+const PAUSE: Duration = Duration::from_millis(300);
+
+/// Who is inside a room, as it is stored.
+pub(super) struct Inside {
+    /// The room's number.
+    pub room: AccountId,
+    /// Every client.
+    pub occupants: Vec<RoomOccupant>,
+}
+
+fn sessions(room: &Room) -> HashMap<Jid, Arc<SessionHandle>> {
+    let handles = room.occupants().clients().map(|(_, client)| &client.handle);
+    handles.map(|one| (one.full.clone(), one.clone())).collect()
+}
+
+impl Task {
+    /// What is in memory is not believed any more.
+    pub(super) fn give_up(&mut self) {
+        if let Known::Room(room) = &self.known {
+            self.given_up = sessions(room);
+            // Who had heard it before the panic hears it again; nobody never.
+            let heard = self.telling.take().unwrap_or(room.now());
+            self.known = Known::Unread(Some(Inside::of(room, heard)));
+        }
+    }
+
+    /// Whether a change was stored is not known: the room is loaded again, with who was inside. Who may have another
+    /// affiliation by now gets the role that goes with it.
+    pub(super) fn doubt(&mut self, change: &Change) {
+        let Known::Room(room) = &self.known else {
+            return;
+        };
+        self.given_up = sessions(room);
+        let mut inside = Inside::of(room, room.now());
+        if let Change::Set(_, affiliations) = change {
+            for who in &mut inside.occupants {
+                let account = who.jid.split('/').next();
+                if affiliations.iter().any(|new| Some(&*new.jid) == account) {
+                    who.role.clear();
+                }
+            }
+        }
+        self.known = Known::Unread(Some(inside));
+    }
+
+    /// A client has left while the room cannot be loaded. An occupant without a presence is not admitted again, and the
+    /// others are notified when the room is back.
+    pub(super) fn note_departure(&mut self, client: &SessionHandle) {
+        if let Known::Unread(Some(inside)) = &mut self.known {
+            let occupants = inside.occupants.iter_mut();
+            for occupant in occupants.filter(|one| one.jid == client.full.as_str()) {
+                occupant.presence.clear();
+            }
+        }
+    }
+
+    /// The server stops: what has come is done, and who is inside is noted for the next start.
+    pub(super) async fn close(mut self) {
+        self.jobs.close();
+        let mut last = self.held.take();
+        loop {
+            while let Some(first) = self.committing.front_mut() {
+                let answer = (&mut first.answer).await;
+                self.committed(answer).await;
+            }
+            let job = match last.take() {
+                Some(job) => Some(job),
+                None => self.jobs.recv().await,
+            };
+            let Some(job) = job else { break };
+            self.work(job).await;
+        }
+        let is_noted = self.note_visitors_at.is_some();
+        let inside = match self.known {
+            Known::Room(room) => Some(Inside::of(&room, room.now())),
+            Known::Unread(inside) => inside,
+            Known::Nothing(_) => None,
+        };
+        let Some(Inside { room, occupants }) =
+            inside.filter(|one| is_noted || !one.occupants.is_empty())
+        else {
+            return;
+        };
+        let storage = &self.shared.storage;
+        // Every room writes at once: there may be no place for it yet.
+        for _ in 0..TRIES {
+            match storage.room_occupants_set(room, &occupants).await {
+                Ok(()) => return,
+                Err(error) => {
+                    tracing::warn!(room = %self.jid, %error, "who is inside is not noted yet");
+                    tokio::time::sleep(PAUSE).await;
+                }
+            }
+        }
+    }
+}
+
+impl Inside {
+    /// `now`: how far those are who hear all as it happens.
+    pub(super) fn of(room: &Room, now: Heard) -> Inside {
+        let clients = Inside::clients(room, now).chain(room.gone_unheard());
+        Inside {
+            room: room.id(),
+            occupants: clients.chain(room.granted()).collect(),
+        }
+    }
+
+    /// Of that, the clients that are inside.
+    pub(super) fn clients(room: &Room, now: Heard) -> impl Iterator<Item = RoomOccupant> {
+        let clients = room.occupants().clients();
+        clients.map(move |(occupant, client)| RoomOccupant {
+            jid: client.handle.full.as_str().to_owned(),
+            nick: occupant.nick().to_owned(),
+            role: occupant.role.as_str().to_owned(),
+            presence: client.presence.clone(),
+            heard: Position(match client.hearing {
+                Hearing::Behind(heard) => heard.position,
+                Hearing::Live | Hearing::Dozing(_) => now.position,
+            }),
+            live: client.hearing == Hearing::Live && client.handle.mailbox.lost_since().is_none(),
+        })
+    }
+}

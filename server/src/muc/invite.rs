@@ -1,0 +1,192 @@
+//! XEP-0045 §7.8, §7.9: invitations that the room passes on, and answers to them.
+
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::data_forms::Form;
+use eider_xmpp::payload::muc::user::{self, Item, Request};
+use eider_xmpp::payload::muc::{Affiliation, Role};
+use eider_xmpp::stanza::{Fragment, Kind, Stanza};
+use smallvec::SmallVec;
+
+use super::affiliation::Entry;
+use super::change::{Change, Lasting, Ranks};
+use super::nick;
+use super::refuse;
+use super::room::{Ask, Effect, Effects, Notification, Room};
+
+impl Room {
+    /// A message of the room itself for somebody.
+    pub(super) fn letter(&self, to: Jid, id: Option<&str>, payload: &Fragment) -> Notification {
+        let message = Stanza::empty(Kind::Message);
+        let mut message = message.rewrite().from(self.jid.clone()).to(to.clone());
+        if let Some(id) = id {
+            message = message.id(id);
+        }
+        Notification {
+            stanza: message.append(payload).build(),
+            to,
+            copies: SmallVec::new(),
+            by: None,
+            own: None,
+        }
+    }
+
+    /// What is sent to the room itself and not to all: invitations, answers to them, and forms.
+    pub(super) fn request(&mut self, ask: &Ask, out: &mut Effects) -> Result<(), StanzaError> {
+        if let Some(form) = ask.stanza.child("x", ns::DATA_FORMS) {
+            let form = Form::parse(&form).map_err(|_| refuse(StanzaCondition::BadRequest))?;
+            return self.submitted(ask, &form, out);
+        }
+        let x = ask.stanza.child("x", ns::MUC_USER);
+        let request = x.as_ref().map(Request::parse).transpose();
+        let request = request
+            .map_err(|error| refuse(StanzaCondition::JidMalformed).text(error.to_string()))?;
+        match request.flatten() {
+            Some(Request::Invite(letters)) => self.invite(ask, &letters, out),
+            Some(Request::Decline(letter)) => self.decline(ask, &letter, out),
+            None => {
+                let text = "send messages of type groupchat to speak to all";
+                Err(refuse(StanzaCondition::BadRequest).text(text))
+            }
+        }
+    }
+
+    /// §9.5: who is invited into a members-only room becomes a member, into an open one not.
+    fn invite(
+        &self,
+        ask: &Ask,
+        letters: &[user::Notification],
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let inviter = self.speaker(ask)?;
+        let least = match (self.config.members_only, self.config.open_invitations) {
+            (true, false) => Affiliation::Admin,
+            (true, true) => Affiliation::Member,
+            (false, _) => Affiliation::None,
+        };
+        if inviter.affiliation < least {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        let mut ranks = Ranks {
+            by: Some(ask.clone()),
+            ..Ranks::default()
+        };
+        let from = self.inviter(ask);
+        for letter in letters {
+            let account = letter.jid.bare();
+            let affiliation = self.affiliations.of(&account);
+            if affiliation == Affiliation::Outcast {
+                return Err(
+                    refuse(StanzaCondition::NotAllowed).text("who is banned cannot be invited")
+                );
+            }
+            // Only an admin's explicit request admits a whole domain.
+            let is_account = account.localpart().is_some();
+            if self.config.members_only && affiliation == Affiliation::None && is_account {
+                let member = Entry {
+                    affiliation: Affiliation::Member,
+                    ..Entry::none_of(self.affiliations.get(account.as_str()))
+                };
+                ranks.affiliations.push(member.stored(account.as_str()));
+            }
+            let x = letter.to_element("invite", from, self.config.password.as_deref());
+            let invitation = self.letter(letter.jid.clone(), ask.stanza.id().as_deref(), &x.into());
+            ranks.then.push(Effect::Post(Box::new(Notification {
+                by: Some(ask.clone()),
+                ..invitation
+            })));
+        }
+        if ranks.affiliations.is_empty() {
+            out.0.extend(ranks.then);
+            return Ok(());
+        }
+        let change = Change::Set(None, ranks.affiliations.clone());
+        let lasting = Box::new(Lasting::Ranks(ranks));
+        out.0.push(Effect::Store(change, lasting));
+        Ok(())
+    }
+
+    /// Who invites, as the invited may know it: who hides behind a nick here does so in invitations too, and who is not inside
+    /// behind the room.
+    fn inviter<'a>(&'a self, by: &'a Ask) -> &'a str {
+        match self.occupants.of(by.from.key) {
+            _ if self.config.shows_jids => by.from.bare.as_str(),
+            Some(occupant) => occupant.jid.as_str(),
+            None => self.jid.as_str(),
+        }
+    }
+
+    /// The room carries words only to people that it knows: else it would carry anybody's to everybody. Who they are it does
+    /// not tell: there is no answer, whether somebody gets them or not.
+    fn decline(
+        &self,
+        ask: &Ask,
+        letter: &user::Notification,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        if self.affiliations.of(&ask.from.bare) == Affiliation::Outcast {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        let inviter = letter.jid.bare();
+        let occupant = match letter.jid.resource() {
+            Some(nick) if inviter == self.jid => {
+                nick::key(nick).and_then(|key| self.occupants.get(&key))
+            }
+            _ => None,
+        };
+        let to = match occupant {
+            Some(occupant) => occupant.newest().handle.full.clone(),
+            None if self.knows(&inviter) => inviter.to_jid(),
+            None => return Ok(()),
+        };
+        let x = letter.to_element("decline", ask.from.bare.as_str(), None);
+        let answer = self.letter(to, ask.stanza.id().as_deref(), &x.into());
+        out.0.push(Effect::Post(Box::new(answer)));
+        Ok(())
+    }
+
+    fn knows(&self, account: &BareJid) -> bool {
+        let mut inside = self.occupants.iter();
+        self.affiliations.of(account) > Affiliation::None
+            || inside.any(|(_, occupant)| occupant.account == *account)
+    }
+
+    /// What an account that is not inside has to know of its new affiliation: an invitation where it may enter now (§9.5), else
+    /// that it has changed (status 101).
+    pub(super) fn tell_absent(
+        &self,
+        account: &BareJid,
+        is: Affiliation,
+        by: &Ask,
+    ) -> Option<Notification> {
+        let mut inside = self.occupants.iter();
+        let is_inside = inside.any(|(_, occupant)| occupant.account == *account);
+        if is_inside || account.localpart().is_none() || is == Affiliation::Outcast {
+            return None;
+        }
+        let is_invited = self.config.members_only
+            && is == Affiliation::Member
+            && self.affiliations.of(account) == Affiliation::None;
+        let x: Fragment = if is_invited {
+            let invite = Element::new("invite", ns::MUC_USER).with_attr("from", self.inviter(by));
+            let password = self.config.password.as_deref();
+            let password =
+                password.map(|word| Element::new("password", ns::MUC_USER).with_text(word));
+            let x = Element::new("x", ns::MUC_USER).with_child(invite);
+            x.with_children(password).into()
+        } else {
+            let item = Item {
+                affiliation: is,
+                role: Role::None,
+                jid: Some(account.as_str()),
+                nick: None,
+                actor: None,
+                reason: None,
+            };
+            user::x(Some(&item), &[101], None)
+        };
+        Some(self.letter(account.to_jid(), None, &x))
+    }
+}

@@ -1,0 +1,213 @@
+//! XEP-0045 §7.4, §7.5, §8.1: what is said to all, to one, and the subject.
+
+use std::collections::VecDeque;
+use std::hash::BuildHasher as _;
+
+use eider_storage::Timestamp;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::muc::{Affiliation, Role, user};
+use eider_xmpp::payload::{hints, stanza_id};
+use eider_xmpp::stanza::{Child, MessageType, Stanza};
+use foldhash::fast::FixedState;
+use smallvec::SmallVec;
+
+use super::change::{Change, Lasting};
+use super::history::delayed;
+use super::nick;
+use super::occupant::Occupant;
+use super::presence::{is_the_rooms, is_unreachable};
+use super::refuse;
+use super::room::{Ask, Effect, Effects, Notification, Room};
+use crate::account::message::Message;
+
+/// §8.1: a subject alone; with a body or a thread it is a message like any other.
+pub(super) fn is_subject(stanza: &Stanza) -> bool {
+    let has = |name| stanza.has(name, ns::CLIENT);
+    has("subject") && !has("body") && !has("thread") && !stanza.has("retract", ns::RETRACTION)
+}
+
+/// Private messages that are remembered.
+const WHISPERED_MAX: usize = 256;
+
+/// The last private messages, by who got them and their ids: by that alone an error tells what it answers.
+#[derive(Default)]
+pub(super) struct Whispered(VecDeque<u64>);
+
+impl Whispered {
+    fn name(client: u64, message: &Stanza) -> u64 {
+        FixedState::default().hash_one((client, message.id()))
+    }
+
+    fn note(&mut self, client: u64, message: &Stanza) {
+        if self.0.len() == WHISPERED_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back(Whispered::name(client, message));
+    }
+
+    fn has(&self, client: u64, error: &Stanza) -> bool {
+        self.0.contains(&Whispered::name(client, error))
+    }
+}
+
+impl Room {
+    pub(super) fn message(
+        &mut self,
+        ask: &Ask,
+        own: Option<Box<Message>>,
+        now: Timestamp,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let stanza = &ask.stanza;
+        let nick = stanza.to().and_then(Jid::resource);
+        match (nick, stanza.message_type()) {
+            (_, MessageType::Error) => {
+                self.answered(ask, out);
+                Ok(())
+            }
+            (Some(_), MessageType::Groupchat) => Err(refuse(StanzaCondition::BadRequest)),
+            (Some(nick), _) => self.whisper(ask, own, nick, out),
+            (None, MessageType::Groupchat) => self.speak(ask, now, out),
+            (None, _) => self.request(ask, out),
+        }
+    }
+
+    /// The occupant that a client is.
+    pub(super) fn speaker(&self, ask: &Ask) -> Result<&Occupant, StanzaError> {
+        let text = "you are not in the room";
+        let speaker = self.occupants.of(ask.from.key);
+        speaker.ok_or_else(|| refuse(StanzaCondition::NotAcceptable).text(text))
+    }
+
+    /// What an occupant says, as others get it: `from` its nick, without what only the room says. Who owns the room may
+    /// say when something was said elsewhere (§7.9).
+    fn reflected(&self, speaker: &Occupant, stanza: &Stanza) -> Stanza {
+        let room = self.jid.as_str();
+        let is_owner = speaker.affiliation == Affiliation::Owner;
+        let is_forged = |child: &Child<'_>| {
+            is_the_rooms(child)
+                || stanza_id::is_by(child, room)
+                || child.is("retracted", ns::RETRACTION)
+                || (child.is("delay", ns::DELAY) && !is_owner)
+        };
+        let said = stanza.rewrite().from(speaker.jid.clone()).no_to();
+        said.strip(&is_forged).append(&speaker.id).build()
+    }
+
+    /// Whether anything may be added to the archive. What was there before the host forbade it stays (`Task::trim`).
+    pub(super) fn may_keep(&self) -> bool {
+        self.bounds.archives || !self.config.archived
+    }
+
+    fn speak(&mut self, ask: &Ask, now: Timestamp, out: &mut Effects) -> Result<(), StanzaError> {
+        let speaker = self.speaker(ask)?;
+        if is_subject(&ask.stanza) {
+            return self.set_subject(ask, speaker, now, out);
+        }
+        if speaker.role < Role::Participant {
+            let text = "you need voice to speak here; a moderator can give it to you";
+            return Err(refuse(StanzaCondition::Forbidden).text(text));
+        }
+        let said = self.reflected(speaker, &ask.stanza);
+        if let Some(retraction) = self.retraction(ask, &said, now) {
+            if said.id().is_none() {
+                return Err(refuse(StanzaCondition::BadRequest).text("a retraction has an id"));
+            }
+            out.0.push(Effect::Retract(Box::new(retraction)));
+            return Ok(());
+        }
+        self.check_pace(ask, now)?;
+        if said.has("body", ns::CLIENT) {
+            self.pace.note_message(&ask.from.bare);
+        }
+        let is_kept = self.may_keep() && hints::is_kept(&said);
+        if is_kept {
+            self.end_anonymous_period(out);
+        }
+        let real = ask.from.full.clone();
+        out.0.push(Effect::Commit(said, real, is_kept));
+        Ok(())
+    }
+
+    fn set_subject(
+        &self,
+        ask: &Ask,
+        speaker: &Occupant,
+        now: Timestamp,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let least = if self.config.open_subject {
+            Role::Participant
+        } else {
+            Role::Moderator
+        };
+        if speaker.role < least {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        let said = self.reflected(speaker, &ask.stanza);
+        let lasts = delayed(&said, &self.jid, now);
+        let settings = self.config.stored(Some(&lasts));
+        let change = Change::Set(Some(settings), Vec::new());
+        let lasting = Lasting::Subject(said, lasts, ask.clone());
+        out.0.push(Effect::Store(change, Box::new(lasting)));
+        Ok(())
+    }
+
+    /// §7.5: to every client of the other occupant.
+    fn whisper(
+        &mut self,
+        ask: &Ask,
+        own: Option<Box<Message>>,
+        nick: &str,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let speaker = self.speaker(ask)?;
+        let target = nick::key(nick).and_then(|key| self.occupants.get(&key));
+        let target = target.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
+        if !self.config.private_messages.has(speaker.role) {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        // By it clients, and carbons, know a private message.
+        let x = user::x(None, &[], None);
+        let said = self.reflected(speaker, &ask.stanza);
+        let said = said.rewrite().append(&x).build();
+        let mut clients: SmallVec<[_; 1]> =
+            target.clients.iter().map(|c| c.handle.clone()).collect();
+        clients.sort_by_key(|handle| !handle.has_stream());
+        for client in &clients {
+            self.whispered.note(client.key, &ask.stanza);
+        }
+        let first = clients.remove(0);
+        let letter = Notification {
+            stanza: said,
+            to: first.full.clone(),
+            copies: clients,
+            by: Some(ask.clone()),
+            own,
+        };
+        out.0.push(Effect::Post(Box::new(letter)));
+        Ok(())
+    }
+
+    /// An error from a client. One that answers what the room has said to all, and says that the client is not reachable,
+    /// puts that outside; one that answers a private message goes to who wrote that.
+    fn answered(&mut self, ask: &Ask, out: &mut Effects) {
+        let Some(speaker) = self.occupants.of(ask.from.key) else {
+            return;
+        };
+        if !self.whispered.has(ask.from.key, &ask.stanza) {
+            if is_unreachable(&ask.stanza) {
+                self.lost(&ask.from, out);
+            }
+            return;
+        }
+        let nick = ask.stanza.to().and_then(Jid::resource).and_then(nick::key);
+        let target = nick.and_then(|key| self.occupants.get(&key));
+        let said = self.reflected(speaker, &ask.stanza);
+        for client in target.iter().flat_map(|target| &target.clients) {
+            out.send(&client.handle, said.clone());
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! XEP-0045: Multi-User Chat. `room` is a state machine over the files beside it, `task` feeds it and does what it says,
+//! `service` finds it.
+
+mod abandoned_rooms;
+mod absent_members;
+mod admin;
+mod affiliation;
+mod anonymity;
+mod avatar;
+mod ban_lists;
+mod catch_up;
+mod change;
+mod closing;
+mod config;
+mod creating;
+mod delivery;
+mod duplicates;
+mod granted_roles;
+mod hats;
+mod history;
+mod invite;
+mod iq;
+mod mentions;
+mod message;
+mod moderation;
+mod nick;
+mod notifications;
+mod occupant;
+mod opening;
+mod operator_commands;
+mod owner;
+mod presence;
+mod rate_limit;
+mod read_position;
+mod recent_occupants;
+mod rejoin;
+mod requests;
+mod role;
+mod room;
+mod routing;
+mod search;
+mod service;
+mod slow_mode;
+mod stored_occupants;
+mod storing;
+mod task;
+#[cfg(test)]
+mod tests;
+
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+
+pub use creating::settings_of_command;
+pub use delivery::is_farewell;
+pub use operator_commands::change_stored;
+pub use service::{Rooms, RoomsParts, name_of};
+
+fn refuse(condition: StanzaCondition) -> StanzaError {
+    StanzaError::new(condition)
+}

@@ -1,0 +1,139 @@
+//! What a room writes to accounts, whether they are inside or not: private messages, invitations, news of affiliations. The room
+//! goes on while these are stored.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use eider_storage::{ArchiveFilter, Direction, PageRequest};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::payload::{hints, stanza_id};
+use eider_xmpp::stanza::{Child, Stanza, error_reply};
+use futures_util::future::join_all;
+use tokio::sync::{mpsc, oneshot};
+
+use super::delivery;
+use super::room::{Effect, Notification};
+use super::service::Shared;
+use super::task::{COMMITTING_MAX, Task};
+use crate::account::writer::Stored;
+use crate::sessions::SessionHandle;
+
+/// The part of a conversation in which a message that was just stored is looked for.
+const NEWEST: PageRequest = PageRequest {
+    direction: Direction::Backward,
+    anchor: None,
+    limit: 4,
+    bytes_max: 1 << 20,
+    count_max: 0,
+};
+
+/// Letters that share a commit, and who waits for them.
+pub struct Post {
+    letters: Vec<Notification>,
+    done: Option<oneshot::Sender<Stored>>,
+}
+
+impl Task {
+    /// Posts a letter and those that follow it, behind all that were posted before.
+    pub(super) fn post_all(
+        &mut self,
+        first: Notification,
+        queue: &mut VecDeque<Effect>,
+        done: Option<oneshot::Sender<Stored>>,
+    ) {
+        let mut letters = vec![first];
+        while letters.len() < COMMITTING_MAX
+            && let Some(Effect::Post(next)) =
+                queue.pop_front_if(|next| matches!(next, Effect::Post(_)))
+        {
+            letters.push(*next);
+        }
+        // A panic has ended the last one.
+        self.postman.take_if(|way| way.is_closed());
+        let way = self.postman.get_or_insert_with(|| {
+            let (way, posts) = mpsc::unbounded_channel();
+            self.shared.tasks.spawn(carry(self.shared.clone(), posts));
+            way
+        });
+        // It ends with the room's task. Each sender's session bounds what waits of it.
+        let _ = way.send(Post { letters, done });
+    }
+}
+
+async fn carry(shared: Arc<Shared>, mut posts: mpsc::UnboundedReceiver<Post>) {
+    while let Some(Post { letters, done }) = posts.recv().await {
+        join_all(letters.into_iter().map(|letter| post(&shared, letter))).await;
+        if let Some(done) = done {
+            let _ = done.send(Ok(0));
+        }
+    }
+}
+
+/// Posts a message; who asked for it is told where nobody gets it.
+async fn post(shared: &Shared, letter: Notification) {
+    let posted = shared.post.send(&letter.stanza, &letter.to).await;
+    let Err(error) = posted else {
+        if let Some(first) = letter.copies.first() {
+            let copy = copy_for(shared, first, &letter.stanza).await;
+            for client in &letter.copies {
+                let _ = delivery::send(client, copy.clone());
+            }
+        }
+        let kept = letter
+            .own
+            .filter(|own| !own.rows.is_empty() || own.carbons.sent);
+        if let Some(own) = kept {
+            shared.post.keep_own(*own).await;
+        }
+        return;
+    };
+    let Some(by) = &letter.by else {
+        return;
+    };
+    let is_invitation = letter.own.is_none();
+    let is_nobody = error.condition == StanzaCondition::ServiceUnavailable;
+    // §7.8.2.
+    let error = if is_invitation && is_nobody {
+        StanzaError::new(StanzaCondition::ItemNotFound)
+    } else {
+        error
+    };
+    if let Some(reply) = error_reply(&by.stanza, &error) {
+        delivery::answer(&by.from, reply);
+    }
+}
+
+/// A private message as the recipient's further clients get it: with the stanza-id from the account's archive, by which they
+/// recognise it there. The id is looked up because another member may have stored the message.
+async fn copy_for(shared: &Shared, client: &SessionHandle, message: &Stanza) -> Stanza {
+    let by = client.bare.as_str();
+    let is_forged = |child: &Child<'_>| stanza_id::is_by(child, by);
+    let copy = message.rewrite().strip(&is_forged).build();
+    let account = client.account.filter(|_| hints::archivable(&copy));
+    let Some((account, from)) = account.zip(copy.from()) else {
+        return copy;
+    };
+    let filter = ArchiveFilter {
+        with: Some((
+            from.bare_str().to_owned(),
+            from.resource().map(str::to_owned),
+        )),
+        ..ArchiveFilter::default()
+    };
+    let found = shared
+        .storage
+        .archive_query(account, &filter, &NEWEST)
+        .await;
+    let rows = found.map(|page| page.rows).unwrap_or_default();
+    let is_same = |stored: Stanza| {
+        let theirs = stored.children().map(|child| child.bytes);
+        stored.id() == copy.id() && theirs.eq(copy.children().map(|child| child.bytes))
+    };
+    let row = rows.iter().rfind(|row| !row.flags.outgoing);
+    let Some(row) = row.filter(|row| Stanza::parse_stored(row.bytes.clone()).is_ok_and(is_same))
+    else {
+        return copy;
+    };
+    let id = shared.ids.messages.encode(account, row.pos.0);
+    copy.rewrite().append(&stanza_id::fragment(by, &id)).build()
+}

@@ -1,0 +1,327 @@
+//! XEP-0045: who is inside, and how the others see them. A presence exists in three forms: for who sees real JIDs, for the
+//! others, and for oneself. The one that most are shown is kept for a while: many enter at once, or nobody.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use eider_xmpp::jid::{BareJid, FullJid, Jid};
+use eider_xmpp::payload::muc::user::{self, Destroy, Item};
+use eider_xmpp::payload::muc::{Affiliation, Role};
+use eider_xmpp::stanza::{Fragment, Kind, Stanza};
+use foldhash::fast::RandomState;
+use smallvec::SmallVec;
+
+use super::read_position::Hearing;
+use super::role::Rank;
+use crate::sessions::SessionHandle;
+
+/// A client that is inside.
+#[derive(Clone)]
+pub struct Client {
+    /// Its session.
+    pub handle: Arc<SessionHandle>,
+    /// Its last presence, `from` the occupant and without what only the room says. See [`Client::said`].
+    pub presence: Bytes,
+    /// How far it has been told what happens.
+    pub hearing: Hearing,
+    /// Whether its session has come back from another home, or the room has: it has missed nothing.
+    pub is_back: bool,
+}
+
+impl Client {
+    /// Its last presence. It is seldom asked for, and the bytes alone are a fifth of the stanza.
+    pub fn said(&self) -> Stanza {
+        Stanza::parse_stored(self.presence.clone()).expect("a stanza reads again")
+    }
+}
+
+/// What the room says with a presence.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Remark<'a> {
+    /// Status codes (§16.6).
+    pub codes: &'a [u16],
+    /// The nick of who did it.
+    pub actor: Option<&'a str>,
+    /// Why.
+    pub reason: Option<&'a str>,
+    /// The nick from now on.
+    pub nick: Option<&'a str>,
+    /// The room is no more.
+    pub destroy: Option<&'a Destroy>,
+    /// Not inside any more.
+    pub is_gone: bool,
+}
+
+/// A presence for the others.
+#[derive(Debug, Clone)]
+pub struct Forms {
+    /// For who sees real JIDs.
+    pub open: Stanza,
+    /// For the rest.
+    pub closed: Stanza,
+}
+
+/// One nick, and all clients of its account that have entered by it (§7.2.8).
+#[derive(Clone)]
+pub struct Occupant {
+    /// The room's address with the nick.
+    pub jid: FullJid,
+    /// Whose it is.
+    pub account: BareJid,
+    /// Its affiliation, as the room's list has it.
+    pub affiliation: Affiliation,
+    /// Its role now.
+    pub role: Role,
+    /// XEP-0421.
+    pub id: Fragment,
+    /// The newest last: its presence is shown.
+    pub clients: SmallVec<[Client; 1]>,
+    /// How most of the others see it, once somebody has been shown it. See [`Occupant::shown`].
+    pub usual: OnceLock<Stanza>,
+    /// Whether most of the others see its real JID.
+    pub is_known: bool,
+    /// The steps at which they were first and last told so; 0: not yet.
+    pub since: u64,
+    /// See `since`.
+    pub changed: u64,
+}
+
+impl Occupant {
+    /// Its place in the order of the room.
+    pub fn rank(&self) -> Rank {
+        Rank {
+            affiliation: self.affiliation,
+            role: self.role,
+        }
+    }
+
+    /// The client whose presence is shown.
+    pub fn newest(&self) -> &Client {
+        self.clients.last().expect("an occupant has a client")
+    }
+
+    /// `said` with what the room adds; `jid`: the real one.
+    fn with(&self, said: &Stanza, jid: Option<&str>, codes: &[u16], remark: &Remark<'_>) -> Stanza {
+        let role = if remark.is_gone {
+            Role::None
+        } else {
+            self.role
+        };
+        let item = Item {
+            affiliation: self.affiliation,
+            role,
+            jid,
+            nick: remark.nick,
+            actor: remark.actor,
+            reason: remark.reason,
+        };
+        let x = user::x(Some(&item), codes, remark.destroy);
+        said.rewrite().append(&x).append(&self.id).build()
+    }
+
+    /// A presence as the others get it.
+    pub fn forms(&self, said: &Stanza, real: &Jid, remark: &Remark<'_>) -> Forms {
+        Forms {
+            open: self.with(said, Some(real.as_str()), remark.codes, remark),
+            closed: self.with(said, None, remark.codes, remark),
+        }
+    }
+
+    /// The same as a client of its own gets it (status 110).
+    pub fn own(&self, said: &Stanza, real: &Jid, remark: &Remark<'_>) -> Stanza {
+        let mut codes: SmallVec<[u16; 8]> = SmallVec::new();
+        codes.push(110);
+        codes.extend_from_slice(remark.codes);
+        self.with(said, Some(real.as_str()), &codes, remark)
+    }
+
+    /// The nick.
+    pub fn nick(&self) -> &str {
+        self.jid.resource()
+    }
+
+    /// It is seen in another way from now on.
+    pub fn renew(&mut self) {
+        self.usual.take();
+    }
+
+    /// How it is seen by who sees real JIDs, or by the others.
+    pub fn shown(&self, sees_jids: bool) -> Stanza {
+        match sees_jids == self.is_known {
+            true => self.usual.get_or_init(|| self.seen(sees_jids)).clone(),
+            false => self.seen(sees_jids),
+        }
+    }
+
+    /// The same for both.
+    pub fn both(&self) -> Forms {
+        Forms {
+            open: self.shown(true),
+            closed: self.shown(false),
+        }
+    }
+
+    fn seen(&self, sees_jids: bool) -> Stanza {
+        let newest = self.newest();
+        let jid = sees_jids.then_some(newest.handle.full.as_str());
+        self.with(&newest.said(), jid, &[], &Remark::default())
+    }
+
+    /// An unavailable presence that no client has sent.
+    pub fn farewell(&self) -> Stanza {
+        let presence = Stanza::empty(Kind::Presence);
+        let gone = presence.rewrite().type_attr("unavailable");
+        gone.from(self.jid.clone()).build()
+    }
+}
+
+/// What has become of an occupant of whom a client has left.
+pub enum Left {
+    /// It was the last.
+    Occupant(Box<Occupant>, Client),
+    /// Others are still inside, by the nick of this key.
+    Client(String),
+}
+
+/// Everybody inside.
+#[derive(Default)]
+pub struct Occupants {
+    /// By what nicks are compared by.
+    by_nick: BTreeMap<String, Box<Occupant>>,
+    /// The keys of their sessions.
+    by_session: HashMap<u64, String, RandomState>,
+}
+
+impl Occupants {
+    /// How many nicks.
+    pub fn len(&self) -> usize {
+        self.by_nick.len()
+    }
+
+    /// How many clients.
+    pub fn clients_len(&self) -> usize {
+        self.by_session.len()
+    }
+
+    /// Whether nobody is inside.
+    pub fn is_empty(&self) -> bool {
+        self.by_nick.is_empty()
+    }
+
+    /// Everybody, in the order of nicks.
+    pub fn iter(&self) -> impl Iterator<Item = (&String, &Occupant)> {
+        self.by_nick.iter().map(|(key, one)| (key, &**one))
+    }
+
+    /// Every client.
+    pub fn clients(&self) -> impl Iterator<Item = (&Occupant, &Client)> {
+        let all = self.by_nick.values();
+        all.flat_map(|occupant| {
+            occupant
+                .clients
+                .iter()
+                .map(move |client| (&**occupant, client))
+        })
+    }
+
+    /// Who has this nick.
+    pub fn get(&self, key: &str) -> Option<&Occupant> {
+        self.by_nick.get(key).map(|one| &**one)
+    }
+
+    /// The same, to be changed.
+    pub fn get_mut(&mut self, key: &str) -> Option<&mut Occupant> {
+        self.by_nick.get_mut(key).map(|one| &mut **one)
+    }
+
+    /// By which nick a session is inside.
+    pub fn key_of(&self, session: u64) -> Option<&String> {
+        self.by_session.get(&session)
+    }
+
+    /// The occupant that a session is.
+    pub fn of(&self, session: u64) -> Option<&Occupant> {
+        self.get(self.key_of(session)?)
+    }
+
+    /// A client enters: by a nick of its account that is there already, else as `new` says. Whether it is a new occupant.
+    pub fn enter(
+        &mut self,
+        key: &str,
+        client: Client,
+        new: impl FnOnce(Client) -> Occupant,
+    ) -> bool {
+        self.by_session.insert(client.handle.key, key.to_owned());
+        if let Some(occupant) = self.by_nick.get_mut(key) {
+            let same = |other: &Client| other.handle.key == client.handle.key;
+            // Its client has come anew, where it could not take its session up.
+            let is_over = |other: &Client| {
+                other.handle.full == client.handle.full
+                    && other.handle.mailbox.lost_since().is_some()
+            };
+            for over in occupant
+                .clients
+                .iter()
+                .filter(|other| is_over(other) && !same(other))
+            {
+                self.by_session.remove(&over.handle.key);
+            }
+            occupant
+                .clients
+                .retain(|other| !same(other) && !is_over(other));
+            occupant.clients.push(client);
+            occupant.renew();
+            return false;
+        }
+        self.by_nick.insert(key.to_owned(), Box::new(new(client)));
+        true
+    }
+
+    /// A session takes the place of the client of its full JID by this nick; how that was told things.
+    pub fn replace(&mut self, key: &str, session: &Arc<SessionHandle>) -> Option<Hearing> {
+        let mut clients = self.by_nick.get_mut(key)?.clients.iter_mut();
+        let client = clients.find(|client| client.handle.full == session.full)?;
+        self.by_session.remove(&client.handle.key);
+        self.by_session.insert(session.key, key.to_owned());
+        (client.handle, client.is_back) = (session.clone(), true);
+        Some(client.hearing)
+    }
+
+    /// A client leaves.
+    pub fn leave(&mut self, session: u64) -> Option<Left> {
+        let key = self.by_session.remove(&session)?;
+        let occupant = self.by_nick.get_mut(&key)?;
+        let mut clients = occupant.clients.iter();
+        let at = clients.position(|client| client.handle.key == session)?;
+        let client = occupant.clients.remove(at);
+        if occupant.clients.is_empty() {
+            let occupant = self.by_nick.remove(&key)?;
+            return Some(Left::Occupant(occupant, client));
+        }
+        occupant.renew();
+        Some(Left::Client(key))
+    }
+
+    /// Nobody has to be shown the others at the moment: what that takes is a third of an occupant.
+    pub fn rest(&mut self) {
+        self.by_nick.values_mut().for_each(|one| one.renew());
+    }
+
+    /// An occupant leaves with all its clients.
+    pub fn remove(&mut self, key: &str) -> Option<Occupant> {
+        let occupant = self.by_nick.remove(key)?;
+        for client in &occupant.clients {
+            self.by_session.remove(&client.handle.key);
+        }
+        Some(*occupant)
+    }
+
+    /// Everybody leaves.
+    pub fn take(&mut self) -> impl Iterator<Item = Occupant> {
+        self.by_session.clear();
+        std::mem::take(&mut self.by_nick)
+            .into_values()
+            .map(|one| *one)
+    }
+}

@@ -1,0 +1,347 @@
+//! How a room comes into memory: from storage with who was inside, or because somebody makes it (XEP-0045 §10.1).
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use eider_storage::{
+    ArchiveFilter, Direction, PageRequest, RoomFound, RoomGone, RoomOccupant, Storage,
+};
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::{FullJid, Jid, prepare_localpart};
+use eider_xmpp::ns;
+use eider_xmpp::payload::muc::Role;
+use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
+use futures_util::stream::{self, StreamExt};
+
+use super::closing::Inside;
+use super::creating::{initial_config, may_create};
+use super::delivery;
+use super::history;
+use super::nick;
+use super::presence::not_inside;
+use super::read_position::{Heard, Hearing};
+use super::room::{Ask, Effect, Effects, Event, Room};
+use super::task::{Known, Task};
+use crate::clock;
+use crate::errors::storage_error;
+use crate::fault::{self, Point};
+use crate::gateways::permissions::may_create_rooms;
+use crate::sessions::SessionHandle;
+use crate::sessions::remote_sessions::absent;
+
+/// Accounts of occupants that are read at once.
+const READ_AT_ONCE: usize = 16;
+/// Bytes of old messages read for who enters.
+const HISTORY_BYTES: u64 = 1 << 20;
+/// Further rows read at once if the newest do not fill the history.
+const HISTORY_PAGE_ROWS: u32 = 200;
+
+/// Fills a room's history from the end of its archive.
+async fn read_history(storage: &dyn Storage, room: &mut Room) -> Result<(), eider_storage::Error> {
+    let mut missing = room.history_max();
+    let mut page = PageRequest {
+        direction: Direction::Backward,
+        anchor: None,
+        limit: u32::try_from(missing).unwrap_or(u32::MAX),
+        bytes_max: HISTORY_BYTES,
+        count_max: 0,
+    };
+    let (all, mut pages) = (ArchiveFilter::default(), Vec::new());
+    while missing > 0 && page.bytes_max > 0 {
+        let found = storage.archive_query(room.id(), &all, &page).await?;
+        for row in &found.rows {
+            let stanza = Stanza::parse_stored(row.bytes.clone());
+            let belongs = stanza.is_ok_and(|stanza| history::belongs(&stanza));
+            missing = missing.saturating_sub(usize::from(belongs));
+            page.bytes_max = page.bytes_max.saturating_sub(row.bytes.len() as u64);
+        }
+        (page.anchor, page.limit) = (found.rows.first().map(|row| row.pos), HISTORY_PAGE_ROWS);
+        pages.push(found.rows);
+        if found.complete || page.anchor.is_none() {
+            break;
+        }
+    }
+    pages
+        .iter()
+        .rev()
+        .flatten()
+        .for_each(|row| room.remember(row));
+    Ok(())
+}
+
+impl Task {
+    /// Loads the room with who was inside; what people have to know then. `leaver`: a session whose end the room is about to
+    /// hear.
+    pub(super) async fn load(
+        &mut self,
+        leaver: Option<u64>,
+    ) -> Result<Effects, eider_storage::Error> {
+        let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
+        let storage = self.shared.storage.clone();
+        if let Known::Unread(Some(inside)) = &self.known {
+            // They are known already. And a change whose outcome was unknown is done or not once this is written.
+            storage.room_occupants_set(inside.room, &[]).await?;
+        }
+        let found = storage.room_find(service, name, clock::timestamp()).await?;
+        let (record, affiliations, mut occupants) = match found {
+            Some(RoomFound::Room(room, affiliations, inside)) => (room, affiliations, inside),
+            Some(RoomFound::Gone(gone)) => return Ok(self.nothing(Some(gone))),
+            None => return Ok(self.nothing(None)),
+        };
+        let last = storage.archive_last_position(record.id).await?;
+        let bounds = self.shared.bounds(service);
+        let (jid, ids) = (self.jid.clone(), self.shared.ids.clone());
+        let mut room = Room::new(jid, &record, &affiliations, last, bounds, ids);
+        read_history(&*storage, &mut room).await?;
+        let unstored = self.take_unstored(&occupants);
+        occupants.extend(unstored);
+        if !occupants.is_empty() {
+            occupants.append(&mut self.survivors());
+            // Whatever becomes of this write, they are not forgotten.
+            let (room, noted) = (record.id, self.outliving(&occupants));
+            self.known = Known::Unread(Some(Inside { room, occupants }));
+            storage.room_occupants_set(room, &noted).await?;
+        }
+        let inside = self.survivors();
+        let news = self.readmit(&mut room, &inside, leaver);
+        room.await_granted(&inside, clock::timestamp());
+        self.noted_roles.clear();
+        let clients = room.occupants().clients();
+        let clients: Vec<_> = clients.map(|(_, client)| client.handle.clone()).collect();
+        let (absent, clients): (Vec<_>, Vec<_>) =
+            (clients.into_iter()).partition(|client| client.mailbox.lost_since().is_some());
+        if !absent.is_empty() {
+            self.await_absent();
+        }
+        self.given_up = HashMap::new();
+        let facts = &self.shared.facts;
+        stream::iter(&clients)
+            .for_each_concurrent(READ_AT_ONCE, |client| delivery::note_blocks(facts, client))
+            .await;
+        fault::reached(Point::RoomLoaded);
+        self.known = Known::Room(Box::new(room));
+        self.loaded_at = tokio::time::Instant::now();
+        if !absent.is_empty() || clients.iter().any(|client| self.is_noted(client)) {
+            self.visitors_changed();
+        }
+        Ok(news)
+    }
+
+    /// Who of those that were inside stays stored: in a cluster all, for this home may die too.
+    fn outliving(&self, inside: &[RoomOccupant]) -> Vec<RoomOccupant> {
+        let mut all = if self.shared.sessions.peers.is_member() {
+            inside.to_vec()
+        } else {
+            Vec::new()
+        };
+        let is_visitor = |who: &&mut RoomOccupant| {
+            who.jid
+                .parse()
+                .is_ok_and(|jid| self.shared.remote_domains.has(&jid))
+        };
+        // As `note_visitors` has them.
+        all.iter_mut()
+            .filter(is_visitor)
+            .for_each(|who| who.presence.clear());
+        all
+    }
+
+    /// Takes who was inside when the room was given up.
+    fn survivors(&mut self) -> Vec<RoomOccupant> {
+        let inside = match &mut self.known {
+            Known::Unread(inside) => inside.take(),
+            Known::Nothing(_) | Known::Room(_) => None,
+        };
+        inside.map(|inside| inside.occupants).unwrap_or_default()
+    }
+
+    /// There is no room: who was inside until now learns it.
+    fn nothing(&mut self, gone: Option<RoomGone>) -> Effects {
+        let mut news = Effects::default();
+        for was in self.survivors() {
+            if let Some(handle) = self.session(&was, None) {
+                self.tell_outside(&handle, &was, &mut news);
+            }
+        }
+        self.known = Known::Nothing(gone);
+        news
+    }
+
+    /// A client that was inside still is, where its session lives on and has not taken back its presence, and the room would let
+    /// it in. The others learn who is not any more.
+    fn readmit(&self, room: &mut Room, inside: &[RoomOccupant], leaver: Option<u64>) -> Effects {
+        let (mut news, mut missing) = (Effects::default(), BTreeMap::new());
+        let mut back = Vec::new();
+        let password = room.config.password.clone();
+        for was in inside {
+            let Some(key) = nick::key(&was.nick) else {
+                continue;
+            };
+            let Some(from) = self.session(was, leaver) else {
+                missing.insert(key, was);
+                continue;
+            };
+            let said = Stanza::parse_stored(was.presence.clone()).ok();
+            let may_enter = room.may_enter(&from.bare, password.as_deref()).is_ok()
+                && self.shared.banned(&from.bare, self.jid.domain()).is_none();
+            if let Some(stanza) = said.filter(|_| may_enter) {
+                let role = Role::from_name(&was.role);
+                let ask = Ask { from, stanza };
+                room.place(&ask, &was.nick, &key, role);
+                room.show_again(&key);
+                back.push((ask.from, was));
+            } else {
+                self.tell_outside(&from, was, &mut news);
+                missing.insert(key, was);
+            }
+        }
+        room.keep_own_words();
+        room.notes.mark();
+        room.notes.mark();
+        let now = room.now();
+        for (client, was) in back {
+            let heard = Heard {
+                position: was.heard.0,
+                step: if was.live { now.step } else { 0 },
+            };
+            let is_waiting = !was.live && client.is_awake();
+            if let Some(address) = room.occupants.of(client.key).map(|one| one.jid.to_jid()) {
+                self.seat(&client, &address, heard.position);
+            }
+            if client.mailbox.lost_since().is_some() {
+                room.hear(client.key, Hearing::Behind(heard));
+            } else if heard.position < now.position || is_waiting {
+                room.hear(client.key, Hearing::Behind(heard));
+                news.0.push(Effect::Read(client, heard));
+            } else if !was.live {
+                room.hear(client.key, Hearing::Dozing(0));
+            }
+        }
+        missing.retain(|key, _| room.occupants.get(key).is_none());
+        for was in missing.values() {
+            room.tell_missing(was, &mut news);
+        }
+        news
+    }
+
+    /// The session of a client that was inside, where it still believes to be. One that ends has taken back its presence before
+    /// the room hears of it.
+    fn session(&self, was: &RoomOccupant, leaver: Option<u64>) -> Option<Arc<SessionHandle>> {
+        let full = FullJid::parse(&was.jid).ok()?;
+        // Whoever is of another server has no session to come back to: the room goes on for it.
+        if self.shared.remote_domains.has(&full.to_jid()) {
+            return Some(self.shared.remote_domains.visitor(&full.to_jid()));
+        }
+        let (sessions, room) = (&self.shared.sessions, self.jid.as_str());
+        let known = self
+            .given_up
+            .get(&full.to_jid())
+            .filter(|one| one.mailbox.home().is_some());
+        let here = sessions.find(&full).filter(|handle| {
+            // One that has a seat says by itself how far it has heard, where the room comes from another home.
+            let is_told = self.given_up.is_empty() && handle.is_seated(room);
+            (handle.has_directed(room) || leaver == Some(handle.key)) && !is_told
+        });
+        let may_come = sessions.peers.is_member() && !was.presence.is_empty();
+        let absent = || may_come.then(|| Arc::new(absent(full.to_jid())));
+        known.cloned().or(here).or_else(absent)
+    }
+
+    fn tell_outside(&self, handle: &Arc<SessionHandle>, was: &RoomOccupant, news: &mut Effects) {
+        let address = self.jid.with_resource(&was.nick).ok();
+        let address = address.map(|address| address.to_jid());
+        news.send(handle, not_inside(address.as_ref()));
+    }
+
+    /// What is answered where there is no room: who wants to enter makes one (§7.2.11).
+    pub(super) async fn without_room(&mut self, event: Event) -> Effects {
+        let mut out = Effects::default();
+        let Event::Asked(ask, own) = event else {
+            return out;
+        };
+        if ask.stanza.kind() != Kind::Presence {
+            let missing = || StanzaError::new(StanzaCondition::ItemNotFound);
+            out.refuse(&ask, &self.reserved(&ask).unwrap_or_else(missing));
+            return out;
+        }
+        if ask.stanza.presence_type() != Ok(PresenceType::Available) {
+            return out;
+        }
+        if !ask.stanza.has("x", ns::MUC) {
+            out.send(&ask.from, not_inside(ask.stanza.to()));
+            return out;
+        }
+        match self.create(&ask).await {
+            Ok(()) => self.apply(Event::Asked(ask, own)),
+            Err(error) => {
+                out.refuse(&ask, &error.by(self.jid.to_jid()));
+                out
+            }
+        }
+    }
+
+    /// The error for a requester who may not use the name of a destroyed room, with the room that replaces it.
+    fn reserved(&self, ask: &Ask) -> Option<StanzaError> {
+        let Known::Nothing(Some(gone)) = &self.known else {
+            return None;
+        };
+        if gone.owner.as_deref() == Some(ask.from.bare.as_str()) {
+            return None;
+        }
+        let mut error = StanzaError::new(StanzaCondition::Gone);
+        error.address = gone.address.as_ref().map(|jid| format!("xmpp:{jid}?join"));
+        error.text = gone.reason.clone();
+        Some(error.by(self.jid.to_jid()))
+    }
+
+    /// §10.1: makes the room, which is locked until its owner has configured it.
+    async fn create(&mut self, ask: &Ask) -> Result<(), StanzaError> {
+        if let Some(error) = self.reserved(ask) {
+            return Err(error);
+        }
+        let nick = ask.stanza.to().and_then(Jid::resource);
+        let text = match (self.jid.localpart(), nick.and_then(nick::key)) {
+            (None, _) => "the name of the room is missing",
+            (Some(name), _) if prepare_localpart(name).is_err() => {
+                "the name of the room has characters that are not allowed"
+            }
+            (_, None) => "the nick is missing, or nobody sees it",
+            _ => "",
+        };
+        if !text.is_empty() {
+            return Err(StanzaError::new(StanzaCondition::JidMalformed).text(text));
+        }
+        let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
+        let is_creator = self
+            .shared
+            .with_host(service, |host| may_create(host, &ask.from));
+        let domain = ask.from.bare.domain();
+        if !is_creator && !may_create_rooms(&self.shared.config.borrow(), domain, service) {
+            let text = "this room does not exist, and you may not create rooms here (option rooms.creators)";
+            return Err(StanzaError::new(StanzaCondition::NotAllowed).text(text));
+        }
+        let bounds = self.shared.bounds(service);
+        let now = clock::timestamp();
+        let pace = &self.shared.pace;
+        pace.lock().count(&ask.from.bare, 1, bounds.changes, now)?;
+        let (rooms_max, config) = self.shared.with_host(service, |host| {
+            (host.rooms.per_account, initial_config(host))
+        });
+        let (owner, settings) = (ask.from.bare.as_str(), config.stored(None));
+        let storage = self.shared.storage.clone();
+        let made = storage.room_create(service, name, &settings, owner, rooms_max, now);
+        made.await.map_err(|error| match error {
+            eider_storage::Error::Full(_) => StanzaError::over("rooms_per_account")
+                .kind(ErrorType::Wait)
+                .text(format!("an account has {rooms_max} rooms at most")),
+            other => storage_error(&other),
+        })?;
+        self.load(None)
+            .await
+            .map_err(|error| storage_error(&error))?;
+        if let Known::Room(room) = &mut self.known {
+            room.is_new = true;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,117 @@
+//! What administrators of the server change about a room, with or without a running server.
+
+use eider_storage::{RoomAffiliation, RoomSettings};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::stanza::Stanza;
+
+use super::affiliation::{Affiliations, Entry, check_holder};
+use super::change::{Change, Lasting, Ranks};
+use super::config::RoomConfig;
+use super::room::{Effect, Effects, Room};
+use super::storing::check_upgraded;
+use crate::account::presence::RoomChange;
+use crate::cluster::peers::Peers;
+
+fn refuse(text: impl Into<String>) -> StanzaError {
+    StanzaError::new(StanzaCondition::NotAcceptable).text(text)
+}
+
+/// A field's name without what all of them begin with.
+fn short(var: &str) -> &str {
+    var.rsplit(['_', '#']).next().unwrap_or(var)
+}
+
+/// The configuration and the affiliations that a change leads to; `archives`: whether the host has any.
+fn result(
+    config: &RoomConfig,
+    known: &Affiliations,
+    change: &RoomChange,
+    archives: bool,
+) -> Result<(RoomConfig, Vec<RoomAffiliation>), StanzaError> {
+    let mut fields = config.form("", &[], &[]).fields;
+    // Who belongs to the room is said apart.
+    fields.retain(|field| field.kind != Some(FieldKind::JidMulti));
+    let vars: Vec<&str> = fields
+        .iter()
+        .filter_map(|field| field.var.as_deref())
+        .collect();
+    let mut form = Form::new(FormKind::Submit);
+    for (name, value) in &change.fields {
+        let var = vars.iter().find(|var| short(var) == name || *var == name);
+        let Some(var) = var else {
+            let names: Vec<&str> = vars.iter().map(|var| short(var)).collect();
+            let names = names.join(", ");
+            return Err(refuse(format!(
+                "{name} is no field of a room; there are {names}"
+            )));
+        };
+        let mut taken = form.fields.iter_mut();
+        match taken.find(|field| field.var.as_deref() == Some(*var)) {
+            Some(field) => field.values.push(value.clone()),
+            None => form = form.with(Field::new(*var, FieldKind::TextSingle).value(value)),
+        }
+    }
+    let was_archived = config.archived;
+    let mut config = config.submit(&form)?.config;
+    config.archived &= was_archived || archives;
+    let mut affiliations = Vec::new();
+    for (jid, affiliation) in &change.affiliations {
+        let affiliation = Affiliation::from_name(affiliation).unwrap_or_default();
+        let jid = BareJid::parse(jid).map_err(|_| refuse(format!("{jid} is no account")))?;
+        check_holder(&jid, affiliation)?;
+        let old = known.get(jid.as_str());
+        let nick = old.and_then(|entry| entry.nick.clone());
+        let entry = Entry {
+            affiliation,
+            nick: nick.filter(|_| affiliation > Affiliation::None),
+            ..Entry::none_of(old)
+        };
+        affiliations.push(entry.stored(jid.as_str()));
+    }
+    if known.lose_the_last_owner(&affiliations) {
+        return Err(refuse("a room has an owner"));
+    }
+    Ok((config, affiliations))
+}
+
+/// The same for a room as it is stored.
+///
+/// # Errors
+/// What is wrong with the change.
+pub fn change_stored(
+    settings: &RoomSettings,
+    known: &[RoomAffiliation],
+    change: &RoomChange,
+    archives: bool,
+    peers: &Peers,
+) -> Result<(RoomSettings, Vec<RoomAffiliation>), String> {
+    let text = |error: StanzaError| error.text.unwrap_or_default();
+    let before = serde_json::from_slice(&settings.config).unwrap_or_default();
+    let result = result(&before, &Affiliations::new(known), change, archives);
+    let (config, affiliations) = result.map_err(text)?;
+    check_upgraded(&before, &config, peers).map_err(text)?;
+    let subject = Stanza::parse_stored(settings.subject.clone()).ok();
+    Ok((config.stored(subject.as_ref()), affiliations))
+}
+
+impl Room {
+    /// An administrator of the server changes the room. Nobody hears of one that cannot be: it was looked at before.
+    pub(super) fn ordered(&self, change: &RoomChange, out: &mut Effects) {
+        let archives = self.bounds.archives;
+        let result = result(&self.config, &self.affiliations, change, archives);
+        let Ok((config, affiliations)) = result else {
+            return;
+        };
+        let settings = config.stored(self.subject.as_ref());
+        let ranks = Ranks {
+            affiliations: affiliations.clone(),
+            ..Ranks::default()
+        };
+        let lasting = Lasting::Config(Box::new(config), ranks);
+        let change = Change::Set(Some(settings), affiliations);
+        out.0.push(Effect::Store(change, Box::new(lasting)));
+    }
+}

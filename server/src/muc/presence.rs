@@ -1,0 +1,449 @@
+//! XEP-0045 §7.1, §7.2, §7.6, §7.7, §7.14: entering, leaving, another nick, another presence.
+
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use eider_storage::{RoomOccupant, Timestamp};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{FullJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::muc::user::{self, Item};
+use eider_xmpp::payload::muc::{Affiliation, Join, Role};
+use eider_xmpp::stanza::{Child, Kind, PresenceType, Stanza};
+use smallvec::SmallVec;
+
+use super::change::{Lasting, Ranks};
+use super::config::RoomConfig;
+use super::history::no_subject;
+use super::occupant::{Client, Left, Occupant, Remark};
+use super::read_position::Hearing;
+use super::room::{Ask, Effect, Effects, Room};
+use super::{change::Change, nick, role};
+use crate::sessions::SessionHandle;
+
+/// A room that nobody has configured for so long takes its default configuration.
+const CONFIGURATION_SECONDS: u64 = 10 * 60;
+
+/// What only a room says of its occupants (§17.3, rule 6), and what is for the room alone.
+pub(super) fn is_the_rooms(child: &Child<'_>) -> bool {
+    matches!(
+        (child.ns.as_ref(), child.name),
+        (ns::MUC | ns::MUC_USER, "x") | (ns::OCCUPANT_ID, "occupant-id") | (ns::HATS, "hats")
+    )
+}
+
+fn malformed(text: &'static str) -> StanzaError {
+    StanzaError::new(StanzaCondition::JidMalformed).text(text)
+}
+
+impl Room {
+    pub(super) fn presence(
+        &mut self,
+        ask: &Ask,
+        now: Timestamp,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let stanza = &ask.stanza;
+        let is_inside = self.occupants.key_of(ask.from.key).is_some();
+        match stanza.presence_type() {
+            Ok(PresenceType::Available) => {
+                let nick = stanza.to().and_then(Jid::resource);
+                let nick = nick.ok_or_else(|| malformed("the nick is missing"))?;
+                let key = nick::key(nick).ok_or_else(|| malformed("nobody sees this nick"))?;
+                match stanza.child("x", ns::MUC) {
+                    Some(x) => self.enter(ask, &Join::parse(&x), (nick, key), now, out),
+                    None if is_inside => self.present(ask, (nick, key), out),
+                    None => {
+                        out.send(&ask.from, not_inside(stanza.to()));
+                        Ok(())
+                    }
+                }
+            }
+            Ok(PresenceType::Unavailable) => {
+                let said = self.said(stanza);
+                self.leave(&ask.from, Some(&said), &[], out);
+                Ok(())
+            }
+            Ok(PresenceType::Error) if is_unreachable(stanza) => {
+                self.lost(&ask.from, out);
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// A presence as others may have it: without an address, and without what only the room says.
+    fn said(&self, stanza: &Stanza) -> Stanza {
+        stanza.rewrite().no_to().strip(&is_the_rooms).build()
+    }
+
+    /// §7.2. Who is inside already gets everything again (§17.3, rule 3).
+    fn enter(
+        &mut self,
+        ask: &Ask,
+        join: &Join,
+        (wanted, mut key): (&str, String),
+        now: Timestamp,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let affiliation = self.admits(ask, join.password.as_deref())?;
+        let mut nick = wanted.to_owned();
+        let only = self.only_nick(ask);
+        let may_change = self.config.nick_changes || only.is_some();
+        if let Some((own, own_key)) = only.filter(|(own, _)| own != wanted) {
+            (nick, key) = (own, own_key);
+        }
+        let before = self.occupants.of(ask.from.key).cloned();
+        // Some clients say with each presence that they enter: who has a nick here keeps it.
+        let is_elsewhere = self.occupants.key_of(ask.from.key) != Some(&key);
+        if is_elsewhere && before.is_some() && !may_change {
+            return Err(nick_is_fixed());
+        }
+        if is_elsewhere {
+            self.check_nick(ask, &key)?;
+        }
+        if before.is_none() && self.occupants.get(&key).is_none() {
+            self.check_room(affiliation)?;
+        }
+        let role = before.as_ref().map(|before| before.role);
+        let role = role.or_else(|| self.take_granted(&ask.from.bare));
+        let before = before.filter(|_| is_elsewhere);
+        let left = before.and_then(|before| self.rename(ask, &before, &nick, out));
+        let was = self.occupants.get(&key).map(|there| there.shown(true));
+        self.place(ask, &nick, &key, role);
+        let Some(occupant) = self.occupants.get(&key) else {
+            return Ok(());
+        };
+        let is_renamed = occupant.nick() != wanted;
+        self.show_room(occupant, ask, now, join, is_renamed, out);
+        let is_news = was.is_none_or(|was| was != occupant.shown(true));
+        if is_news {
+            let remark = Remark::default();
+            self.tell_own(occupant, Some(ask.from.key), &remark, out);
+            if self.config.broadcast.has(occupant.role) {
+                out.tell(occupant.both(), occupant);
+            }
+        }
+        self.show_requests(occupant, out);
+        self.tell_left(left, out);
+        self.is_new = false;
+        Ok(())
+    }
+
+    /// Puts a client inside, with this role where it is a new occupant.
+    pub(super) fn place(&mut self, ask: &Ask, nick: &str, key: &str, role: Option<Role>) {
+        let (account, config) = (ask.from.bare.clone(), &self.config);
+        let Ok(jid) = self.jid.with_resource(nick) else {
+            return;
+        };
+        let affiliation = self.affiliations.of(&account);
+        let role = role.unwrap_or_else(|| role::initial(affiliation, config));
+        let (id, is_known) = (self.occupant_id(&account), config.shows_jids);
+        let said = self.with_hats(&self.said(&ask.stanza), &account);
+        // All clients of a nick speak from its one address.
+        let there = self.occupants.get(key).map(|there| there.jid.clone());
+        let from: FullJid = there.unwrap_or_else(|| jid.clone());
+        let client = Client {
+            handle: ask.from.clone(),
+            // What was made of another stanza has room for what was left out of that.
+            presence: Bytes::copy_from_slice(said.rewrite().from(from).build().as_bytes()),
+            hearing: Hearing::Live,
+            is_back: false,
+        };
+        self.occupants.enter(key, client, |client| Occupant {
+            jid,
+            account,
+            affiliation,
+            role,
+            id,
+            usual: OnceLock::new(),
+            is_known,
+            clients: SmallVec::from_iter([client]),
+            since: 0,
+            changed: 0,
+        });
+    }
+
+    /// §7.1: the others, oneself, what was said, the subject.
+    fn show_room(
+        &self,
+        occupant: &Occupant,
+        ask: &Ask,
+        now: Timestamp,
+        join: &Join,
+        is_renamed: bool,
+        out: &mut Effects,
+    ) {
+        let to = &ask.from;
+        let sees_jids = self.sees_jids(occupant.role);
+        for (_, other) in self.occupants.iter() {
+            let is_shown = self.config.broadcast.has(other.role);
+            if is_shown && other.jid != occupant.jid {
+                out.0.push(Effect::Show(to.clone(), other.shown(sees_jids)));
+            }
+        }
+        let mut codes: SmallVec<[u16; 4]> = SmallVec::new();
+        for (holds, code) in [
+            (self.config.shows_jids, 100),
+            (
+                self.bounds.archives && self.config.is_publicly_logged(),
+                170,
+            ),
+            (self.is_new, 201),
+            (is_renamed, 210),
+        ] {
+            codes.extend(holds.then_some(code));
+        }
+        let remark = Remark {
+            codes: &codes,
+            ..Remark::default()
+        };
+        let said = occupant.newest().said();
+        let own = occupant.own(&said, &to.full, &remark);
+        out.0.push(Effect::Answer(to.clone(), own));
+        let said = self.history.wanted(&join.history, now).into_iter();
+        out.0
+            .extend(said.map(|stanza| Effect::Show(to.clone(), stanza)));
+        // Whoever has set it: clients wait for it.
+        let subject = self.subject.clone();
+        let subject = subject.unwrap_or_else(|| no_subject(&self.jid));
+        out.0.push(Effect::Answer(to.clone(), subject));
+    }
+
+    /// §7.10: the nick that an account is known by alone, where the room wants that.
+    fn only_nick(&self, ask: &Ask) -> Option<(String, String)> {
+        let entry = self.affiliations.get(ask.from.bare.as_str());
+        let entry = entry.filter(|entry| self.config.reserved_nicks && !entry.pending);
+        let nick = entry?.nick.clone()?;
+        let key = nick::key(&nick)?;
+        Some((nick, key))
+    }
+
+    /// §7.2.8: a nick that another account has or has reserved.
+    fn check_nick(&self, ask: &Ask, key: &str) -> Result<(), StanzaError> {
+        let account = ask.from.bare.as_str();
+        let holder = self.affiliations.holder(key);
+        let there = self.occupants.get(key).map(|there| there.account.as_str());
+        if holder
+            .into_iter()
+            .chain(there)
+            .all(|other| other == account)
+        {
+            return Ok(());
+        }
+        let text = "somebody else has this nick, or one that looks like it";
+        Err(StanzaError::new(StanzaCondition::Conflict).text(text))
+    }
+
+    /// §7.6, §7.7: another presence or another nick of who is inside.
+    fn present(
+        &mut self,
+        ask: &Ask,
+        (nick, key): (&str, String),
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let Some(before) = self.occupants.of(ask.from.key).cloned() else {
+            return Ok(());
+        };
+        let hearing = self.hearing(ask.from.key).unwrap_or_default();
+        let (mut role, mut codes, mut left) = (None, &[][..], None);
+        let is_shared = before.clients.len() > 1;
+        if before.nick() != nick && is_shared && self.occupants.key_of(ask.from.key) == Some(&key) {
+            // Other clients are here by a nick that looks alike: it stays.
+            codes = &[210];
+        } else if before.nick() != nick {
+            if !self.config.nick_changes || self.only_nick(ask).is_some() {
+                return Err(nick_is_fixed());
+            }
+            self.check_nick(ask, &key)?;
+            role = Some(before.role);
+            left = self.rename(ask, &before, nick, out);
+        }
+        self.place(ask, nick, &key, role);
+        self.hear(ask.from.key, hearing);
+        if let Some(occupant) = self.occupants.get(&key) {
+            let remark = Remark {
+                codes,
+                ..Remark::default()
+            };
+            self.tell_own(occupant, None, &remark, out);
+            if self.config.broadcast.has(occupant.role) {
+                out.tell(occupant.both(), occupant);
+            }
+        }
+        self.tell_left(left, out);
+        Ok(())
+    }
+
+    /// The old nick goes with its last client, and everybody learns the new one (status 303). Its key where other clients are
+    /// still inside by it.
+    fn rename(
+        &mut self,
+        ask: &Ask,
+        before: &Occupant,
+        nick: &str,
+        out: &mut Effects,
+    ) -> Option<String> {
+        let remark = Remark {
+            codes: &[303],
+            nick: Some(nick),
+            ..Remark::default()
+        };
+        let farewell = before.farewell();
+        out.send(&ask.from, before.own(&farewell, &ask.from.full, &remark));
+        match self.occupants.leave(ask.from.key) {
+            Some(Left::Occupant(gone, _)) if self.config.broadcast.has(gone.role) => {
+                let forms = before.forms(&farewell, &ask.from.full, &remark);
+                out.tell(forms, before);
+                None
+            }
+            Some(Left::Client(key)) => Some(key),
+            _ => None,
+        }
+    }
+
+    /// Whose client has taken another nick is seen by those that are left. That client hears it too, once it is inside again:
+    /// to it the old nick was gone.
+    fn tell_left(&self, key: Option<String>, out: &mut Effects) {
+        let occupant = key.and_then(|key| Some((self.occupants.get(&key)?.role, key)));
+        if let Some((role, key)) = occupant {
+            self.tell_changed(&key, role, None, out);
+        }
+    }
+
+    /// §7.14: a client leaves, and with the last one the occupant. `said`: its own words.
+    pub(super) fn leave(
+        &mut self,
+        handle: &Arc<SessionHandle>,
+        said: Option<&Stanza>,
+        codes: &[u16],
+        out: &mut Effects,
+    ) {
+        let Some(left) = self.occupants.leave(handle.key) else {
+            // §17.3, rule 5.
+            return;
+        };
+        let remark = Remark {
+            codes,
+            is_gone: true,
+            ..Remark::default()
+        };
+        let goodbye = |occupant: &Occupant| match said {
+            Some(said) => said.rewrite().from(occupant.jid.clone()).build(),
+            None => occupant.farewell(),
+        };
+        match left {
+            Left::Occupant(mut occupant, client) => {
+                let goodbye = goodbye(&occupant);
+                out.send(handle, occupant.own(&goodbye, &handle.full, &remark));
+                occupant.clients.push(client);
+                self.tell_gone(&occupant, &goodbye, &remark, out);
+            }
+            Left::Client(key) => {
+                if let Some(occupant) = self.occupants.get(&key) {
+                    let own = occupant.own(&goodbye(occupant), &handle.full, &remark);
+                    out.send(handle, own);
+                    self.tell_changed(&key, occupant.role, None, out);
+                }
+            }
+        }
+        self.end_if_deserted(out);
+    }
+
+    /// §11.1: a client that cannot be reached, or has missed something, is not inside any more (status 333).
+    pub(super) fn lost(&mut self, handle: &Arc<SessionHandle>, out: &mut Effects) {
+        self.leave(handle, None, &[333], out);
+    }
+
+    /// Tells everybody that somebody who was inside has not come back.
+    pub(super) fn tell_missing(&self, who: &RoomOccupant, out: &mut Effects) {
+        let is_hidden =
+            Role::from_name(&who.role).is_some_and(|was| !self.config.broadcast.has(was));
+        let (Ok(from), Ok(real)) = (self.jid.with_resource(&who.nick), FullJid::parse(&who.jid))
+        else {
+            return;
+        };
+        if !is_hidden {
+            let item = Item {
+                affiliation: self.affiliations.of(&real.bare()),
+                ..OUTSIDE
+            };
+            let x = user::x(Some(&item), &[], None);
+            let id = self.occupant_id(&real.bare());
+            let gone = Stanza::empty(Kind::Presence);
+            let gone = gone
+                .rewrite()
+                .type_attr("unavailable")
+                .from(from)
+                .append(&x);
+            // Of who went before the room was given up its address here alone is known.
+            let is_known = real.bare() != self.jid;
+            let gone = if is_known { gone.append(&id) } else { gone };
+            out.tell_all(gone.build());
+        }
+    }
+
+    /// What is due after some time: a room that was never configured opens as it is, a deserted one ends.
+    pub(super) fn tick(&mut self, now: Timestamp, out: &mut Effects) {
+        let is_late = self.created_at <= now.minus_seconds(CONFIGURATION_SECONDS);
+        if !self.config.is_open && is_late && !self.occupants.is_empty() {
+            let config = RoomConfig {
+                is_open: true,
+                ..self.config.clone()
+            };
+            let settings = config.stored(self.subject.as_ref());
+            let lasting = Lasting::Config(Box::new(config), Ranks::default());
+            let change = Change::Set(Some(settings), Vec::new());
+            out.0.push(Effect::Store(change, Box::new(lasting)));
+        }
+        self.end_if_deserted(out);
+    }
+}
+
+/// §18.1.2, and `service-unavailable`, which is what servers answer for who is not there (RFC 6121 §8.5.3.2.1).
+pub(super) fn is_unreachable(stanza: &Stanza) -> bool {
+    let error = stanza.child("error", ns::CLIENT);
+    let condition = error.map(|error| StanzaError::from_element(&error).condition);
+    matches!(
+        condition,
+        Some(
+            StanzaCondition::Gone
+                | StanzaCondition::ItemNotFound
+                | StanzaCondition::RecipientUnavailable
+                | StanzaCondition::Redirect
+                | StanzaCondition::RemoteServerNotFound
+                | StanzaCondition::RemoteServerTimeout
+                | StanzaCondition::ServiceUnavailable
+        )
+    )
+}
+
+fn nick_is_fixed() -> StanzaError {
+    let text = "nicks are not to be changed here";
+    StanzaError::new(StanzaCondition::NotAcceptable).text(text)
+}
+
+/// Somebody who is not inside.
+pub(super) const OUTSIDE: Item<'static> = Item {
+    affiliation: Affiliation::None,
+    role: Role::None,
+    jid: None,
+    nick: None,
+    actor: None,
+    reason: None,
+};
+
+/// §7.2.18: a client that believes to be inside, by this address, learns that it is not.
+pub(super) fn not_inside(address: Option<&Jid>) -> Stanza {
+    let item = Item {
+        reason: Some("You are not in the room."),
+        ..OUTSIDE
+    };
+    let x = user::x(Some(&item), &[110, 307, 333], None);
+    let gone = Stanza::empty(Kind::Presence);
+    let gone = gone.rewrite().type_attr("unavailable").append(&x);
+    match address {
+        Some(from) => gone.from(from.clone()).build(),
+        None => gone.build(),
+    }
+}

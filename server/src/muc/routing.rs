@@ -1,0 +1,173 @@
+//! How presence and administrators reach a room, wherever its home is.
+
+use std::sync::{Arc, Weak};
+
+use eider_storage::{RoomGone, Timestamp};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Stanza, error_reply};
+use futures_util::future::BoxFuture;
+use tokio::sync::oneshot;
+
+use super::delivery;
+use super::room::Event;
+use super::service::{Rooms, Shared};
+use super::task::{Job, What};
+use crate::account::presence::{RoomChange, RoomOrder, RoomPresence};
+use crate::account::writer::Stored;
+use crate::cluster::peers::payload::Order;
+use crate::cluster::peers::{handled, messages};
+use crate::errors::unconfirmed;
+use crate::sessions::SessionHandle;
+
+impl From<RoomOrder> for Order {
+    fn from(order: RoomOrder) -> Order {
+        match order {
+            RoomOrder::End(gone) => Order::End(gone.until.0, gone.address, gone.reason),
+            RoomOrder::Set(change) => Order::Set(change.fields, change.affiliations),
+        }
+    }
+}
+
+impl From<Order> for RoomOrder {
+    fn from(order: Order) -> RoomOrder {
+        match order {
+            Order::End(until, address, reason) => RoomOrder::End(RoomGone {
+                until: Timestamp(until),
+                address,
+                reason,
+                owner: None,
+            }),
+            Order::Set(fields, affiliations) => RoomOrder::Set(RoomChange {
+                fields,
+                affiliations,
+            }),
+        }
+    }
+}
+
+impl Rooms {
+    /// Gives a presence to its room, whose home is here; what says when that has handled it.
+    pub async fn presence_here(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: Stanza,
+    ) -> oneshot::Receiver<Stored> {
+        let (done, answer) = oneshot::channel();
+        self.ask(from, stanza, Some(done)).await;
+        answer
+    }
+
+    /// See [`RoomPresence::awake`]; nothing for a client that sleeps.
+    pub async fn awake_here(&self, client: &Arc<SessionHandle>, room: &BareJid) {
+        if client.is_awake() || client.mailbox.home().is_none() {
+            let what = What::Awake(client.clone());
+            self.0.tell(room, Job { what, done: None }).await;
+        }
+    }
+
+    /// See [`RoomPresence::account_gone`].
+    pub async fn account_gone_here(&self, account: &BareJid) {
+        for room in self.0.loaded(|_| true) {
+            let what = What::Event(Event::AccountGone(account.clone()));
+            self.0.tell(&room, Job { what, done: None }).await;
+        }
+    }
+
+    /// Carries out an order for a room whose home is here.
+    pub async fn obey(&self, room: &BareJid, order: RoomOrder) {
+        let (done, answer) = oneshot::channel();
+        let job = Job {
+            what: What::Event(Event::Ordered(order)),
+            done: Some(done),
+        };
+        self.0.tell(room, job).await;
+        let _ = answer.await;
+    }
+}
+
+impl RoomPresence for Weak<Shared> {
+    fn presence<'a>(&'a self, from: &'a Arc<SessionHandle>, stanza: Stanza) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let (Some(rooms), Some(to)) = (self.upgrade().map(Rooms), stanza.to()) else {
+                return;
+            };
+            let (sessions, enters) = (&rooms.0.sessions, stanza.has("x", ns::MUC));
+            match sessions.peers.enter(to) {
+                Ok(stay) => {
+                    let answer = rooms.presence_here(from, stanza).await;
+                    drop(stay);
+                    if enters {
+                        let _ = answer.await;
+                    }
+                }
+                Err(slot) => {
+                    let parcel = messages::SessionStanza {
+                        who: sessions.who(from),
+                        stanza,
+                    };
+                    let answer = sessions.peers.ask(slot, &parcel);
+                    if !enters {
+                        handled([answer]).await;
+                    } else if answer.get().await.is_none()
+                        && let Some(error) = error_reply(&parcel.stanza, &unconfirmed())
+                    {
+                        delivery::answer(from, error);
+                    }
+                }
+            }
+            if enters {
+                // It is told much: the next time only once it has taken that.
+                from.mailbox.taken().await;
+            }
+        })
+    }
+
+    fn awake<'a>(&'a self, client: &'a Arc<SessionHandle>, room: &'a BareJid) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let Some(rooms) = self.upgrade().map(Rooms) else {
+                return;
+            };
+            let sessions = &rooms.0.sessions;
+            match sessions.peers.remote_slot(&room.to_jid()) {
+                Some(slot) => {
+                    let awake = messages::Awake {
+                        who: sessions.who(client),
+                        room: room.clone(),
+                    };
+                    sessions.peers.send(slot, &awake, drop);
+                }
+                None => rooms.awake_here(client, room).await,
+            }
+        })
+    }
+
+    fn account_gone<'a>(&'a self, account: &'a BareJid) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if let Some(rooms) = self.upgrade().map(Rooms) {
+                rooms.account_gone_here(account).await;
+                let gone = messages::AccountGone {
+                    account: account.clone(),
+                };
+                rooms.0.sessions.peers.ask_all(&gone).await;
+            }
+        })
+    }
+
+    fn order<'a>(&'a self, room: &'a BareJid, order: RoomOrder) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let Some(rooms) = self.upgrade().map(Rooms) else {
+                return;
+            };
+            let peers = &rooms.0.sessions.peers;
+            let Some(slot) = peers.remote_slot(&room.to_jid()) else {
+                return rooms.obey(room, order).await;
+            };
+            let order = messages::RoomOrder {
+                room: room.clone(),
+                order: order.into(),
+            };
+            peers.ask(slot, &order).get().await;
+        })
+    }
+}

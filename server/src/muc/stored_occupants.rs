@@ -1,0 +1,157 @@
+//! Occupants that outlive the room's home: those of other servers, and in a cluster all. They are stored, and granted roles with
+//! them. Clients of other servers notice nothing of what happens here, so the room itself has to tell them where they are not
+//! inside any more.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::stanza::{Kind, Stanza};
+use tokio::time::Instant;
+
+use super::closing::Inside;
+use super::delivery;
+use super::read_position::Hearing;
+use super::room::{Effects, Event};
+use super::task::{Job, Known, Task, What};
+use crate::cluster::slots::Slots;
+use crate::sessions::SessionHandle;
+
+/// Visitors who come and go within this time are noted by one commit.
+const GATHER: Duration = Duration::from_secs(2);
+/// And this longer for each client: all are written, and the room waits for that.
+const GATHER_EACH: Duration = Duration::from_millis(4);
+
+/// Some clients of other servers or components.
+pub enum Visitors {
+    /// This one.
+    One(Jid),
+    /// All whose domains have these slots.
+    In(Arc<Slots>),
+}
+
+impl Task {
+    /// Whether a client is of another server or a component.
+    pub(super) fn is_visitor(&self, client: &SessionHandle) -> bool {
+        client.account.is_none() && self.shared.remote_domains.has(&client.full)
+    }
+
+    /// Whether a client may outlive this home.
+    pub(super) fn is_noted(&self, client: &SessionHandle) -> bool {
+        self.shared.sessions.peers.is_member() || self.is_visitor(client)
+    }
+
+    /// A client is inside by this address, and has been given the archive up to there.
+    pub(super) fn seat(&self, client: &SessionHandle, address: &Jid, position: i64) {
+        self.shared.sessions.seat(client, address, position);
+    }
+
+    /// One of them may have come or gone.
+    pub(super) fn visitors_changed(&mut self) {
+        let clients = self
+            .room()
+            .map_or(0, |room| room.occupants().clients_len() as u32);
+        self.note_visitors_at
+            .get_or_insert_with(|| Instant::now() + GATHER + GATHER_EACH * clients);
+    }
+
+    /// Roles may have changed. `at_once`: somebody has asked for that, and is not just coming or going.
+    pub(super) fn roles_changed(&mut self, at_once: bool) {
+        if !matches!(&self.known, Known::Room(room) if room.granted() != self.noted_roles) {
+            return;
+        }
+        self.visitors_changed();
+        if at_once {
+            self.note_visitors_at = Some(Instant::now());
+        }
+    }
+
+    /// Stores who they are. Visitors without what would let them in again: after a crash nobody knows what they have heard, and
+    /// they are put outside once the room is loaded.
+    pub(super) async fn note_visitors(&mut self) {
+        self.note_visitors_at = None;
+        let Known::Room(room) = &self.known else {
+            return;
+        };
+        let clients = room.occupants().clients().map(|(_, client)| &client.handle);
+        let mut noted = Vec::new();
+        for (mut who, client) in Inside::clients(room, room.now()).zip(clients) {
+            if self.is_visitor(client) {
+                who.presence = Bytes::new();
+            }
+            noted.extend(self.is_noted(client).then_some(who));
+        }
+        self.noted_roles = room.granted();
+        noted.extend_from_slice(&self.noted_roles);
+        let storage = &self.shared.storage;
+        if let Err(error) = storage.room_occupants_set(room.id(), &noted).await {
+            tracing::warn!(room = %self.jid, %error, "visitors are noted later");
+            self.visitors_changed();
+        }
+    }
+
+    /// What a client has asked for. For sessions here there is always room for that, on the way to another server not.
+    pub(super) fn answer(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
+        if stanza.kind() == Kind::Presence && self.is_noted(to) {
+            self.visitors_changed();
+        }
+        if !delivery::answer(to, stanza) {
+            self.lose(to);
+        }
+    }
+
+    /// Tells one client.
+    pub(super) fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
+        if stanza.kind() == Kind::Presence && self.is_noted(to) {
+            self.visitors_changed();
+        }
+        if let Err(refused) = delivery::send(to, stanza) {
+            self.missed(to, refused);
+        }
+    }
+
+    /// See [`What::Missed`].
+    pub(super) fn lose_visitors(&mut self, meant: &Visitors) -> Effects {
+        let peers = self.shared.sessions.peers.clone();
+        let is_meant = |client: &Jid| match meant {
+            Visitors::One(jid) => client == jid,
+            Visitors::In(slots) => slots.contains(&peers.slot_of_domain(client.domain())),
+        };
+        let clients = self
+            .room()
+            .into_iter()
+            .flat_map(|room| room.occupants().clients());
+        let meant = clients.filter(|(_, one)| is_meant(&one.handle.full));
+        for client in meant.map(|(_, one)| one.handle.clone()).collect::<Vec<_>>() {
+            self.lose(&client);
+        }
+        Effects::default()
+    }
+
+    /// Puts a visitor outside that has missed what nobody tells it again, once there is room to tell it that.
+    pub(super) fn lose(&mut self, client: &Arc<SessionHandle>) {
+        let is_visitor = self.is_visitor(client);
+        let Some(room) = self.room().filter(|_| is_visitor) else {
+            return;
+        };
+        if !matches!(
+            room.hearing(client.key),
+            Some(Hearing::Live | Hearing::Dozing(_))
+        ) {
+            return;
+        }
+        // It is told nothing more until then, and is not lost a second time.
+        room.hear(client.key, Hearing::Behind(room.now()));
+        let (shared, jid, client) = (self.shared.clone(), self.jid.clone(), client.clone());
+        tokio::spawn(async move {
+            let room = shared
+                .closing
+                .run_until_cancelled(client.mailbox.half_empty());
+            if room.await.is_some() {
+                let what = What::Event(Event::Lost(client));
+                shared.tell(&jid, Job { what, done: None }).await;
+            }
+        });
+    }
+}

@@ -1,0 +1,145 @@
+//! What a room's task has written: messages, lasting changes, and the end of what nobody is shown any more.
+
+use eider_storage::Keep;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::payload::hints;
+use eider_xmpp::stanza::Stanza;
+use tokio::sync::oneshot;
+
+use super::change::{Change, Lasting};
+use super::config::RoomConfig;
+use super::moderation::Burial;
+use super::room::{Effects, Event};
+use super::task::{Committing, Known, Task};
+use crate::account::message::{Message, Row};
+use crate::account::writer::{SERVICE_WEIGHT, Stored};
+use crate::cluster::peers::Peers;
+use crate::errors::storage_error;
+use crate::fault::{self, Point};
+
+/// Rows deleted in one step.
+const TRIM_ROWS: u32 = 500;
+
+/// Refuses a change that an older member of the cluster would neither enforce nor keep if the room moved there. That member
+/// would show the senders of anonymous messages, or let strangers read the archive.
+pub(super) fn check_upgraded(
+    before: &RoomConfig,
+    after: &RoomConfig,
+    peers: &Peers,
+) -> Result<(), StanzaError> {
+    let hides_archive = |config: &RoomConfig| {
+        config.is_open
+            && config.archived
+            && !config.public_log
+            && !config.members_only
+            && config.password.is_none()
+    };
+    let text = if before.is_open && after.shows_jids && !before.shows_jids {
+        "a room cannot be made non-anonymous until all members of the cluster are upgraded"
+    } else if hides_archive(after) && !hides_archive(before) {
+        "an open room must have a public log until all members of the cluster are upgraded"
+    } else {
+        return Ok(());
+    };
+    if !peers.has_older_member() {
+        return Ok(());
+    }
+    Err(StanzaError::new(StanzaCondition::ResourceConstraint)
+        .kind(ErrorType::Wait)
+        .text(text))
+}
+
+impl Task {
+    /// Gives a message to the archive's writer, which commits all rooms' and accounts' together, and with it what it takes back.
+    pub(super) fn commit(
+        &mut self,
+        stanza: Stanza,
+        from: Jid,
+        is_kept: bool,
+        mut burial: Burial,
+        done: Option<oneshot::Sender<Stored>>,
+    ) {
+        let Known::Room(room) = &self.known else {
+            return;
+        };
+        let row = Row {
+            owner: room.id(),
+            outgoing: false,
+            archived: true,
+            debt: false,
+        };
+        let full_text = self.shared.config.borrow().archive.full_text && is_kept;
+        let message = Message {
+            rows: is_kept.then_some(row).into_iter().collect(),
+            text: full_text.then(|| hints::body_text(&stanza)).flatten(),
+            tombstones: std::mem::take(&mut burial.tombstones),
+            ..Message::new(stanza.clone(), from, self.jid.to_jid())
+        };
+        let answer = self.shared.post.writer.submit(message, SERVICE_WEIGHT);
+        self.committing.push_back(Committing {
+            answer,
+            stanza,
+            burial,
+            done,
+        });
+    }
+
+    /// Stores a change; then it comes true.
+    pub(super) async fn store(&mut self, change: &Change, lasting: Box<Lasting>) -> Effects {
+        let Known::Room(room) = &self.known else {
+            return Effects::default();
+        };
+        if let (Lasting::Config(config, _), Some(by)) = (&*lasting, lasting.by())
+            && let Err(error) = check_upgraded(&room.config, config, &self.shared.sessions.peers)
+        {
+            let mut out = Effects::default();
+            out.refuse(by, &error);
+            return out;
+        }
+        let (id, storage) = (room.id(), &self.shared.storage);
+        let stored = match change {
+            Change::Set(settings, affiliations) => {
+                let settings = settings.as_ref();
+                storage.room_change(id, settings, affiliations).await
+            }
+            Change::Card(card, settings) => {
+                self.shared.set_card(id, card.as_deref(), settings).await
+            }
+            Change::Destroy(gone) => storage.room_destroy(id, gone.as_ref()).await.map(drop),
+        };
+        let Err(error) = stored else {
+            fault::reached(Point::RoomChanged);
+            return self.apply(Event::Stored(lasting));
+        };
+        if matches!(error, eider_storage::Error::Unknown(_)) {
+            self.doubt(change);
+        }
+        let mut out = Effects::default();
+        if let Some(by) = lasting.by() {
+            out.refuse(by, &storage_error(&error));
+        }
+        out
+    }
+
+    /// A room without an archive keeps only what who enters is shown.
+    pub(super) async fn trim(&mut self, after: u32) {
+        let Known::Room(room) = &self.known else {
+            return;
+        };
+        if room.config.archived || self.since_trim <= after {
+            return;
+        }
+        let keep = Keep {
+            not_before: None,
+            rows_max: Some(room.history.rows().max(room.history_max() as u64)),
+        };
+        let storage = &self.shared.storage;
+        let mut more = true;
+        while more {
+            let step = storage.archive_retain(room.id(), keep, TRIM_ROWS).await;
+            more = step.is_ok_and(|step| step.more);
+        }
+        self.since_trim = 0;
+    }
+}

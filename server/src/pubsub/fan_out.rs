@@ -1,0 +1,360 @@
+//! XEP-0060 §7.1.2: how subscribers of a service are told, where there may be any number of them: one event of a node after
+//! another, page by page, so that a crash costs at most that a page is told twice. Whoever may not be subscribed any more is
+//! found on the way.
+
+use async_trait::async_trait;
+use eider_storage::{PubsubEvent, PubsubRelation, Timestamp};
+use eider_xmpp::datetime;
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
+
+use super::access::{Affiliation, Standing, SubscriptionState};
+use super::config::{Amount, NodeConfig, NotificationType};
+use super::recipients::{Hearer, PAGE, Subject};
+use super::subscriptions::{Options, has_ended, state_message};
+use super::{Engine, Problem};
+
+/// Messages under way at once: those that are owed wait for their commit together.
+const AT_ONCE: usize = 256;
+/// How often it is tried to tell a subscriber. As long as the database is away none of that counts.
+const TRIES: usize = 600;
+
+/// Brings messages to subscribers.
+#[async_trait]
+pub trait Carrier: Send + Sync {
+    /// Brings a message without `to` to a subscriber, `only_there`: where it is available. Done once it is stored or given
+    /// up; false where it cannot be taken now, and may be later.
+    async fn carry(&self, to: &Jid, message: &Stanza, only_there: bool) -> bool;
+
+    /// Waits before another try; false where there is none, because the server stops.
+    async fn pause(&self) -> bool;
+
+    /// Who may do all that owners may, at this service.
+    fn admins(&self, service: &str) -> Vec<BareJid>;
+}
+
+/// A message as it is stored for subscribers.
+pub(super) fn stored(message: &Element) -> Vec<u8> {
+    Stanza::from_element(message).into_bytes().to_vec()
+}
+
+/// XEP-0079 §3.3.2: how a notice says until when it is worth something. `None`: it is kept for ever, or for nobody.
+pub(super) fn expiry(config: &NodeConfig, now: Timestamp) -> Option<Element> {
+    let Amount::Of(seconds) = config.item_expire else {
+        return None;
+    };
+    if config.notification_type != NotificationType::Normal {
+        return None;
+    }
+    let end = now.0.saturating_add(i64::from(seconds) * 1_000_000);
+    let rule = Element::new("rule", ns::AMP)
+        .with_attr("action", "drop")
+        .with_attr("condition", "expire-at")
+        .with_attr("value", datetime::format_millis(end));
+    Some(Element::new("amp", ns::AMP).with_child(rule))
+}
+
+/// What is told, and who may hear it.
+struct Event<'a> {
+    event: &'a PubsubEvent,
+    /// With those who may do all that owners may.
+    subject: Subject,
+    admins: Vec<BareJid>,
+    message: Option<Stanza>,
+    /// It is about items, not about a node.
+    is_of_items: bool,
+    /// The node is deleted.
+    is_end: bool,
+    now: Timestamp,
+}
+
+impl Engine {
+    /// Nodes whose subscribers are still to be told something, some of them more than once: those that follow the node `after`,
+    /// then from the first on.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn untold(&self, after: i64, most: u32) -> Result<Vec<i64>, eider_storage::Error> {
+        let mut found = self.storage.pubsub_untold(after, most).await?;
+        if found.len() < most as usize {
+            found.extend(self.storage.pubsub_untold(0, most).await?);
+        }
+        Ok(found)
+    }
+
+    /// Tells the next page of a node's subscribers; false where all of them know everything, or the server stops.
+    pub async fn tell_page(
+        &self,
+        node: i64,
+        carrier: &dyn Carrier,
+        now: Timestamp,
+        token: &(dyn Fn() -> String + Send + Sync),
+    ) -> Result<bool, Problem> {
+        let Some(event) = self.storage.pubsub_event(node).await? else {
+            return Ok(false);
+        };
+        let message = Stanza::parse_stored(event.message.clone()).ok();
+        let Some(mut subject) = self.subject(&event, message.as_ref()).await? else {
+            note(carrier, || self.storage.pubsub_told(node, event.seq, None)).await;
+            return Ok(true);
+        };
+        let mut page = self.hearers(&subject, &event.told).await?;
+        let is_last = page.len() < PAGE as usize;
+        // What one JID has belongs together: the rest of the last one's comes with the next page.
+        if let (false, Some(last)) = (is_last, page.last().map(|last| last.jid().to_owned()))
+            && page[0].jid() != last
+        {
+            page.retain(|one| one.jid() != last);
+        }
+        let admins = carrier.admins(&event.service);
+        subject.owners.extend(admins.iter().cloned());
+        let says = |names: &[&str]| message.as_ref().is_some_and(|message| says(message, names));
+        let what = Event {
+            subject,
+            admins,
+            is_of_items: says(&["items", "purge"]),
+            is_end: says(&["delete"]),
+            message,
+            now,
+            event: &event,
+        };
+        // The next run goes on with the first who is left.
+        let left = self.tell_all(&what, &page, carrier, token).await;
+        let told = page.iter().map(Hearer::jid);
+        let told = told.take_while(|jid| left.is_none_or(|left| *jid < left));
+        let (told, is_done) = (told.last(), is_last && left.is_none());
+        if is_done || told.is_some() {
+            let up_to = told.filter(|_| !is_done);
+            let store = || self.storage.pubsub_told(node, event.seq, up_to);
+            note(carrier, store).await;
+        }
+        Ok(left.is_none())
+    }
+
+    /// Tells a page, those again who could not be told; the first who is left where the server stops.
+    async fn tell_all<'p>(
+        &self,
+        what: &Event<'_>,
+        page: &'p [Hearer],
+        carrier: &dyn Carrier,
+        token: &(dyn Fn() -> String + Send + Sync),
+    ) -> Option<&'p str> {
+        let mut left: Vec<&'p [Hearer]> = page.chunk_by(|a, b| a.jid() == b.jid()).collect();
+        let mut tries = 0;
+        while tries < TRIES {
+            let again = Mutex::new(Vec::new());
+            let untold = &again;
+            stream::iter(left)
+                .for_each_concurrent(AT_ONCE, |own| async move {
+                    if !self.is_told(what, own, carrier, token).await {
+                        untold.lock().push(own);
+                    }
+                })
+                .await;
+            left = again.into_inner();
+            if left.is_empty() {
+                return None;
+            }
+            if !carrier.pause().await {
+                return left.into_iter().map(|own| own[0].jid()).min();
+            }
+            tries += 1;
+            if tries == TRIES && !self.can_note(what.event).await {
+                tries = 0;
+            }
+        }
+        let service = &what.event.service;
+        tracing::error!(service, count = left.len(), "subscribers were not told");
+        None
+    }
+
+    /// Whether storage takes what it has already.
+    async fn can_note(&self, event: &PubsubEvent) -> bool {
+        let told = Some(event.told.as_str());
+        let same = self.storage.pubsub_told(event.node.id, event.seq, told);
+        same.await.is_ok()
+    }
+
+    /// Tells one JID; false where that is worth another try.
+    async fn is_told(
+        &self,
+        what: &Event<'_>,
+        own: &[Hearer],
+        carrier: &dyn Carrier,
+        token: &(dyn Fn() -> String + Send + Sync),
+    ) -> bool {
+        match self.tell_one(what, own, carrier, token).await {
+            Ok(is_told) => is_told,
+            Err(Problem::Storage(error)) if error.is_transient() => false,
+            Err(error) => {
+                tracing::warn!(service = what.event.service, %error, "a subscriber was not told");
+                true
+            }
+        }
+    }
+
+    /// Tells one JID, once for all its subscriptions (§6.1.6), as [`Carrier::carry`] does.
+    async fn tell_one(
+        &self,
+        what: &Event<'_>,
+        own: &[Hearer],
+        carrier: &dyn Carrier,
+        token: &(dyn Fn() -> String + Send + Sync),
+    ) -> Result<bool, Problem> {
+        let Ok(jid) = Jid::parse(own[0].jid()) else {
+            return Ok(true);
+        };
+        let mut wanted = Vec::new();
+        for hearer in own {
+            let is_told = match hearer.steps {
+                0 => {
+                    let id = token();
+                    self.settled(what, hearer, &jid, carrier, &id).await?
+                }
+                _ => self.hears(what, hearer, &jid.bare()).await?,
+            };
+            wanted.extend(is_told.then_some(hearer));
+        }
+        let Some(message) = what.message.as_ref().filter(|_| !wanted.is_empty()) else {
+            return Ok(true);
+        };
+        let message = what.subject.said(message, &wanted);
+        let only_there = what.subject.config.presence_based_delivery;
+        Ok(carrier.carry(&jid, &message, only_there).await)
+    }
+
+    /// Gives a subscription to the node itself the state that it has by now; whether the event is told by it.
+    async fn settled(
+        &self,
+        what: &Event<'_>,
+        hearer: &Hearer,
+        jid: &Jid,
+        carrier: &dyn Carrier,
+        id: &str,
+    ) -> Result<bool, Problem> {
+        let subscription = &hearer.one.subscription;
+        let state = self.state_of(what, hearer, &jid.bare()).await?;
+        if subscription.state != state.as_str() {
+            self.change(what, subscription, state, jid, carrier, id)
+                .await?;
+        }
+        Ok(match state {
+            SubscriptionState::Subscribed => Options::of(subscription).deliver,
+            // §8.4.2: there is nothing to wait for any more.
+            SubscriptionState::Pending => what.is_end,
+            SubscriptionState::None | SubscriptionState::Unconfigured => false,
+        })
+    }
+
+    /// XEP-0248 §6.1: whether the event is told by a subscription to a collection above its node. It lets nobody in there.
+    async fn hears(
+        &self,
+        what: &Event<'_>,
+        hearer: &Hearer,
+        entity: &BareJid,
+    ) -> Result<bool, Problem> {
+        let subscription = &hearer.one.subscription;
+        let options = Options::of(subscription);
+        if subscription.state != SubscriptionState::Subscribed.as_str()
+            || has_ended(subscription, what.now)
+            || !options.deliver
+            || !options.reaches(what.is_of_items, hearer.steps)
+        {
+            return Ok(false);
+        }
+        let none = SubscriptionState::None;
+        let standing = self.standing_of(what, hearer, none, entity).await?;
+        Ok(standing.may_retrieve(&what.subject.config).is_ok())
+    }
+
+    /// The state that a subscription has by now: its time may be over, and others may read than when it was made.
+    async fn state_of(
+        &self,
+        what: &Event<'_>,
+        hearer: &Hearer,
+        entity: &BareJid,
+    ) -> Result<SubscriptionState, Problem> {
+        let subscription = &hearer.one.subscription;
+        let state = SubscriptionState::from_word(&subscription.state);
+        let state = state.unwrap_or(SubscriptionState::None);
+        if has_ended(subscription, what.now) {
+            return Ok(SubscriptionState::None);
+        }
+        let standing = self.standing_of(what, hearer, state, entity).await?;
+        Ok(standing.settles(&what.subject.config, state))
+    }
+
+    /// What a subscriber is to the node that the event is about.
+    async fn standing_of(
+        &self,
+        what: &Event<'_>,
+        hearer: &Hearer,
+        subscription: SubscriptionState,
+        entity: &BareJid,
+    ) -> Result<Standing, Problem> {
+        if what.admins.contains(entity) {
+            return Ok(Standing::owner());
+        }
+        let subject = &what.subject;
+        let contact = self.contact_of(&subject.owners, &subject.config, entity);
+        let contact = contact.await?;
+        let affiliation = Affiliation::from_word(&hearer.one.affiliation);
+        Ok(Standing {
+            affiliation: affiliation.unwrap_or(Affiliation::None),
+            sees_presence: contact.sees_presence,
+            groups: contact.groups,
+            subscription,
+            ..Standing::stranger()
+        })
+    }
+
+    /// Gives a subscription its new state, of which the subscriber hears (§12.14). With a deleted node all end anyhow.
+    async fn change(
+        &self,
+        what: &Event<'_>,
+        subscription: &PubsubRelation,
+        state: SubscriptionState,
+        jid: &Jid,
+        carrier: &dyn Carrier,
+        id: &str,
+    ) -> Result<(), Problem> {
+        let Ok(service) = BareJid::parse(&what.event.service) else {
+            return Ok(());
+        };
+        let node = what.event.node.id;
+        let changed = self.store_state(&service, node, subscription, state);
+        if let Some(changed) = changed.await? {
+            let message = Stanza::from_element(&state_message(&service, id, &changed));
+            carrier.carry(jid, &message, true).await;
+        }
+        Ok(())
+    }
+}
+
+/// Stores who has been told, however often that fails, until the server stops: the page is not told again for it.
+pub(super) async fn note<'s>(
+    carrier: &dyn Carrier,
+    store: impl Fn() -> BoxFuture<'s, Result<(), eider_storage::Error>>,
+) {
+    let mut is_known = false;
+    while let Err(error) = store().await {
+        if !is_known {
+            tracing::warn!(%error, "who was told of a pubsub node is stored later");
+            is_known = true;
+        }
+        if !carrier.pause().await {
+            return;
+        }
+    }
+}
+
+/// Whether a message tells of one of these.
+fn says(message: &Stanza, names: &[&str]) -> bool {
+    let event = message.child("event", ns::PUBSUB_EVENT);
+    event.is_some_and(|event| names.iter().any(|name| event.has(name, ns::PUBSUB_EVENT)))
+}

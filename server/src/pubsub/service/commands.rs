@@ -1,0 +1,103 @@
+//! XEP-0060 §8.7: the one command of the service (XEP-0050), by which owners ask for subscription requests that wait.
+
+use std::sync::Arc;
+
+use eider_xmpp::element::Element;
+use eider_xmpp::ns;
+use eider_xmpp::payload::commands::{Action, Error, Reply, Request as Asked};
+use eider_xmpp::payload::data_forms::Form;
+use eider_xmpp::payload::disco::{Identity, Info, Item, items};
+
+use super::requests::Shared;
+use crate::pubsub::{Call, NODE_FIELD, Problem, pending_form};
+use crate::xep::pep::token;
+use crate::xep::{Answer, Request};
+
+const GET_PENDING: &str = "http://jabber.org/protocol/pubsub#get-pending";
+const NAME: &str = "Subscription requests that wait";
+
+fn refused(problem: &Problem) -> Answer {
+    Err(problem.to_error())
+}
+
+impl Shared {
+    /// Nothing is remembered between the form and what is submitted: who knows its field needs no form.
+    pub(super) async fn command(self: &Arc<Self>, request: &Request) -> Answer {
+        let asked = Asked::parse(&request.payload).map_err(Error::to_error)?;
+        if asked.node != GET_PENDING {
+            return Err(Error::NoSuchCommand.to_error());
+        }
+        if !request.set || matches!(asked.action, Action::Prev | Action::Next) {
+            return Err(Error::BadAction.to_error());
+        }
+        let form = asked.form.as_ref().map(Form::parse).transpose();
+        let form = form.map_err(|_| Error::BadPayload.to_error())?;
+        let id = asked.session_id.unwrap_or_else(token);
+        let reply = |status, actions, form| {
+            let reply = Reply {
+                node: GET_PENDING,
+                session_id: &id,
+                status,
+                actions,
+                form,
+                note: None,
+            };
+            Ok(Some(reply.into_element()))
+        };
+        if asked.action == Action::Cancel {
+            return reply("canceled", &[], None);
+        }
+        let session = request.session.as_deref();
+        let call = self.call(&request.to, &request.from, session, true);
+        let engine = self.pep.engine();
+        let Some(form) = form else {
+            return match engine.deciding(&call).await {
+                Ok(nodes) => reply("executing", &[Action::Complete], Some(pending_form(nodes))),
+                Err(problem) => refused(&problem),
+            };
+        };
+        let Some(node) = form.value(NODE_FIELD) else {
+            return Err(Error::BadPayload.to_error());
+        };
+        let answer = match engine.pending(&call, node).await {
+            Ok(answer) => answer,
+            Err(problem) => return refused(&problem),
+        };
+        let this = self.clone();
+        request
+            .afterwards
+            .set(async move { this.send(answer.notices).await });
+        reply("completed", &[], None)
+    }
+
+    /// XEP-0050 §2.2: the command, for who owns something here.
+    pub(super) async fn command_list(&self, call: &Call<'_>) -> Result<Element, Problem> {
+        let may_use = match self.pep.engine().deciding(call).await {
+            Ok(_) => true,
+            Err(Problem::Forbidden) => false,
+            Err(problem) => return Err(problem),
+        };
+        let command = may_use.then(|| Item {
+            node: Some(GET_PENDING.to_owned()),
+            name: Some(NAME.to_owned()),
+            ..Item::new(call.service.to_jid())
+        });
+        Ok(items(Some(ns::COMMANDS), command))
+    }
+}
+
+/// XEP-0050 §2.2: what the list or the command is; `None` for other nodes.
+pub(super) fn command_info(node: &str) -> Option<Element> {
+    let identity = match node {
+        ns::COMMANDS => Identity::new("automation", "command-list"),
+        GET_PENDING => Identity::new("automation", "command-node").named(NAME),
+        _ => return None,
+    };
+    let info = Info {
+        node: Some(node.to_owned()),
+        identities: vec![identity],
+        features: vec![ns::COMMANDS.into(), ns::DATA_FORMS.into()],
+        ..Info::default()
+    };
+    Some(info.to_element())
+}

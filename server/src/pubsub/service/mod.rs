@@ -1,0 +1,26 @@
+//! XEP-0060: the publish-subscribe service of each host, over the engine in `pubsub/`. `service` answers requests and
+//! messages, `commands` has what owners ask for by command, `telling` has subscribers told, `delivery` brings them what they are
+//! told.
+
+use eider_xmpp::jid::BareJid;
+
+use crate::pubsub::{self, NodeConfig};
+use crate::xep::pep::token;
+
+mod commands;
+mod delivery;
+mod notifier;
+mod requests;
+
+pub use requests::{PubsubParts, PubsubServices};
+
+/// What the owners of a stored node call it.
+pub fn title_of(config: &[u8]) -> String {
+    let config: Option<NodeConfig> = serde_json::from_slice(config).ok();
+    config.map(|config| config.title).unwrap_or_default()
+}
+
+/// What subscribers are told of a node that an administrator deletes.
+pub fn farewell(service: &BareJid, node: &str) -> Vec<u8> {
+    pubsub::farewell(service, &token(), node)
+}

@@ -1,0 +1,353 @@
+//! What other servers send takes the way of what clients send: the same stages, the same writer, the same answers.
+
+use std::sync::Arc;
+
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::{offline, privilege};
+use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza, error_reply};
+use futures_util::future::{BoxFuture, join_all};
+use smallvec::smallvec;
+
+use super::privileged::wraps_message;
+use super::{After, Router, Step, Turn, refuse};
+use crate::account::delivery::Takers;
+use crate::account::message::{Message, Row};
+use crate::account::writer::SERVICE_WEIGHT;
+use crate::cluster::peers::messages::{self, Doubt};
+use crate::cluster::peers::{Encode as _, handled};
+use crate::cluster::slots::{Run, Slot};
+use crate::config::Config;
+use crate::destination::Destination;
+use crate::sessions::SessionHandle;
+use crate::sessions::federation::{InboundRoute, Outbound, StreamNews};
+use crate::xep::request_kind;
+
+fn may_be_kept(stanza: &Stanza) -> bool {
+    stanza.kind() == Kind::Message && stanza.message_type() != MessageType::Error
+}
+
+impl InboundRoute for Router {
+    fn arrive(&self, stanza: Stanza) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let Some((from, to)) = stanza.from().zip(stanza.to()) else {
+                return;
+            };
+            // What a component says for an account begins at the home of that.
+            let is_for_account = wraps_message(&self.config.borrow(), &stanza);
+            let said = is_for_account
+                .then(|| privilege::message(&stanza))
+                .flatten();
+            let name = said.as_ref().and_then(Stanza::from).unwrap_or(to);
+            let peers = &self.sessions.peers;
+            // Only the keeper follows ban lists.
+            let entered = match self.rooms.ban_lists().is_notice(to, &stanza) {
+                true => peers.enter_slot(Slot::KEEPER),
+                false => peers.enter(name),
+            };
+            match entered {
+                // It stays here, in the lane: a stream at another member may be bringing the same message.
+                Ok(_stay) if may_be_kept(&stanza) => {
+                    let _lane = peers.lane_of_arrivals(from).await;
+                    self.resends.federation.untell(from);
+                    self.arrive_here(stanza, Turn::Admitted).await;
+                }
+                Ok(stay) => {
+                    drop(stay);
+                    self.arrive_here(stanza, Turn::Now).await;
+                }
+                Err(slot) => {
+                    let doubt = self.resends.federation.to_tell(from, to);
+                    let parcel = messages::Arrived {
+                        stanza: stanza.clone(),
+                        doubt,
+                    };
+                    let answer = peers.ask(slot, &parcel);
+                    if parcel.route().is_lasting {
+                        // It can wait for its home without limit, and must not block the stream meanwhile.
+                        handled([answer]).await;
+                    } else if answer.get().await.is_none() {
+                        self.unconfirmed(&self.remote_domains.visitor(from), &stanza);
+                    }
+                }
+            }
+        })
+    }
+
+    fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            self.metrics.stanza_error(&error);
+            let stanza = &outbound.stanza;
+            if stanza.kind() == Kind::Presence
+                && error.condition == StanzaCondition::RemoteServerTimeout
+                && let Some((from, to)) = stanza.from().zip(stanza.to())
+            {
+                let peers = &self.sessions.peers;
+                match peers.remote_slot(from) {
+                    Some(slot) => {
+                        let (from, to) = (from.clone(), to.clone());
+                        peers.send(slot, &messages::NotTold { from, to }, drop);
+                    }
+                    None => self.presence.not_told(from, to),
+                }
+            }
+            let Some(reply) = error_reply(stanza, &error) else {
+                return true;
+            };
+            let stored = match outbound.kept {
+                Some(_) => self.keep_for_sender(&reply).await,
+                None => Some(false),
+            };
+            if stored != Some(true) {
+                // As if the other server had said it: whoever sent it, a room too, has to know.
+                self.arrive(reply).await;
+            }
+            stored.is_some()
+        })
+    }
+
+    fn stream(&self, theirs: &str, ours: &str, news: StreamNews) {
+        self.resends.federation.stream(theirs, ours, news);
+        if news == StreamNews::Began {
+            self.presence.met(theirs);
+            let domain = theirs.to_owned();
+            (self.sessions.peers).tell_all(|| Some(messages::Met { domain }));
+        }
+    }
+
+    fn gap(&self, theirs: &str) {
+        self.presence.gap(theirs);
+        let domain = theirs.to_owned();
+        (self.sessions.peers).tell_all(|| Some(messages::Gap { domain }));
+    }
+}
+
+impl Router {
+    /// A stanza that the run with its stream has passed on to the home of its addressee. Its parcel keeps the slot here.
+    pub async fn arrive_apart(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
+        let ends = stanza.from().zip(stanza.to());
+        let Some((from, to)) = ends.filter(|_| may_be_kept(&stanza)) else {
+            return self.arrive_here(stanza, Turn::Admitted).await;
+        };
+        let doubts = &self.resends.federation;
+        if self.sessions.peers.is_own(run) && !doubt.as_ref().is_some_and(Doubt::is_repeated) {
+            doubts.untell(from);
+            return self.arrive_here(stanza, Turn::Admitted).await;
+        }
+        doubts.tell(from, run, doubt.as_ref());
+        // A stream here may bring the same, before or after it.
+        doubts.forget_of_streams(from, to);
+        self.arrive_here(stanza.clone(), Turn::Admitted).await;
+        doubts.forget_of_streams(from, to);
+    }
+
+    /// Whether a reply is one that somebody here has waited for.
+    pub fn is_awaited(&self, reply: &Stanza) -> bool {
+        self.remote_domains.answers().take(reply) || self.asks.is_answered(reply)
+    }
+
+    async fn arrive_here(&self, stanza: Stanza, turn: Turn) {
+        let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
+            return;
+        };
+        if self.remote_domains.answers().take(&stanza) {
+            return;
+        }
+        let config = self.config.borrow().clone();
+        let destination = Destination::of(&config, to);
+        if matches!(destination, Destination::Remote) {
+            let has_component = |jid: &Jid| config.component(jid.domain()).is_some();
+            // Nobody sends through this server to a third one.
+            if has_component(from) || has_component(to) {
+                self.pass_on(stanza).await;
+            }
+            return;
+        }
+        // A chat message that does not fit is read from storage later.
+        if matches!(destination, Destination::Account(_))
+            && stanza.message_type() != MessageType::Chat
+        {
+            self.pace(to, &stanza).await;
+        }
+        if stanza.kind() == Kind::Iq && to.is_domain() && request_kind(&stanza).is_none() {
+            // Any home may have asked in the name of a host or a service.
+            (self.sessions.peers).tell_all(|| {
+                Some(messages::Answer {
+                    stanza: stanza.clone(),
+                })
+            });
+        }
+        if let Some(component) = config.component(from.domain())
+            && self.is_privileged(&config, component, &stanza).await
+        {
+            return;
+        }
+        let visitor = self.remote_domains.visitor(from);
+        if let Err(error) = self.strangers(&config, from, to, &stanza).await {
+            self.metrics.stanza_error(&error);
+            return refuse(&visitor, &stanza, &error);
+        }
+        if stanza.kind() == Kind::Presence {
+            if let Err(error) = self.presence.arrived(&config, &visitor, &stanza).await {
+                refuse(&visitor, &stanza, &error);
+            }
+            return;
+        }
+        self.take(&visitor, &stanza, turn).await;
+    }
+
+    /// Waits until the connected clients at this address have room for a stanza.
+    pub(super) async fn pace(&self, to: &Jid, stanza: &Stanza) {
+        let bytes = stanza.as_bytes().len();
+        let is_behind = |session: &&Arc<SessionHandle>| {
+            (to.is_bare() || session.full == *to)
+                && session.has_stream()
+                && session.mailbox.needs_pacing(bytes)
+        };
+        let behind: Vec<_> = self.sessions.with(to.bare_str(), |entry| {
+            let sessions = entry.map(|entry| entry.sessions.as_slice());
+            sessions
+                .unwrap_or_default()
+                .iter()
+                .filter(is_behind)
+                .cloned()
+                .collect()
+        });
+        if !behind.is_empty() {
+            join_all(behind.iter().map(|session| session.mailbox.pace(bytes))).await;
+        }
+    }
+
+    /// Counts what somebody sends to an account that does not know him, for its user to read.
+    async fn strangers(
+        &self,
+        config: &Config,
+        from: &Jid,
+        to: &Jid,
+        stanza: &Stanza,
+    ) -> Result<(), StanzaError> {
+        let is_read = match stanza.kind() {
+            Kind::Message => {
+                let kind = stanza.message_type();
+                // Pages of an archive, and headlines of pubsub nodes, come because the account has asked.
+                let is_asked_for = match kind {
+                    MessageType::Headline => true,
+                    _ => to.resource().is_some() && stanza.has("result", ns::MAM),
+                };
+                !matches!(kind, MessageType::Groupchat | MessageType::Error)
+                    && (!is_asked_for || stanza.has("body", ns::CLIENT))
+            }
+            Kind::Presence => stanza.presence_type() == Ok(PresenceType::Subscribe),
+            Kind::Iq => false,
+        };
+        let is_gateway = config.component(from.domain()).is_some();
+        let is_for_account = matches!(Destination::of(config, to), Destination::Account(_));
+        if !is_read || is_gateway || !is_for_account {
+            return Ok(());
+        }
+        let account = to.bare();
+        // Where the roster cannot be read, nothing can be stored either.
+        let contacts = self.presence.contacts(&account).await;
+        if contacts.is_ok_and(|contacts| contacts.find(from.bare_str()).is_some()) {
+            return Ok(());
+        }
+        // A room that it is in is no stranger; who is blocked uses up nothing that others need.
+        let facts = self.facts.load(&account).await.unwrap_or_default();
+        if self.presence.may_see(&account, &from.bare()) == Some(true)
+            || facts.is_some_and(|facts| facts.blocks(from))
+        {
+            return Ok(());
+        }
+        let (limits, now) = (&config.federation, crate::clock::timestamp());
+        self.remote_domains
+            .strangers()
+            .count(limits, from.domain(), account, now)
+    }
+
+    /// Handles a stanza of somebody who has no session of ours.
+    pub(super) async fn take(&self, from: &Arc<SessionHandle>, stanza: &Stanza, turn: Turn) {
+        loop {
+            match self.route(from, stanza, turn) {
+                Step::Done => return,
+                Step::Committing(stored) => {
+                    let stored = stored.await;
+                    if !matches!(stored, Ok(Ok(_))) {
+                        if let Some(to) = stanza.to() {
+                            self.resends.federation.forget(&from.full, to);
+                        }
+                        match stored {
+                            Ok(_) => self.not_stored(from, stanza),
+                            Err(_) => self.unconfirmed(from, stanza),
+                        }
+                    }
+                    return;
+                }
+                Step::Run(run) => {
+                    if run.await == After::Done {
+                        return;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Between a component and whoever is not here either: nothing of it is stored here but what has to wait.
+    async fn pass_on(&self, stanza: Stanza) {
+        let is_kept = match stanza.kind() {
+            Kind::Message => offline::storable(&stanza, stanza.message_type()),
+            Kind::Presence => stanza
+                .type_attr()
+                .is_some_and(|kind| kind.contains("subscribe")),
+            Kind::Iq => false,
+        };
+        let passed = match is_kept {
+            true => self.remote_domains.keep(stanza.clone()).await,
+            false => self
+                .remote_domains
+                .deliver(Outbound::fleeting(stanza.clone())),
+        };
+        if let Err(error) = passed {
+            self.delivery.bounce(&stanza, &error);
+        }
+    }
+
+    /// The sender of a message that was acknowledged learns that nobody gets it, also where it is away by now. False where it
+    /// has no account; `None` where the database fails.
+    async fn keep_for_sender(&self, reply: &Stanza) -> Option<bool> {
+        let peers = &self.sessions.peers;
+        match peers.enter(reply.to()?) {
+            Ok(_stay) => self.keep_here(reply).await,
+            Err(slot) => {
+                let error = reply.clone();
+                peers.ask(slot, &messages::Returned { error }).get().await?
+            }
+        }
+    }
+
+    /// The same at the home of the sender.
+    pub async fn keep_here(&self, reply: &Stanza) -> Option<bool> {
+        let (Some(from), Some(to)) = (reply.from(), reply.to()) else {
+            return Some(false);
+        };
+        let Some(facts) = self.facts.load(&to.bare()).await.ok()? else {
+            return Some(false);
+        };
+        let row = Row {
+            owner: facts.id,
+            outgoing: false,
+            archived: false,
+            debt: true,
+        };
+        let message = Message {
+            takers: Some(match to.resource() {
+                Some(_) => Takers::Resource,
+                None => Takers::Account,
+            }),
+            rows: smallvec![row],
+            ..Message::new(reply.clone(), from.clone(), to.clone())
+        };
+        let stored = self.writer.submit(message, SERVICE_WEIGHT).await;
+        matches!(stored, Ok(Ok(_))).then_some(true)
+    }
+}

@@ -1,0 +1,58 @@
+//! Answers that this server waits for in somebody's place: they find back by ids that nobody can guess
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::stanza::Stanza;
+use foldhash::fast::RandomState;
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use crate::xep::pep::token;
+
+/// Requests of all together.
+const PENDING_MAX: usize = 10_000;
+/// Requests of one account, or of one component.
+const OF_ONE_MAX: usize = 100;
+/// How long an answer may take.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+struct Pending {
+    asker: BareJid,
+    told: oneshot::Sender<Stanza>,
+}
+
+/// See the module's documentation.
+#[derive(Default)]
+pub struct PendingRequests(Mutex<HashMap<String, Pending, RandomState>>);
+
+impl PendingRequests {
+    /// An id for a request, and who is told of its answer. `None` where too many wait already, of all or of who asks.
+    pub fn expect(&self, asker: &BareJid) -> Option<(String, oneshot::Receiver<Stanza>)> {
+        let mut pending = self.0.lock();
+        // Nobody waits any more for those whose time is over.
+        pending.retain(|_, one| !one.told.is_closed());
+        let of_one = pending.values().filter(|one| one.asker == *asker).count();
+        if pending.len() >= PENDING_MAX || of_one >= OF_ONE_MAX {
+            return None;
+        }
+        let (told, answer) = oneshot::channel();
+        let id = token();
+        let asker = asker.clone();
+        pending.insert(id.clone(), Pending { asker, told });
+        Some((id, answer))
+    }
+
+    /// Whether a result or an error is such an answer.
+    pub fn is_answered(&self, reply: &Stanza) -> bool {
+        let pending = reply.id().and_then(|id| self.0.lock().remove(&*id));
+        pending.is_some_and(|pending| pending.told.send(reply.clone()).is_ok())
+    }
+}
+
+/// The answer, if it comes in time.
+pub async fn within_time(answer: oneshot::Receiver<Stanza>) -> Option<Stanza> {
+    timeout(PATIENCE, answer).await.ok()?.ok()
+}

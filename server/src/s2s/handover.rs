@@ -1,0 +1,99 @@
+//! A stream that another server opens comes in at any member, and names its domain behind TLS. There it is handed on to the home
+//! of that domain, which alone can answer by it (XEP-0288).
+
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::Shared;
+use super::channel::Channel;
+use super::incoming::domain_in;
+use super::outgoing::Secure;
+use super::verification::Peer;
+use crate::access::ConnectionPermit;
+use crate::cluster::peers::messages;
+use crate::stream::limits_before_login;
+use crate::tls::{PeerChain, ServerTls};
+
+/// What is known of a connection behind TLS.
+#[derive(Serialize, Deserialize)]
+pub struct Secured {
+    /// Where it is from.
+    pub address: SocketAddr,
+    chain: Vec<Vec<u8>>,
+    version: u16,
+    /// What has come by it since.
+    read: Vec<u8>,
+}
+
+/// A stream whose domain is not served here now. Nothing was answered.
+pub struct Onward {
+    /// That domain.
+    pub domain: String,
+    /// For [`Federation::accept_handed`](super::Federation::accept_handed) at its home.
+    pub said: Vec<u8>,
+    /// The rest, both ways.
+    pub connection: Secure,
+    /// Its place at the listener, where that is here.
+    pub permit: Option<ConnectionPermit>,
+}
+
+impl Secured {
+    /// Right behind its handshake.
+    pub fn new<T>(address: SocketAddr, tls: &ServerTls<T>) -> Secured {
+        Secured {
+            address,
+            chain: tls.shown.chain(),
+            version: tls.version.into(),
+            read: Vec::new(),
+        }
+    }
+
+    /// Its channel and who is there, where it is served here. One that names no domain is served anywhere.
+    ///
+    /// # Errors
+    /// It is not.
+    pub(super) async fn place(
+        mut self,
+        shared: &Shared,
+        connection: Secure,
+    ) -> Result<(Channel<Secure>, Peer), Box<Onward>> {
+        let limits = limits_before_login(&shared.config.borrow());
+        let mut channel = Channel::new(connection, limits);
+        channel.reader.unread(&self.read);
+        if shared.peers.is_member()
+            && let Some(header) = channel.reader.peek_header().await
+            && let Some(domain) = domain_in(header.from.as_deref())
+            && !shared.serves(&domain)
+        {
+            let (connection, read) = channel.into_parts();
+            self.read = read.into();
+            return Err(Box::new(Onward {
+                domain,
+                said: messages::encode(&self),
+                connection,
+                permit: None,
+            }));
+        }
+        let shown = PeerChain::of_chain(self.chain);
+        Ok((channel, Peer::new(shown, self.version.into())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// It is read by another member, which may run another version.
+    #[test]
+    fn a_handed_stream_keeps_its_bytes() {
+        let secured = Secured {
+            address: ([192, 0, 2, 1], 300).into(),
+            chain: vec![vec![1, 2]],
+            version: 0x0304,
+            read: b"<s".to_vec(),
+        };
+        let pinned = b"\0\xc0\0\x02\x01\xac\x02\x01\x02\x01\x02\x84\x06\x02<s";
+        assert_eq!(messages::encode(&secured), pinned);
+    }
+}

@@ -1,0 +1,126 @@
+//! Who is at the other end of a stream, and what the rules let it do there
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use eider_xmpp::error::{StreamCondition, StreamError};
+use rustls::ProtocolVersion;
+
+use super::Shared;
+use super::channel::StreamEnd;
+use super::rules::{self, Terms};
+use crate::clock;
+use crate::config::{Direction, ServerProof, TlsVersion};
+use crate::tls::PeerChain;
+
+/// Domains that one stream may speak for, or ask to.
+pub const DOMAINS_MAX: usize = 1_000;
+
+/// How a server has shown who it is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum How {
+    /// By the certificate of the stream.
+    Certificate,
+    /// By a key that a server with a certificate for the domain has confirmed.
+    Dialback,
+    /// By a key, or by an address, and nothing else.
+    Unproven,
+}
+
+impl How {
+    /// In the log, the metrics and what commands print.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            How::Certificate => "certificate",
+            How::Dialback => "dialback",
+            How::Unproven => "unproven-dialback",
+        }
+    }
+
+    fn meets(self, asked: ServerProof) -> bool {
+        match asked {
+            ServerProof::Certificate => self == How::Certificate,
+            ServerProof::Dialback => self != How::Unproven,
+            ServerProof::UnprovenDialback => true,
+        }
+    }
+}
+
+/// A domain of theirs is believed, for one of ours.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Proof {
+    pub theirs: String,
+    pub ours: String,
+    pub how: How,
+}
+
+/// What TLS says of the other end.
+pub struct Peer {
+    shown: PeerChain,
+    version: ProtocolVersion,
+    /// Whether the certificate speaks for a domain, as far as that was asked.
+    certified: HashMap<String, bool>,
+}
+
+impl Peer {
+    pub fn new(shown: PeerChain, version: ProtocolVersion) -> Peer {
+        Peer {
+            shown,
+            version,
+            certified: HashMap::new(),
+        }
+    }
+
+    /// Whether the certificate speaks for a domain.
+    ///
+    /// # Errors
+    /// To find out costs much: who asks for ever more is let go.
+    pub fn is_certified(&mut self, shared: &Shared, domain: &str) -> Result<bool, StreamEnd> {
+        if let Some(known) = self.certified.get(domain) {
+            return Ok(*known);
+        }
+        if self.certified.len() >= DOMAINS_MAX {
+            return Err(too_many());
+        }
+        let authorities = shared.tls.server_authorities();
+        let proven = self.shown.proves(domain, &authorities, clock::now());
+        if let Err(error) = &proven {
+            tracing::debug!(domain, "no proof: {error}");
+        }
+        self.certified.insert(domain.to_owned(), proven.is_ok());
+        Ok(proven.is_ok())
+    }
+
+    /// What a stream for these two domains has to fulfil; `None` where there may be none, or TLS is too old.
+    pub fn terms(
+        &self,
+        shared: &Shared,
+        (theirs, ours): (&str, &str),
+        way: Direction,
+    ) -> Option<Terms> {
+        let config: Arc<_> = shared.config.borrow().clone();
+        let terms = rules::terms(&config, ours, theirs, way)?;
+        let is_old =
+            terms.min_version == TlsVersion::V1_3 && self.version != ProtocolVersion::TLSv1_3;
+        Some(terms).filter(|_| !is_old)
+    }
+
+    /// The terms under which stanzas may go that way by such a proof, as the rules are now. Ours go to who has the certificate:
+    /// a key does not show that nobody reads along.
+    pub fn allowed(&self, shared: &Shared, proof: &Proof, way: Direction) -> Option<Terms> {
+        let terms = self.terms(shared, (&proof.theirs, &proof.ours), way)?;
+        let how = match (way, proof.how) {
+            (Direction::Outgoing, How::Dialback) => How::Unproven,
+            (_, how) => how,
+        };
+        let is_allowed =
+            how.meets(terms.proof) && shared.is_ours(&proof.ours) && !shared.is_ours(&proof.theirs);
+        is_allowed.then_some(terms)
+    }
+}
+
+/// The end of who asks on and on.
+pub fn too_many() -> StreamEnd {
+    let text = "too many domains, or tries, on one stream";
+    StreamError::with_text(StreamCondition::PolicyViolation, text).into()
+}

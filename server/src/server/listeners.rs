@@ -1,0 +1,128 @@
+//! Where clients, other servers and components come in: the ports, what each of them speaks, and sessions of BOSH.
+
+use std::sync::Arc;
+
+use axum::Router;
+use tokio::sync::watch;
+
+use super::Error;
+use crate::config::{Config, Listener, TlsMode, WebTls};
+use crate::lifecycle::Lifecycle;
+use crate::listener::{self, Admitted};
+use crate::stream::{self, Authenticated, StreamParts};
+use crate::web::{self, Bosh, BoshForwarder};
+
+/// Who connects, if it is no client.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum StreamKind {
+    /// Another server, whose TLS begins so.
+    Server(TlsMode),
+    /// An external component, with TLS from the first byte or without.
+    Component(WebTls),
+}
+
+/// Takes the ports of all listeners, where clients and guests wait until they are served; a line for each.
+pub(crate) fn bind(config: &Config) -> Result<(Vec<listener::Bound>, Vec<String>), Error> {
+    let mut all = Vec::new();
+    let mut lines = Vec::new();
+    for (listener, settings) in config.listeners.all() {
+        if matches!(listener, Listener::S2s(_)) && !config.federation.enabled {
+            continue;
+        }
+        let what = format!("{listener}, {}:{}", settings.address, settings.port);
+        let bound = match listener::bind(&config.listeners, listener) {
+            Err(error) if config.listeners.is_unnamed(listener) => {
+                let whom = match listener {
+                    Listener::S2s(_) => "other servers cannot connect",
+                    Listener::Component(_) => "components cannot connect",
+                    Listener::C2s(_) | Listener::Web(_) => "browsers are not served",
+                };
+                tracing::warn!("{whom}: {what}: {error}");
+                continue;
+            }
+            bound => bound.map_err(Error::system(what))?,
+        };
+        lines.push(bound.describe());
+        all.push(bound);
+    }
+    Ok((all, lines))
+}
+
+/// Accepts on every listener, while `open` says so; `router` has what browsers ask for, `serve` clients that have logged in,
+/// and `meet` guests.
+pub(crate) fn accept<S, F, M, G>(
+    listeners: Vec<listener::Bound>,
+    open: &watch::Receiver<bool>,
+    streams: &Arc<StreamParts>,
+    lifecycle: &Lifecycle,
+    router: Router,
+    (serve, meet): (S, M),
+) where
+    S: Fn(Authenticated) -> F + Clone + Send + Sync + 'static,
+    F: Future<Output = ()> + Send + 'static,
+    M: Fn(Admitted, StreamKind) -> G + Clone + Send + Sync + 'static,
+    G: Future<Output = ()> + Send + 'static,
+{
+    for bound in listeners {
+        let (streams, tasks) = (streams.clone(), lifecycle.tasks().clone());
+        let listeners = &streams.config.borrow().listeners.clone();
+        let (open, serve) = (open.clone(), serve.clone());
+        match bound.listener {
+            Listener::C2s(place) => {
+                let mode = listeners.c2s[place].tls;
+                let begin = move |parts, connection| listener::xmpp(parts, connection, mode);
+                tokio::spawn(listener::serve(bound, open, streams, tasks, (begin, serve)));
+            }
+            Listener::Web(place) => {
+                let (tls, router) = (listeners.web[place].tls, router.clone());
+                let begin = move |parts, connection| {
+                    web::begin(parts, connection, (place, tls), router.clone())
+                };
+                tokio::spawn(listener::serve(bound, open, streams, tasks, (begin, serve)));
+            }
+            Listener::S2s(_) | Listener::Component(_) => {
+                let guest = match bound.listener {
+                    Listener::Component(place) => {
+                        StreamKind::Component(listeners.component[place].tls)
+                    }
+                    Listener::S2s(place) => StreamKind::Server(listeners.s2s[place].tls),
+                    Listener::C2s(_) | Listener::Web(_) => unreachable!("clients are no guests"),
+                };
+                let meet = meet.clone();
+                let begin = move |_, connection| {
+                    let served = meet(connection, guest);
+                    async move {
+                        served.await;
+                        None
+                    }
+                };
+                tokio::spawn(listener::serve(bound, open, streams, tasks, (begin, serve)));
+            }
+        }
+    }
+}
+
+/// Sessions of BOSH, each with its stream among the tasks; `serve` has those that have logged in.
+pub(crate) fn bosh<S, F>(
+    streams: &Arc<StreamParts>,
+    lifecycle: &Lifecycle,
+    serve: S,
+    forwarder: Option<Arc<dyn BoshForwarder>>,
+) -> Arc<Bosh>
+where
+    S: Fn(Authenticated) -> F + Clone + Send + Sync + 'static,
+    F: Future<Output = ()> + Send + 'static,
+{
+    let (parts, tasks) = (streams.clone(), lifecycle.tasks().clone());
+    let begin = move |accepted| {
+        let (parts, serve) = (parts.clone(), serve.clone());
+        // Boxed: see the same in `listener::serve`.
+        let negotiating = Box::pin(async move { stream::negotiate(&parts, accepted).await });
+        tasks.spawn(async move {
+            if let Some(authenticated) = negotiating.await {
+                serve(authenticated).await;
+            }
+        });
+    };
+    Bosh::new(streams.clone(), Arc::new(begin), forwarder)
+}

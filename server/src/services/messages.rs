@@ -1,0 +1,168 @@
+//! Messages that services send to accounts, on the way that those of clients take: archived, owed, copied.
+
+use std::sync::Arc;
+
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::stanza::Stanza;
+
+use crate::account::cache::AccountCache;
+use crate::account::cross_member::kept;
+use crate::account::delivery::LocalDelivery;
+use crate::account::message::Message;
+use crate::account::roster::Rosters;
+use crate::account::writer::{SERVICE_WEIGHT, Writer};
+use crate::cluster::peers::{Peers, Stay, Verdict, messages};
+use crate::cluster::slots::Slot;
+use crate::config::ConfigWatch;
+use crate::destination::Destination;
+use crate::errors::{storage_error, unconfirmed};
+use crate::pipeline::{Ends, Next, Pipeline};
+use crate::sessions::resends::federation::doubt_of;
+
+/// See the module's documentation.
+pub struct Post {
+    /// The configuration valid now.
+    pub config: ConfigWatch,
+    /// The stages of messages.
+    pub pipeline: Pipeline,
+    /// Account facts.
+    pub facts: Arc<AccountCache>,
+    /// Rosters.
+    pub rosters: Arc<Rosters>,
+    /// Delivery to local accounts.
+    pub delivery: Arc<LocalDelivery>,
+    /// The archive writer.
+    pub writer: Writer,
+    /// The other homes.
+    pub peers: Peers,
+}
+
+fn not_stored() -> StanzaError {
+    StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait)
+}
+
+impl Post {
+    /// Sends a message whose `from` is an address of the service; done once it is stored and delivered.
+    ///
+    /// # Errors
+    /// Why nobody gets it.
+    pub async fn send(&self, stanza: &Stanza, to: &Jid) -> Result<(), StanzaError> {
+        let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
+        let config = self.config.borrow().clone();
+        let destination = Destination::of(&config, to);
+        // The last home of its room may have sent it before it died: then it takes the way on which that is found out.
+        let doubt = doubt_of(None, self.peers.inherited(), stanza);
+        let here = match doubt {
+            Some(_) if matches!(destination, Destination::Account(_)) => {
+                Err(self.slot(to, destination))
+            }
+            _ => self.enter(to, destination),
+        };
+        let refusal = match here {
+            Ok(_stay) => match self.staged(stanza, to, Ends::Both).await? {
+                Next::Deliver(message) => {
+                    self.delivery.deliver(&message, &[]);
+                    return Ok(());
+                }
+                Next::Commit(message) if !message.over_bound => return self.commit(message).await,
+                Next::End(reply) => reply,
+                _ => None,
+            },
+            Err(slot) => {
+                let parcel = messages::Message {
+                    stanza: stanza.rewrite().to(to.clone()).build(),
+                    weight: SERVICE_WEIGHT,
+                    is_behind: false,
+                    doubt,
+                };
+                match self.peers.ask(slot, &parcel).get().await {
+                    Some(Verdict::Accepted) => return Ok(()),
+                    Some(Verdict::Refused(reply)) => reply,
+                    None => return Err(unconfirmed()),
+                }
+            }
+        };
+        let error = refusal.and_then(|reply| reply.child("error", ns::CLIENT));
+        Err(error.map_or_else(unavailable, |error| StanzaError::from_element(&error)))
+    }
+
+    /// Keeps the slot here whose home takes a message to this address.
+    ///
+    /// # Errors
+    /// The slot, where that is another home.
+    pub fn enter(&self, to: &Jid, destination: Destination<'_>) -> Result<Stay, Slot> {
+        match destination {
+            Destination::Remote => self.peers.enter_slot(self.slot(to, destination)),
+            _ => self.peers.enter(to),
+        }
+    }
+
+    /// That slot, of an account or of another server.
+    pub fn slot(&self, to: &Jid, destination: Destination<'_>) -> Slot {
+        match destination {
+            Destination::Remote => self.peers.slot_of_domain(to.domain()),
+            _ => self.peers.slot(to.bare_str()),
+        }
+    }
+
+    /// What becomes of a message after its stages, once all is read that these need.
+    ///
+    /// # Errors
+    /// That could not be read.
+    pub async fn staged(&self, stanza: &Stanza, to: &Jid, ends: Ends) -> Result<Next, StanzaError> {
+        let from = stanza.from().ok_or_else(not_stored)?;
+        loop {
+            let config = self.config.borrow().clone();
+            let destination = Destination::of(&config, to);
+            let next = (self.pipeline).message(&config, (from, to), destination, stanza, ends);
+            let read = match next {
+                Next::Load(accounts) => self.load(&accounts).await,
+                Next::LoadOwed(account) => self.facts.load_owed(&account).await,
+                Next::LoadContacts(account) => self.load_contacts(&account).await,
+                next => return Ok(next),
+            };
+            read.map_err(|error| storage_error(&error))?;
+        }
+    }
+
+    /// Has the account of its sender keep a message that a room has passed on.
+    pub async fn keep_own(&self, own: Message) {
+        match self.peers.enter(&own.from) {
+            Ok(_stay) => drop(self.commit(own).await),
+            Err(slot) => {
+                let parcel = messages::Whispered {
+                    stanza: own.stanza.clone(),
+                    kept: kept(&own),
+                };
+                self.peers.ask(slot, &parcel).get().await;
+            }
+        }
+    }
+
+    /// Commits a message, and waits for its delivery.
+    ///
+    /// # Errors
+    /// `resource-constraint` where it surely was not stored.
+    async fn commit(&self, message: Message) -> Result<(), StanzaError> {
+        match self.writer.submit(message, SERVICE_WEIGHT).await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(_)) | Err(_) => Err(not_stored()),
+        }
+    }
+
+    async fn load(&self, accounts: &[BareJid]) -> Result<(), eider_storage::Error> {
+        for account in accounts {
+            self.facts.load(account).await?;
+        }
+        Ok(())
+    }
+
+    async fn load_contacts(&self, account: &BareJid) -> Result<(), eider_storage::Error> {
+        if let Some(facts) = self.facts.load(account).await? {
+            self.rosters.contacts(facts.id).await?;
+        }
+        Ok(())
+    }
+}

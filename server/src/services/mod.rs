@@ -1,0 +1,4 @@
+//! Stanzas that the built-in services (group chat, pubsub and ban lists) send in their own name.
+
+pub mod messages;
+pub mod requests;

@@ -1,0 +1,418 @@
+//! What makes a message the same as one sent before.
+//!
+//! Clients build a message anew when they send it again: another chat state, other keys, another text for those who
+//! cannot decrypt it. So an origin-id (XEP-0359 §3.2) names a message of its account for good, together with its
+//! addressee and type; only a readable body that differs makes it another one. A plain `id` is unique on its stream
+//! alone (RFC 6120 §8.1.3), so that it needs the session that sent it, and all of the payload but chat states.
+
+use std::num::NonZeroU64;
+
+use aws_lc_rs::digest::{Context, SHA256};
+use eider_storage::{AccountId, ResendKey, Timestamp};
+use eider_xmpp::ns;
+use eider_xmpp::payload::stanza_id;
+use eider_xmpp::stanza::{Child, Stanza};
+use smallvec::SmallVec;
+
+use crate::sessions::resumable::{Resumable, jid_digest};
+
+/// The beginning of a digest: enough where only the account itself could gain by two that are equal.
+pub type Key = NonZeroU64;
+
+/// First byte of a stored key: what follows it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Stored {
+    /// Only of earlier versions: an origin-id with all of the payload.
+    ExactOriginId = 1,
+    /// An id with the payload; of earlier versions with its chat states.
+    Id = 2,
+    /// An origin-id, and the readable body.
+    OriginId = 3,
+    /// Not sent by the account, but to it from another server.
+    Arrived = 4,
+}
+
+/// What an origin-id names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Named {
+    /// Of origin-id, addressee and type.
+    key: Key,
+    /// `None`: the message is encrypted.
+    readable: Option<Key>,
+}
+
+/// A message that was sent, as it may be recognised. Many of them are held.
+#[derive(Debug)]
+pub struct Sent {
+    at: Timestamp,
+    named: Option<Named>,
+    /// By a name and the payload; an id only of what the sessions sent that could not be resumed.
+    exact: Option<Key>,
+}
+
+impl Sent {
+    /// A message of the archive; `None` where it cannot be recognised.
+    pub fn stanza(stanza: &Stanza, at: Timestamp, failed: &[Resumable]) -> Option<Sent> {
+        let jid = jid_digest(stanza.from()?.as_str());
+        let sent_by = |failed: &Resumable| failed.jid == jid && at >= failed.since;
+        let id = failed.iter().any(sent_by).then(|| id_digest(stanza, jid));
+        let exact = id.flatten().map(short);
+        Sent::of(at, named(stanza), exact)
+    }
+
+    /// A message of an account without an archive.
+    pub fn key(stored: &ResendKey, failed: &[Resumable]) -> Option<Sent> {
+        let (kind, key) = stored.key.split_first()?;
+        let (key, readable) = key.split_at_checked(8)?;
+        let key = Key::new(u64::from_be_bytes(key.try_into().ok()?))?;
+        let is = |wanted: Stored| *kind == wanted as u8;
+        let of_failed = || failed.iter().any(|failed| stored.at >= failed.since);
+        let named = is(Stored::OriginId).then(|| Named {
+            key,
+            readable: (readable.try_into().ok())
+                .and_then(|readable| Key::new(u64::from_be_bytes(readable))),
+        });
+        let exact = is(Stored::ExactOriginId) || (is(Stored::Id) && of_failed());
+        Sent::of(stored.at, named, exact.then_some(key))
+    }
+
+    fn of(at: Timestamp, named: Option<Named>, exact: Option<Key>) -> Option<Sent> {
+        (named.is_some() || exact.is_some()).then_some(Sent { at, named, exact })
+    }
+
+    /// By what it may be found.
+    pub fn keys(&self) -> impl Iterator<Item = Key> {
+        let named = self.named.map(|named| named.key);
+        named.into_iter().chain(self.exact)
+    }
+}
+
+/// A message that is to be compared with those sent before.
+pub struct Fingerprint {
+    named: Option<Named>,
+    /// Each with the time since which a message may have been sent to be this one.
+    exact: SmallVec<[(Timestamp, Key); 2]>,
+}
+
+impl Fingerprint {
+    /// Of a message with both addresses, whose stream has failed to resume these sessions.
+    pub fn new(stanza: &Stanza, failed: &[Resumable]) -> Fingerprint {
+        let mut exact = SmallVec::new();
+        if let Some(name) = origin_id(stanza) {
+            let digest = digest(stanza, &name, None, |_| true);
+            exact.extend(digest.map(|digest| (Timestamp(i64::MIN), short(digest))));
+        }
+        for one in failed {
+            let digests = [
+                id_digest(stanza, one.jid),
+                id_digest_with_states(stanza, one.jid),
+            ];
+            let keys = digests.into_iter().flatten();
+            exact.extend(keys.map(|digest| (one.since, short(digest))));
+        }
+        Fingerprint {
+            named: named(stanza),
+            exact,
+        }
+    }
+
+    /// By what those it may be the same as are found.
+    pub fn keys(&self) -> impl Iterator<Item = Key> {
+        let named = self.named.map(|named| named.key);
+        named
+            .into_iter()
+            .chain(self.exact.iter().map(|(_, key)| *key))
+    }
+
+    /// Whether it is that message.
+    pub fn is(&self, sent: &Sent) -> bool {
+        let is_named = match (self.named, sent.named) {
+            (Some(one), Some(other)) if one.key == other.key => {
+                one.readable.is_none() || other.readable.is_none() || one.readable == other.readable
+            }
+            _ => false,
+        };
+        let is_exactly =
+            |(since, key): &(Timestamp, Key)| sent.at >= *since && sent.exact == Some(*key);
+        is_named || self.exact.iter().any(is_exactly)
+    }
+}
+
+/// Whether a message can be the same as one sent before: without a name that counts it is always new.
+pub fn is_comparable(stanza: &Stanza, failed: &[Resumable]) -> bool {
+    (!failed.is_empty() && stanza.id().is_some()) || origin_id(stanza).is_some()
+}
+
+/// How a message of an account without an archive is recognised later. `stanza` with both addresses.
+pub fn resend_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<ResendKey> {
+    let mut key = Vec::with_capacity(17);
+    match named(stanza) {
+        Some(named) => {
+            key.push(Stored::OriginId as u8);
+            key.extend(named.key.get().to_be_bytes());
+            key.extend(named.readable.map_or(0, Key::get).to_be_bytes());
+        }
+        None => {
+            let jid = jid_digest(stanza.from()?.as_str());
+            key.push(Stored::Id as u8);
+            key.extend(id_digest(stanza, jid)?);
+        }
+    }
+    Some(ResendKey { account, key, at })
+}
+
+/// What a message of another server is known by: sender, addressee, id and payload.
+pub fn arrived(stanza: &Stanza) -> Option<Key> {
+    id_digest(stanza, jid_digest(stanza.from()?.as_str())).map(short)
+}
+
+/// The same for an account that does not archive it.
+pub fn arrival_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<ResendKey> {
+    let mut key = vec![Stored::Arrived as u8];
+    key.extend(arrived(stanza)?.get().to_be_bytes());
+    Some(ResendKey { account, key, at })
+}
+
+/// Reads that back; `None` for a key of what the account has sent.
+pub fn stored_arrival(stored: &ResendKey) -> Option<Key> {
+    let key = stored.key.strip_prefix(&[Stored::Arrived as u8])?;
+    Key::new(u64::from_be_bytes(key.try_into().ok()?))
+}
+
+/// An empty one names nothing.
+fn origin_id(stanza: &Stanza) -> Option<String> {
+    stanza_id::origin_id(stanza).filter(|id| !id.is_empty())
+}
+
+fn named(stanza: &Stanza) -> Option<Named> {
+    let key = digest(stanza, &origin_id(stanza)?, None, |_| false)?;
+    let bodies = || {
+        let bodies = stanza
+            .children()
+            .filter(|child| child.is("body", ns::CLIENT));
+        bodies.map(|body| body.text())
+    };
+    let is_encrypted = stanza.children().any(|child| is_encryption(&child))
+        || bodies().any(|body| body.starts_with("?OTR"));
+    let readable = (!is_encrypted).then(|| {
+        let mut digest = Context::new(&SHA256);
+        bodies().for_each(|body| field(&mut digest, body.as_bytes()));
+        short(first(digest))
+    });
+    Some(Named {
+        key: short(key),
+        readable,
+    })
+}
+
+/// XEP-0380 §3.2: the mark of an encrypted message, or what some clients send without it. Its body is for those who
+/// cannot decrypt it, and says the same in all of them.
+fn is_encryption(child: &Child<'_>) -> bool {
+    [
+        ns::EME,
+        ns::OMEMO_OLD,
+        ns::OMEMO_1,
+        ns::OMEMO,
+        ns::OPENPGP,
+        ns::OPENPGP_OLD,
+    ]
+    .contains(&child.ns.as_ref())
+}
+
+/// An id says something only together with the session that sent it.
+fn id_digest(stanza: &Stanza, jid: u64) -> Option<[u8; 16]> {
+    let counts = |child: &Child<'_>| child.ns != ns::CHAT_STATES;
+    digest(stanza, &stanza.id()?, Some(jid), counts)
+}
+
+/// As earlier versions stored it.
+fn id_digest_with_states(stanza: &Stanza, jid: u64) -> Option<[u8; 16]> {
+    let has_state = stanza.children().any(|child| child.ns == ns::CHAT_STATES);
+    let id = stanza.id().filter(|_| has_state)?;
+    digest(stanza, &id, Some(jid), |_| true)
+}
+
+/// Of name, sender where it matters, `to`, `type`, and those parts of the payload that count. Delays never do.
+fn digest(
+    stanza: &Stanza,
+    name: &str,
+    jid: Option<u64>,
+    counts: impl Fn(&Child<'_>) -> bool,
+) -> Option<[u8; 16]> {
+    let mut digest = Context::new(&SHA256);
+    field(&mut digest, name.as_bytes());
+    if let Some(jid) = jid {
+        field(&mut digest, &jid.to_be_bytes());
+    }
+    field(&mut digest, stanza.to()?.as_str().as_bytes());
+    let kind = stanza.type_attr().unwrap_or_default();
+    field(&mut digest, kind.as_bytes());
+    let payload = stanza.children().filter(|child| child.ns != ns::DELAY);
+    for child in payload.filter(|child| counts(child)) {
+        field(&mut digest, child.bytes);
+    }
+    Some(first(digest))
+}
+
+fn field(digest: &mut Context, bytes: &[u8]) {
+    digest.update(&(bytes.len() as u64).to_be_bytes());
+    digest.update(bytes);
+}
+
+fn first(digest: Context) -> [u8; 16] {
+    let digest = digest.finish();
+    let (first, _) = digest.as_ref().split_at(16);
+    first.try_into().expect("sixteen bytes")
+}
+
+fn short(digest: [u8; 16]) -> Key {
+    let (first, _) = digest.split_at(8);
+    let first = u64::from_be_bytes(first.try_into().expect("eight bytes"));
+    Key::new(first).unwrap_or(Key::MIN)
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+
+    const TO: &str = "from='a@h/1' to='b@h' type='chat'";
+    const ACTIVE: &str = "<active xmlns='http://jabber.org/protocol/chatstates'/>";
+    const DELAY: &str = "<delay xmlns='urn:xmpp:delay' stamp='2026-01-01T00:00:00Z'/>";
+    const ORIGIN: &str = "<origin-id xmlns='urn:xmpp:sid:0' id='o'/>";
+
+    fn stanza(xml: &str) -> Stanza {
+        Stanza::parse_stored(Bytes::copy_from_slice(xml.as_bytes())).expect("well-formed")
+    }
+
+    fn chat(payload: &str) -> Stanza {
+        stanza(&format!("<message {TO} id='1'>{payload}</message>"))
+    }
+
+    fn encrypted(data: &str, fallback: &str) -> Stanza {
+        chat(&format!(
+            "<encrypted xmlns='eu.siacs.conversations.axolotl'>{data}</encrypted>{ORIGIN}<body>{fallback}</body>"
+        ))
+    }
+
+    /// A session of a@h/1.
+    fn session(since: i64) -> Resumable {
+        Resumable {
+            jid: jid_digest("a@h/1"),
+            since: Timestamp(since),
+        }
+    }
+
+    /// Whether what was sent at 11 and the other message are one, with an archive and without.
+    fn is_one(sent: &Stanza, other: &Stanza, failed: &[Resumable]) -> bool {
+        let key = resend_key(AccountId(1), sent, Timestamp(11));
+        let looked = Fingerprint::new(other, failed);
+        let is = |sent: Option<Sent>| sent.is_some_and(|sent| looked.is(&sent));
+        let archived = is(Sent::stanza(sent, Timestamp(11), failed));
+        assert_eq!(is(key.and_then(|key| Sent::key(&key, failed))), archived);
+        archived
+    }
+
+    #[test]
+    fn an_origin_id_names_a_message_however_it_is_built_anew() {
+        let sent = chat(&format!("<body>x</body>{ACTIVE}{ORIGIN}"));
+        let again = format!("<message {TO} id='2'>{ORIGIN}{DELAY}<body>x</body></message>");
+        assert!(is_one(&sent, &stanza(&again), &[]));
+        for (changed, to) in [
+            ("<body>x</body>", "<body>y</body>"),
+            ("<body>x</body>", ""),
+            ("'b@h'", "'c@h'"),
+            ("type='chat'", ""),
+            ("id='o'", "id='p'"),
+        ] {
+            let other = again.replace(changed, to);
+            assert!(!is_one(&sent, &stanza(&other), &[]), "{other}");
+        }
+    }
+
+    #[test]
+    fn what_is_encrypted_anew_is_the_same() {
+        let sent = encrypted("AAAA", "You cannot read this.");
+        assert!(is_one(
+            &sent,
+            &encrypted("BBBB", "Das liest du nicht."),
+            &[]
+        ));
+        let marked = format!("<encryption xmlns='urn:xmpp:eme:0'/>{ORIGIN}<body>z</body>");
+        assert!(is_one(&chat(&marked), &encrypted("BBBB", ""), &[]));
+        let otr = |text| chat(&format!("<body>?OTR:{text}</body>{ORIGIN}"));
+        assert!(is_one(&otr("AAAA"), &otr("BBBB"), &[]));
+    }
+
+    #[test]
+    fn an_empty_origin_id_names_nothing() {
+        let empty = chat("<body>x</body><origin-id xmlns='urn:xmpp:sid:0' id=''/>");
+        assert!(!is_one(&empty, &empty, &[]));
+        assert!(!is_comparable(&empty, &[]) && is_comparable(&empty, &[session(1)]));
+    }
+
+    #[test]
+    fn an_id_counts_only_for_what_a_lost_session_sent() {
+        let plain = chat("<body>x</body>");
+        let other = Resumable {
+            jid: jid_digest("a@h/3"),
+            ..session(10)
+        };
+        let archived = |failed: &[Resumable]| {
+            let sent = Sent::stanza(&plain, Timestamp(11), failed);
+            sent.is_some_and(|sent| Fingerprint::new(&plain, failed).is(&sent))
+        };
+        assert!(is_one(&plain, &plain, &[session(10)]));
+        assert!(!is_one(&plain, &plain, &[]));
+        assert!(!is_one(&plain, &plain, &[session(12)]));
+        assert!(is_one(&plain, &plain, &[session(12), session(10)]));
+        assert!(!archived(&[other]));
+        // Sent by a session that was closed: the time of another one's beginning says nothing of it.
+        assert!(!is_one(&plain, &plain, &[session(12), other]));
+    }
+
+    #[test]
+    fn with_an_id_all_counts_but_chat_states_and_delays() {
+        let sent = chat(&format!("<body>x</body>{ACTIVE}"));
+        let failed = [session(10)];
+        assert!(is_one(
+            &sent,
+            &chat(&format!("{DELAY}<body>x</body>")),
+            &failed
+        ));
+        for other in ["<body>y</body>", "<body>x</body><x xmlns='y'/>", ACTIVE] {
+            assert!(!is_one(&sent, &chat(other), &failed), "{other}");
+        }
+    }
+
+    /// Keys as the server stored them before it left chat states out, and what they are of.
+    #[test]
+    fn keys_of_earlier_versions_go_on_working() {
+        let sent = |id: &str, origin: &str| {
+            stanza(&format!(
+                "<message from='romeo@localhost/phone' to='juliet@localhost' type='chat' id='{id}'><body>ok</body>{ACTIVE}{origin}</message>"
+            ))
+        };
+        let phone = Resumable {
+            jid: jid_digest("romeo@localhost/phone"),
+            since: Timestamp(10),
+        };
+        let is = |key: [u8; 17], stanza: &Stanza| {
+            let (account, at) = (AccountId(1), Timestamp(11));
+            let key = key.to_vec();
+            let sent = Sent::key(&ResendKey { account, key, at }, &[phone]);
+            sent.is_some_and(|sent| Fingerprint::new(stanza, &[phone]).is(&sent))
+        };
+        let by_origin_id = [
+            0x01, 0xbc, 0x31, 0xa4, 0xb0, 0xc7, 0x31, 0x16, 0x16, 0xf8, 0x01, 0x0e, 0x39, 0x64,
+            0x4a, 0x46, 0x1e,
+        ];
+        let by_id = [
+            0x02, 0x3e, 0x10, 0x33, 0x30, 0x10, 0x9f, 0x71, 0xe2, 0xda, 0x61, 0xa2, 0xc9, 0x9c,
+            0x0d, 0x60, 0x44,
+        ];
+        assert!(is(by_origin_id, &sent("1", ORIGIN)) && !is(by_origin_id, &sent("2", "")));
+        assert!(is(by_id, &sent("2", "")) && !is(by_id, &sent("1", ORIGIN)));
+    }
+}

@@ -1,0 +1,433 @@
+//! XEP-0363 §7: files come by PUT and go by GET, under an address that nobody guesses. Those in a bucket do neither here: who
+//! asks for one is sent there
+
+use std::cmp::Ordering;
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::{Body, BodyDataStream};
+use axum::extract::{Path, Request, State};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use eider_storage::{Storage, UPLOAD_SLOT_SECONDS, Upload};
+use futures_util::StreamExt as _;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use crate::clock;
+use crate::config::ConfigWatch;
+use crate::tasks::to_its_end;
+use crate::uploads::store::{self, BlobStore, Bucket, Files, Folder, Part, Way, direct_uploads};
+
+/// A client that sends nothing for so long is given up.
+const SILENCE: Duration = Duration::from_secs(60);
+/// On the whole it has to be as fast as a telephone of twenty years ago.
+const BYTES_PER_SECOND: u64 = 4 * 1024;
+const UNKNOWN_TYPE: &str = "application/octet-stream";
+/// A page made of a file does nothing and stands in no other; a picture, sound or film may show itself.
+const POLICY: &str = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; \
+     frame-ancestors 'none'; sandbox";
+/// Whatever is at an address stays the same; who removes a file waits a day for the last copy.
+const CACHING: &str = "private, max-age=86400, immutable";
+/// A browser need not ask again where a file is while the address that it was told is good for some minutes more.
+const REDIRECT_MARGIN: Duration = Duration::from_secs(300);
+
+/// What files are served from.
+pub struct Served {
+    /// The configuration valid now.
+    pub config: ConfigWatch,
+    /// Whose they are.
+    pub storage: Arc<dyn Storage>,
+    /// Their bytes.
+    pub files: Arc<Files>,
+}
+
+/// Files under their addresses.
+pub fn routes(served: Served) -> Router {
+    Router::new()
+        .route(
+            &format!("{}/{{id}}/{{name}}", store::PATH),
+            get(download).put(upload),
+        )
+        .with_state(Arc::new(served))
+}
+
+/// What a client is told in place of what it wanted.
+type Refusal = (StatusCode, &'static str);
+
+const ABSENT: Refusal = (StatusCode::NOT_FOUND, "There is no such file.\n");
+const NOT_NOW: Refusal = (
+    StatusCode::SERVICE_UNAVAILABLE,
+    "Files cannot be served now. Try again later.\n",
+);
+const TAKEN: Refusal = (
+    StatusCode::CONFLICT,
+    "This address has been used. Ask for another one.\n",
+);
+const SHORT: Refusal = (
+    StatusCode::BAD_REQUEST,
+    "The file is shorter than was announced.\n",
+);
+
+impl Served {
+    fn store(&self) -> Result<&dyn BlobStore, Refusal> {
+        self.files.store().ok_or(NOT_NOW)
+    }
+
+    /// The row of an address, while its host is served and its time is not over.
+    async fn find(&self, id: &str) -> Result<Upload, Refusal> {
+        if !store::is_id(id) {
+            return Err(ABSENT);
+        }
+        let found = self.storage.upload_get(id).await.map_err(|error| {
+            tracing::warn!(%error, "a file cannot be looked up");
+            NOT_NOW
+        })?;
+        let now = clock::timestamp();
+        let config = self.config.borrow();
+        found
+            .filter(|upload| upload.expires_at > now && config.host(&upload.host).is_some())
+            .ok_or(ABSENT)
+    }
+}
+
+/// A file that may come, and where it goes.
+struct Arrival {
+    id: String,
+    size: u64,
+    /// What its client says it is.
+    content_type: Option<String>,
+    incoming: Part,
+}
+
+async fn upload(
+    State(served): State<Arc<Served>>,
+    Path((id, _)): Path<(String, String)>,
+    request: Request,
+) -> Response {
+    let (head, body) = request.into_parts();
+    let mut body = body.into_data_stream();
+    let received = match admit(&served, id, &head.headers).await {
+        Ok(arrival) => receive(&served, arrival, &mut body).await,
+        Err(refusal) => Err(refusal),
+    };
+    let Err(refusal) = received else {
+        return StatusCode::CREATED.into_response();
+    };
+    // Many clients listen only once they have sent everything. Who waits to be told to send has not begun.
+    if !head.headers.contains_key(header::EXPECT) {
+        let bytes_max = served.config.borrow().uploads.file_max_bytes;
+        discard(&mut body, bytes_max).await;
+    }
+    refusal.into_response()
+}
+
+/// Whether a file may come here.
+async fn admit(served: &Served, id: String, headers: &HeaderMap) -> Result<Arrival, Refusal> {
+    let upload = served.find(&id).await?;
+    if upload.stored_at.is_some() {
+        return Err(TAKEN);
+    }
+    let Way::Through(folder) = served.store()?.way() else {
+        let elsewhere = "Put the file to the address that you were given for it.\n";
+        return Err((StatusCode::METHOD_NOT_ALLOWED, elsewhere));
+    };
+    if clock::timestamp().minus_seconds(UPLOAD_SLOT_SECONDS) > upload.made_at {
+        let late = "This address was there for five minutes. Ask for another one.\n";
+        return Err((StatusCode::GONE, late));
+    }
+    let length = headers.get(header::CONTENT_LENGTH);
+    let length = length.and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
+    let length = length.ok_or((
+        StatusCode::LENGTH_REQUIRED,
+        "Say in Content-Length how long the file is.\n",
+    ))?;
+    match length.cmp(&upload.size) {
+        Ordering::Less => return Err(SHORT),
+        Ordering::Equal => {}
+        Ordering::Greater => {
+            let long = "The file is longer than was announced.\n";
+            return Err((StatusCode::PAYLOAD_TOO_LARGE, long));
+        }
+    }
+    let content_type = content_type(headers);
+    let announced = upload.content_type.as_deref().map(essence);
+    if let (Some(announced), Some(sent)) = (announced, content_type)
+        && essence(sent) != announced
+    {
+        let other = "The file is of another type than was announced.\n";
+        return Err((StatusCode::UNSUPPORTED_MEDIA_TYPE, other));
+    }
+    let incoming = folder.begin(&id).await;
+    Ok(Arrival {
+        id,
+        size: upload.size,
+        content_type: content_type.map(str::to_owned),
+        incoming: incoming.map_err(|error| not_written(&error))?,
+    })
+}
+
+/// The type that a client has sent, unless it is the one that says nothing.
+fn content_type(headers: &HeaderMap) -> Option<&str> {
+    let sent = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
+    store::is_telling(sent).then_some(sent)
+}
+
+/// A type without its parameters.
+fn essence(content_type: &str) -> String {
+    let end = content_type.find(';').unwrap_or(content_type.len());
+    content_type[..end].trim().to_ascii_lowercase()
+}
+
+fn not_written(error: &io::Error) -> Refusal {
+    tracing::error!(%error, "a file cannot be stored");
+    match error.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => (
+            StatusCode::INSUFFICIENT_STORAGE,
+            "The server has no room for the file.\n",
+        ),
+        _ => NOT_NOW,
+    }
+}
+
+/// Takes a file to the store. Nothing is left of one that does not come whole.
+async fn receive(
+    served: &Arc<Served>,
+    mut arrival: Arrival,
+    body: &mut BodyDataStream,
+) -> Result<(), Refusal> {
+    let patience = Duration::from_secs(arrival.size / BYTES_PER_SECOND) + SILENCE;
+    let deadline = Instant::now() + patience;
+    let mut missing = arrival.size;
+    while missing > 0 {
+        let silence = Instant::now() + SILENCE;
+        let next = timeout_at(deadline.min(silence), body.next()).await;
+        let chunk = next.map_err(|_| (StatusCode::REQUEST_TIMEOUT, "This takes too long.\n"))?;
+        let Some(Ok(chunk)) = chunk else {
+            return Err(SHORT);
+        };
+        let written = arrival.incoming.write(&chunk).await;
+        written.map_err(|error| not_written(&error))?;
+        missing = missing.saturating_sub(chunk.len() as u64);
+    }
+    // Also where the client does not wait for the answer: else its row would say that there is a file.
+    to_its_end(keep(served.clone(), arrival)).await
+}
+
+/// Has the database say that a file is there, and then shows it: whoever sends another one to the same address comes too late.
+async fn keep(served: Arc<Served>, mut arrival: Arrival) -> Result<(), Refusal> {
+    let synced = arrival.incoming.sync().await;
+    synced.map_err(|error| not_written(&error))?;
+    let (id, content_type) = (arrival.id.as_str(), arrival.content_type.as_deref());
+    let quota = served.config.borrow().uploads.quota_bytes;
+    let storage = &served.storage;
+    let stored = storage.upload_store(id, content_type, quota, clock::timestamp());
+    match stored.await {
+        Ok(true) => {}
+        Ok(false) => return Err(TAKEN),
+        Err(error) => {
+            tracing::warn!(%error, "a file is not stored");
+            return Err(NOT_NOW);
+        }
+    }
+    let kept = arrival.incoming.keep().await;
+    kept.map_err(|error| not_written(&error))
+}
+
+/// Reads on, as far as a file may be long.
+async fn discard(body: &mut BodyDataStream, bytes_max: u64) {
+    let mut read = 0;
+    while read < bytes_max
+        && let Ok(Some(Ok(chunk))) = timeout(SILENCE, body.next()).await
+    {
+        read += chunk.len() as u64;
+    }
+}
+
+async fn download(
+    State(served): State<Arc<Served>>,
+    Path((id, _)): Path<(String, String)>,
+    method: Method,
+    headers: HeaderMap,
+) -> Response {
+    match found(&served, &id, &method, &headers).await {
+        Ok(response) => response,
+        Err(refusal) => refusal.into_response(),
+    }
+}
+
+async fn found(
+    served: &Arc<Served>,
+    id: &str,
+    method: &Method,
+    headers: &HeaderMap,
+) -> Result<Response, Refusal> {
+    let mut upload = served.find(id).await?;
+    let store = served.store()?;
+    if upload.stored_at.is_none() && matches!(store.way(), Way::Straight(_)) {
+        // Also where whoever asks goes: a long file takes its time, and the next one finds it.
+        to_its_end(take_up(served.clone(), id.to_owned())).await?;
+        upload = served.find(id).await?;
+    }
+    if upload.stored_at.is_none() {
+        return Err(ABSENT);
+    }
+    match store.way() {
+        Way::Through(folder) => read(folder, &upload, headers).await,
+        // An address is signed for one method.
+        Way::Straight(_) if *method == Method::HEAD => {
+            let length = [(header::CONTENT_LENGTH, upload.size)];
+            let mut response = length.into_response();
+            describe(&upload, None, response.headers_mut());
+            Ok(response)
+        }
+        Way::Straight(bucket) => send_there(bucket, &upload).await,
+    }
+}
+
+/// Has the database know a file that its client has put into the bucket.
+async fn take_up(served: Arc<Served>, id: String) -> Result<(), Refusal> {
+    let Way::Straight(bucket) = served.store()?.way() else {
+        return Ok(());
+    };
+    let quota = served.config.borrow().uploads.quota_bytes;
+    let taken = direct_uploads::take_up(bucket, &*served.storage, &id, quota).await;
+    taken.map_err(|error| {
+        tracing::error!(%error, id, "a file in the bucket cannot be taken up");
+        NOT_NOW
+    })
+}
+
+/// The address in a message stays for years; the one that the bucket takes is good for minutes.
+async fn send_there(bucket: &Bucket, upload: &Upload) -> Result<Response, Refusal> {
+    let (kind, shown) = (file_type(upload), disposition(upload));
+    let address = bucket.address_to_get(&upload.id, kind, &shown, CACHING);
+    let (address, lifetime) = address.await.map_err(|error| {
+        tracing::error!(%error, "the address of a file cannot be signed");
+        NOT_NOW
+    })?;
+    let cached = lifetime.saturating_sub(REDIRECT_MARGIN).as_secs();
+    let about = [
+        (header::LOCATION, address),
+        (header::CACHE_CONTROL, format!("private, max-age={cached}")),
+    ];
+    Ok((StatusCode::FOUND, about).into_response())
+}
+
+/// What a request wants of a file that this server has.
+async fn read(folder: &Folder, upload: &Upload, headers: &HeaderMap) -> Result<Response, Refusal> {
+    let id = upload.id.as_str();
+    let tag = tag(upload);
+    let named = |name| headers.get(name).and_then(|value| value.to_str().ok());
+    let knows = |tags: &str| tags == "*" || tags.split(',').any(|one| one.trim().ends_with(&tag));
+    let range = named(header::RANGE).filter(|_| named(header::IF_RANGE).is_none_or(knows));
+    let wanted = match range {
+        _ if named(header::IF_NONE_MATCH).is_some_and(knows) => Err(StatusCode::NOT_MODIFIED),
+        None => Ok(None),
+        Some(range) => part(range, upload.size).ok_or(StatusCode::RANGE_NOT_SATISFIABLE),
+    };
+    let mut response = match &wanted {
+        Err(status) => status.into_response(),
+        Ok(wanted) => {
+            let range = wanted.clone().unwrap_or(0..upload.size);
+            let length = range.end - range.start;
+            let content = folder.read(id, range).await.map_err(|error| {
+                tracing::error!(%error, id, "a file cannot be read");
+                NOT_NOW
+            })?;
+            let body = Body::from_stream(content.ok_or(ABSENT)?);
+            ([(header::CONTENT_LENGTH, length)], body).into_response()
+        }
+    };
+    let size = upload.size;
+    let part = match wanted {
+        Ok(Some(range)) => {
+            *response.status_mut() = StatusCode::PARTIAL_CONTENT;
+            Some(format!("bytes {}-{}/{size}", range.start, range.end - 1))
+        }
+        Err(StatusCode::RANGE_NOT_SATISFIABLE) => Some(format!("bytes */{size}")),
+        _ => None,
+    };
+    describe(upload, part.as_deref(), response.headers_mut());
+    Ok(response)
+}
+
+/// The part that a range names, `Some(None)` for all: where there are several or it is none, the whole file is an answer
+/// too (RFC 9110 §14.2). `None`: the file has nothing of it.
+fn part(range: &str, size: u64) -> Option<Option<Range<u64>>> {
+    let parsed = || {
+        let (first, last) = range.strip_prefix("bytes=")?.split_once('-')?;
+        let number = |text: &str| text.trim().parse::<u64>().ok();
+        match (first.trim(), last.trim()) {
+            ("", last) => Some(size.saturating_sub(number(last)?)..size),
+            (first, "") => Some(number(first)?..size),
+            (first, last) => {
+                let (first, last) = (number(first)?, number(last)?);
+                (first <= last).then(|| first..size.min(last.saturating_add(1)))
+            }
+        }
+    };
+    match parsed() {
+        Some(range) if range.is_empty() || range.start >= size => None,
+        range => Some(range),
+    }
+}
+
+/// Whatever is at an address stays the same.
+fn tag(upload: &Upload) -> String {
+    format!("\"{}\"", upload.id)
+}
+
+/// The type that the client named, or else the one that the file's extension suggests.
+fn file_type(upload: &Upload) -> &str {
+    let guessed = || mime_guess::from_path(&upload.name).first_raw();
+    upload
+        .content_type
+        .as_deref()
+        .or_else(guessed)
+        .unwrap_or(UNKNOWN_TYPE)
+}
+
+/// Whether a file shows itself in place, and what it is called where it is kept.
+fn disposition(upload: &Upload) -> String {
+    let shown = match shows_itself(upload) {
+        true => "inline",
+        false => "attachment",
+    };
+    let name = store::percent_encoded(&upload.name);
+    format!("{shown}; filename*=UTF-8''{name}")
+}
+
+/// What a browser has to know, above all what it must not make of the file.
+fn describe(upload: &Upload, part: Option<&str>, headers: &mut HeaderMap) {
+    let kind = HeaderValue::from_str(file_type(upload));
+    let kind = kind.unwrap_or(HeaderValue::from_static(UNKNOWN_TYPE));
+    let lines = [
+        (header::CONTENT_DISPOSITION, Some(disposition(upload))),
+        (header::ETAG, Some(tag(upload))),
+        (header::CONTENT_RANGE, part.map(str::to_owned)),
+    ];
+    for (name, value) in lines {
+        let value = value.and_then(|value| HeaderValue::try_from(value).ok());
+        headers.extend(value.map(|value| (name, value)));
+    }
+    headers.insert(header::CONTENT_TYPE, kind);
+    for (name, value) in [
+        (header::ACCEPT_RANGES, "bytes"),
+        (header::CACHE_CONTROL, CACHING),
+        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ] {
+        headers.insert(name, HeaderValue::from_static(value));
+    }
+}
+
+/// Pictures, sounds and films; but not those that are documents with scripts in them.
+fn shows_itself(upload: &Upload) -> bool {
+    let file_type = essence(file_type(upload));
+    let kind = file_type.split_once('/').map(|(kind, _)| kind);
+    matches!(kind, Some("image" | "audio" | "video")) && !file_type.contains("xml")
+}

@@ -1,0 +1,236 @@
+//! Where the bytes of uploaded files are. The database says whose they are and for how long (`storage/src/uploads.rs`).
+
+mod bucket;
+pub mod direct_uploads;
+mod directory;
+
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use async_trait::async_trait;
+use aws_lc_rs::rand;
+use eider_storage::Storage;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::config::{Config, UploadPlace};
+
+pub use bucket::Bucket;
+pub use directory::{Folder, Part};
+
+/// The key under which the database knows the store that has its files.
+const STORE: &str = "uploads_store";
+
+/// Between two looks whether the store is there.
+const LOOK: Duration = Duration::from_secs(10);
+
+/// Files by their id, of which nothing is ever seen in part.
+#[async_trait]
+pub trait BlobStore: Send + Sync {
+    /// Where it is, for people.
+    fn place(&self) -> String;
+
+    /// How files come and go.
+    fn way(&self) -> Way<'_>;
+
+    /// Leaves an empty file.
+    async fn mark(&self, name: &str) -> io::Result<()>;
+
+    /// Whether there is such a file.
+    async fn has(&self, id: &str) -> io::Result<bool>;
+
+    /// Removes a file, if it is there.
+    async fn remove(&self, id: &str) -> io::Result<()>;
+
+    /// All files whose ids begin so, with when they were last written. `beginning` has two characters at least.
+    async fn list(&self, beginning: &str) -> io::Result<Vec<(String, SystemTime)>>;
+}
+
+/// Who carries the bytes of files between clients and a store.
+pub enum Way<'a> {
+    /// This server does.
+    Through(&'a Folder),
+    /// Clients reach the store themselves, by addresses that this server signs.
+    Straight(&'a Bucket),
+}
+
+/// Why files are not served.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// Another store has them.
+    #[error(
+        "{place} is not where the files of this database are. Servers of a cluster need one bucket, or a folder that all of \
+         them see; a folder of another machine has to be mounted. Who moves files copies them all, names included. Where \
+         they are lost, make an empty file {mark} there"
+    )]
+    OtherStore {
+        /// The store that was looked at.
+        place: String,
+        /// What it lacks.
+        mark: String,
+    },
+    /// The store cannot be used.
+    #[error("{0}: {1}")]
+    Store(String, io::Error),
+    /// The database does not say.
+    #[error(transparent)]
+    Storage(#[from] eider_storage::Error),
+}
+
+/// Whether this is the store whose files the database knows. The first that is asked for becomes that.
+///
+/// # Errors
+/// Why it is not, or cannot be known.
+async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Result<(), Error> {
+    let unusable = |error| Error::Store(store.place(), error);
+    let mark = match storage.meta_get(STORE).await? {
+        Some(mark) => mark,
+        None => {
+            let fresh = format!("mark-{}", new_id());
+            store.mark(&fresh).await.map_err(unusable)?;
+            let first = storage.meta_init(STORE, fresh.as_bytes()).await?;
+            if first != fresh.as_bytes() {
+                store.remove(&fresh).await.map_err(unusable)?;
+            }
+            first
+        }
+    };
+    let mark = String::from_utf8_lossy(&mark).into_owned();
+    match store.has(&mark).await.map_err(unusable)? {
+        true => Ok(()),
+        false => Err(Error::OtherStore {
+            place: store.place(),
+            mark: format!("{}/{mark}", &mark[..2]),
+        }),
+    }
+}
+
+/// Why the store cannot be used.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Trouble {
+    /// In words.
+    pub why: String,
+    /// It gives no answer, which then may be so everywhere.
+    pub is_away: bool,
+}
+
+/// The store of this server, which is used only while it is known to be the right one.
+pub struct Files {
+    store: Box<dyn BlobStore>,
+    trouble: watch::Sender<Option<Trouble>>,
+}
+
+impl Files {
+    /// Files where the configuration has them, once [`Files::look`] has found them; `None` where there is no place for them.
+    pub fn of(config: &Config) -> Option<Files> {
+        let store: Box<dyn BlobStore> = match config.upload_place()? {
+            UploadPlace::Folder(path) => Box::new(Folder::new(path)),
+            UploadPlace::Bucket(name, settings) => Box::new(Bucket::new(name, settings)),
+        };
+        let trouble = Trouble {
+            why: "nobody has looked for the files yet".to_owned(),
+            is_away: true,
+        };
+        Some(Files {
+            store,
+            trouble: watch::Sender::new(Some(trouble)),
+        })
+    }
+
+    /// The store, where it can be used.
+    pub fn store(&self) -> Option<&dyn BlobStore> {
+        self.trouble.borrow().is_none().then_some(&*self.store)
+    }
+
+    /// Why the store cannot be used, if anything.
+    pub fn trouble(&self) -> watch::Receiver<Option<Trouble>> {
+        self.trouble.subscribe()
+    }
+
+    /// Looks whether the store is there and the right one.
+    pub async fn look(&self, storage: &dyn Storage) {
+        let trouble = match verify(&*self.store, storage).await {
+            // Nothing is said of the store where the database is away.
+            Err(Error::Storage(error)) if error.is_transient() => return,
+            found => found.err().map(|error| Trouble {
+                why: error.to_string(),
+                is_away: matches!(error, Error::Store(..)),
+            }),
+        };
+        self.trouble.send_if_modified(|known| {
+            match (&known, &trouble) {
+                (_, Some(new)) if *known != trouble => {
+                    tracing::error!("files are not served: {}", new.why);
+                }
+                (Some(_), None) => tracing::info!("files are in {}", self.store.place()),
+                _ => return false,
+            }
+            *known = trouble;
+            true
+        });
+    }
+
+    /// The same again and again, for a folder of another machine comes and goes.
+    pub async fn watch(self: Arc<Self>, storage: Arc<dyn Storage>, stop: CancellationToken) {
+        loop {
+            self.look(&*storage).await;
+            tokio::select! {
+                () = tokio::time::sleep(LOOK) => {}
+                () = stop.cancelled() => return,
+            }
+        }
+    }
+}
+
+/// Where the addresses of files begin. They stand in archives for years.
+pub const PATH: &str = "/files";
+
+/// The path of a file; it ends in the file's name, which people read.
+pub fn path(id: &str, name: &str) -> String {
+    format!("{PATH}/{id}/{}", percent_encoded(name))
+}
+
+/// A text as part of an address or a header (RFC 3986 §2.1, RFC 8187 §3.2).
+pub fn percent_encoded(text: &str) -> String {
+    let mut encoded = String::with_capacity(text.len());
+    for byte in text.bytes() {
+        match byte {
+            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
+                encoded.push(byte.into());
+            }
+            _ => encoded += &format!("%{byte:02X}"),
+        }
+    }
+    encoded
+}
+
+/// Whether a type says anything of a file. One that nobody has named is such a stream of bytes, whoever writes it.
+pub fn is_telling(content_type: &str) -> bool {
+    !content_type.to_ascii_lowercase().contains("/octet-stream")
+}
+
+/// `None` where there is no such file.
+fn if_there<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+const ID_BYTES: usize = 16;
+
+/// An id that nobody guesses, also fit for the name of a file.
+pub fn new_id() -> String {
+    let mut random = [0; ID_BYTES];
+    rand::fill(&mut random).expect("the system has randomness");
+    format!("{:032x}", u128::from_be_bytes(random))
+}
+
+/// Whether this could be one.
+pub fn is_id(text: &str) -> bool {
+    text.len() == 2 * ID_BYTES
+        && text
+            .bytes()
+            .all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+}
