@@ -1,5 +1,7 @@
-//! Ban lists: pubsub nodes, here or elsewhere, whose items have as their ids the SHA-256 of banned addresses. This is what was
-//! read of them last; `ban_lists/subscriber.rs` follows them.
+//! The in-memory contents of ban lists, which rooms and federation rules check.
+//!
+//! A ban list is a pubsub node, on this server or a remote one, whose item ids are the SHA-256 hashes of banned addresses.
+//! `ban_lists/subscriber.rs` keeps the contents up to date.
 
 pub mod subscriber;
 

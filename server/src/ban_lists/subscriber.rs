@@ -1,5 +1,5 @@
-//! Follows ban lists: subscribes to each, reads it whole now and then, and stores what it says: so it holds while its server is
-//! away, and after a start.
+//! Keeps ban lists up to date. It subscribes to each list, rereads it in full periodically, and stores the contents. A list
+//! therefore still applies while its server is unreachable, and immediately after a restart.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -43,7 +43,7 @@ pub trait Bans: Send + Sync {
     async fn banned(&self, list: &Source, new: Hashes);
 }
 
-/// See the module's documentation.
+/// Runs one background task for each configured ban list, and applies the changes that it receives.
 pub struct Follower {
     pub config: ConfigWatch,
     pub storage: Arc<dyn Storage>,

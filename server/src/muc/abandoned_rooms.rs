@@ -1,4 +1,5 @@
-//! Temporary rooms that have outlived their last occupant: the server was killed, or the database away when that one left.
+//! Periodically destroys temporary rooms that have no occupants. Such a room remains if the server was killed, or if the database
+//! was unavailable when the last occupant left.
 
 use std::sync::Arc;
 use std::time::Duration;

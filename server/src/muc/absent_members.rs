@@ -1,5 +1,5 @@
-//! Who was away when something was said in a room: accounts that belong to it and have no client inside. All that reaches
-//! people outside of rooms stands on [`WhoWasAway`].
+//! Determines which members of a room missed a message because they had no client in it. Every feature that notifies absent users
+//! about messages implements [`WhoWasAway`].
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! XEP-0045 §8, §9: lists of roles and affiliations, and changes of them: whole or not at all.
+//! XEP-0045 §8, §9: reading and changing the lists of roles and affiliations. A request is applied completely or not at all.
 
 use eider_storage::RoomAffiliation;
 use eider_xmpp::element::Element;

@@ -1,4 +1,4 @@
-//! XEP-0045 §5.2: who belongs to a room for good, who is banned, and who may change it.
+//! XEP-0045 §5.2: a room's affiliations (owners, admins, members and outcasts), and the rules for changing them.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

@@ -1,4 +1,4 @@
-//! XEP-0486: the card of a room, with its avatar.
+//! XEP-0486: a room's vCard, which holds its avatar.
 
 use eider_storage::{AccountId, Error, RoomSettings};
 use eider_xmpp::element::Element;

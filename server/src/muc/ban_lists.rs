@@ -1,4 +1,5 @@
-//! Who is on a ban list enters no room of a service that goes by it.
+//! Enforces ban lists in rooms. A listed user cannot join any room of a service that uses the list, and is removed from those
+//! that it is in. The lists themselves are in the top-level `ban_lists` module.
 
 use std::sync::Arc;
 
@@ -46,7 +47,7 @@ impl Rooms {
         Arc::new(follower).start().await;
     }
 
-    /// See [`BanList`](crate::cluster::peers::messages::BanList).
+    /// Applies a change of a ban list that the keeper has sent, and removes the newly banned occupants.
     pub async fn ban_list_news(
         &self,
         (reader, name): (&str, &str),

@@ -1,4 +1,4 @@
-//! Clients that could not be told something as it happened, see `hearing`: what they lack, in order, before anything newer.
+//! Sends clients what they have missed, in order and before anything newer. `read_position.rs` tracks how far each client is.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,26 +17,26 @@ use super::task::{Job, Known, Task, What};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Refused;
 
-/// Messages read at once, and bytes of them.
+/// Maximum number of messages and bytes in one page read from the archive.
 const PAGE_MESSAGES: u32 = 100;
 const PAGE_BYTES: u64 = 64 * 1024;
-/// After this time an archive that could not be read is asked again, and a client that took nothing too.
+/// Delay before the next attempt after the archive could not be read, or after a client accepted nothing.
 const RETRY: Duration = Duration::from_secs(2);
 
-/// What a client lacks, as far as it was read.
+/// A page of archived messages that a client has missed.
 pub struct Lacked {
     rows: Vec<ArchivedRow>,
-    /// What lay up to here may be deleted.
+    /// Messages up to this position may have been deleted.
     floor: Position,
 }
 
-/// What became of telling a client what it had not heard.
+/// The outcome of sending a client what it had missed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Told {
     All,
-    /// It had no room for the rest, and reads on.
+    /// The mailbox filled up. The client continues when it has space.
     Part,
-    /// Nobody knows it any more.
+    /// The missed data no longer exists.
     Nothing,
 }
 
@@ -57,14 +57,14 @@ async fn read(storage: &dyn Storage, room: AccountId, after: Position) -> Result
     let last = rows.last().map(|row| row.pos.0);
     let floor = match last == Some(after.0 + rows.len() as i64) {
         true => Position::default(),
-        // Behind the rows: what was deleted before they were read is below it.
+        // Read after the rows, so that it covers everything that was deleted before they were read.
         false => storage.archive_floor(room).await?,
     };
     Ok(Lacked { rows, floor })
 }
 
 impl Task {
-    /// Somebody was not told `frame` with all the others; `before`: how far everybody was.
+    /// Handles a client that did not get `frame` with the others. `before` is the position before that frame.
     pub(super) async fn tell_late(&mut self, late: Late, frame: &Frame, before: Heard) -> Effects {
         let Late {
             to,
@@ -77,7 +77,7 @@ impl Task {
         }) else {
             return Effects::default();
         };
-        // What it will not find in the archive nobody can tell it later.
+        // A message that is not archived cannot be sent later.
         let is_lost = delivery::is_only_live(frame);
         match (hearing, refused) {
             (Hearing::Live, None) => room.hear(to.key, Hearing::Dozing(before.step)),
@@ -101,7 +101,7 @@ impl Task {
         Effects::default()
     }
 
-    /// Does what concerns the hearing of clients alone.
+    /// Handles the jobs that only concern delivery to clients, and are not events for the room.
     pub(super) async fn tell_client(&mut self, what: What) -> Effects {
         match what {
             What::Awake(client) => self.wake(&client).await,
@@ -116,7 +116,7 @@ impl Task {
         }
     }
 
-    /// A client is awake again. One that believes to be inside and is not learns it.
+    /// Sends a client that is active again what was held back. If it wrongly assumes that it is in the room, it is told so.
     pub(super) async fn wake(&mut self, client: &Arc<SessionHandle>) -> Effects {
         let known = self
             .room()
@@ -136,7 +136,7 @@ impl Task {
                     .filter(|to| to.bare_str() == self.jid.as_str());
                 let address: Option<&Jid> = here.next();
                 let mut out = Effects::default();
-                // Without a seat it was about to enter when its home died, and its client says that again.
+                // Without a record of the room, the session was still joining when its home failed. Its client resends the join.
                 let is_member = self.shared.sessions.peers.is_member();
                 if address.is_some() && (!is_member || client.is_seated(self.jid.as_str())) {
                     out.send(client, not_inside(address));
@@ -147,7 +147,7 @@ impl Task {
         Effects::default()
     }
 
-    /// The room cannot be read now.
+    /// Queues a job again after a delay, because the room cannot be loaded now.
     pub(super) fn later(&self, what: What) {
         let (shared, jid) = (self.shared.clone(), self.jid.clone());
         tokio::spawn(async move {
@@ -158,7 +158,7 @@ impl Task {
         });
     }
 
-    /// Tells a client who has come and gone, and what has to stand behind that.
+    /// Sends a client the joins, leaves and other notes that it has missed, followed by `then`.
     async fn tell_news(
         &mut self,
         to: &Arc<SessionHandle>,
@@ -186,7 +186,7 @@ impl Task {
         Told::All
     }
 
-    /// A sleeping client need not know yet how it is seen itself.
+    /// Defers an update of an inactive client's own presence.
     pub(super) fn put_off(&mut self, to: &SessionHandle) {
         if let Some(room) = self.room()
             && room.hearing(to.key) == Some(Hearing::Live)
@@ -196,7 +196,7 @@ impl Task {
         }
     }
 
-    /// A client had no room for what only it was to be told.
+    /// Handles a client whose mailbox refused a stanza that was meant only for it.
     pub(super) fn missed(&mut self, to: &Arc<SessionHandle>, refused: Refused) {
         let heard = self.room().and_then(|room| match room.hearing(to.key)? {
             Hearing::Live => Some(room.now()),
@@ -208,8 +208,8 @@ impl Task {
         }
     }
 
-    /// A client had no room for something: it reads on once it has. One whose session has ended does where that is resumed
-    /// after a restart.
+    /// Marks a client as behind, and starts catching up once its mailbox has space. If its session has been closed, it catches up
+    /// when the session is resumed after a restart.
     fn fall_behind(&mut self, to: &Arc<SessionHandle>, heard: Heard, refused: Refused) {
         if refused == Refused::Closed {
             self.lose(to);
@@ -225,7 +225,7 @@ impl Task {
         }
     }
 
-    /// Reads what a client lacks, as soon as it takes something again.
+    /// Reads the next page of missed messages in the background, after `pause` and once the client's mailbox is half empty.
     pub(super) fn read_on(&self, to: Arc<SessionHandle>, heard: Heard, pause: Duration) {
         let Known::Room(room) = &self.known else {
             return;
@@ -245,7 +245,7 @@ impl Task {
                     }
                 }
             };
-            // It holds what the server's end waits for.
+            // This task holds references that a shutdown waits for, so it must be cancellable.
             if let Some(lacked) = shared.closing.run_until_cancelled(reading).await {
                 let job = Job {
                     what: What::Read(to, lacked),
@@ -256,8 +256,8 @@ impl Task {
         });
     }
 
-    /// Tells a client what was read for it. Rows that the room has not announced yet are left out: their commits are still
-    /// pending here, and the client gets them with everybody else or from the next page.
+    /// Sends a client the page that was read for it. Rows that the room has not announced yet are left out: their commits are
+    /// still pending here, and the client gets them with everybody else or from the next page.
     pub(super) async fn tell_read(&mut self, to: &Arc<SessionHandle>, lacked: Lacked) -> Effects {
         let Known::Room(room) = &mut self.known else {
             return Effects::default();
@@ -288,7 +288,7 @@ impl Task {
             heard.position = row.pos.0;
         }
         if refused.is_none() && heard.position >= announced {
-            // How it is seen itself may have changed too.
+            // The client's own presence may have changed too.
             let own = room.own_presence(to.key).map(|own| (own, 0));
             return match self.tell_news(to, heard, own).await {
                 Told::Nothing => self.apply(Event::Lost(to.clone())),

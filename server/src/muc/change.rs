@@ -1,4 +1,5 @@
-//! Lasting changes of a room: how they are stored, and what they bring once they are.
+//! Persistent changes to a room, such as affiliations, configuration and destruction. [`Change`] describes the database write.
+//! [`Lasting`] is applied and announced to the occupants after that write has succeeded.
 
 use std::collections::HashSet;
 

@@ -1,5 +1,5 @@
-//! The end of what a room's task has in memory, and what is known of it when it is loaded again: after a panic, a change whose outcome
-//! is unknown, or the next start of the server.
+//! Unloads a room and preserves its occupant list for when it is loaded again. This happens after a panic, after a change whose
+//! outcome is unknown, when its slot moves, and at shutdown.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! XEP-0045 §10.1.3 and §16.5.3: what owners set, and the form for it.
+//! XEP-0045 §10.1.3 and §16.5.3: a room's configuration, and the form with which owners change it.
 
 use eider_storage::RoomSettings;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -16,7 +16,8 @@ use super::slow_mode;
 const TEXT_BYTES_MAX: usize = 4096;
 /// The most owners or admins of one form.
 const JIDS_MAX: usize = 1024;
-/// See [`RoomConfig::anonymous_up_to`]. A form cannot name the position: it is also applied while the server is stopped.
+/// Placeholder for [`RoomConfig::anonymous_up_to`]. A form cannot name the position: it is also applied while the server is
+/// stopped.
 pub const UNTIL_NEXT_MESSAGE: i64 = i64::MAX;
 
 /// Some of the roles that occupants have.

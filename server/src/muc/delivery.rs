@@ -1,4 +1,5 @@
-//! What a room tells, on its way into the mailboxes of clients. A stanza's bytes are shared by all who get it.
+//! Delivers a room's stanzas to the mailboxes of its occupants, and applies their block lists. All recipients of a stanza share
+//! its bytes.
 
 use std::sync::Arc;
 
@@ -16,37 +17,39 @@ use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::{Delivery, Refused};
 use crate::sessions::outlet::Batch;
 
-/// What a client has asked for. False where it could not be told.
+/// Sends a reply to a client. Returns false if the mailbox refused it.
 pub fn answer(to: &Arc<SessionHandle>, stanza: Stanza) -> bool {
     forget_address(to, &stanza);
     to.mailbox.push(Delivery::answer(stanza)).is_ok()
 }
 
-/// Who enters is shown what others have said, but nothing of those that it blocks: it would not see them go either.
+/// Whether a joining client gets this presence or history message. It gets nothing from occupants that it blocks, because it
+/// would not see them leave either.
 pub async fn is_shown(to: &SessionHandle, stanza: &Stanza, facts: &AccountCache) -> bool {
     !(to.may_block() && blocks(facts, to, stanza).await)
 }
 
-/// Whether by this somebody is not inside any more.
+/// Whether a stanza is an unavailable presence.
 pub fn is_farewell(stanza: &Stanza) -> bool {
     stanza.kind() == Kind::Presence && stanza.presence_type() == Ok(PresenceType::Unavailable)
 }
 
-/// Who is told that it is not inside has no presence there to be taken back. Who is refused something may well be inside.
+/// Forgets a client's directed presence when the room tells it that it has left. An error does not count, because the client may
+/// still be in the room.
 fn forget_address(to: &SessionHandle, stanza: &Stanza) {
     if let Some(from) = stanza.from().filter(|_| is_farewell(stanza)) {
         to.remove_directed(from);
     }
 }
 
-/// Tells one client.
+/// Sends a stanza to one client.
 ///
 /// # Errors
-/// It had no room for it.
+/// The client's mailbox refused it.
 pub fn send(to: &Arc<SessionHandle>, stanza: Stanza) -> Result<(), Refused> {
     forget_address(to, &stanza);
     let delivery = if is_farewell(&stanza) {
-        // Never too much: before it the client has asked to be let in. It stands before what is heard after entering anew.
+        // This may exceed the mailbox's limit, since each one follows a join. It arrives before the stanzas of a later join.
         Delivery::answer(stanza)
     } else {
         Delivery::room(stanza, 0)
@@ -54,7 +57,7 @@ pub fn send(to: &Arc<SessionHandle>, stanza: Stanza) -> Result<(), Refused> {
     to.mailbox.push(delivery)
 }
 
-/// Asks a client something. What the room has to know where that did not get the request: an answer in its place.
+/// Forwards an IQ to a client. If the mailbox refuses it, returns an event with an error reply on the client's behalf.
 pub fn request(to: &Arc<SessionHandle>, stanza: Stanza) -> Option<Event> {
     let Err(_) = to.mailbox.push(Delivery::direct(stanza.clone())) else {
         return None;
@@ -65,30 +68,31 @@ pub fn request(to: &Arc<SessionHandle>, stanza: Stanza) -> Option<Event> {
     Some(Event::Asked(Ask { from, stanza }, None))
 }
 
-/// Somebody who was not told something with all the others.
+/// A client that did not get a broadcast together with the others.
 pub struct Late {
-    /// Its session.
+    /// The client's session.
     pub to: Arc<SessionHandle>,
-    /// What it was to be told.
+    /// The stanza that it did not get.
     pub stanza: Stanza,
-    /// Why not, unless there is something that it has to be told before.
+    /// Why the mailbox refused it. `None` if it was not offered, because the client is inactive or must get older stanzas first.
     pub refused: Option<Refused>,
 }
 
-/// Whether a sleeping phone is woken by it: by what people say, not by who comes and goes.
+/// Whether a frame must be sent to an inactive client (XEP-0352). Messages must; joins and leaves can wait.
 pub fn wakes(frame: &Frame) -> bool {
     let stanza = &frame.forms.open;
     let says_something = stanza.kind() == Kind::Message && stanza.has("body", ns::CLIENT);
     frame.position > 0 || says_something || is_only_live(frame)
 }
 
-/// Whether it would be in the archive, if the host allowed one.
+/// Whether a frame is a message that would be archived if the host allowed it. Such a message cannot be sent later.
 pub fn is_only_live(frame: &Frame) -> bool {
     let stanza = &frame.forms.open;
     frame.position == 0 && stanza.kind() == Kind::Message && hints::is_kept(stanza)
 }
 
-/// Tells everybody inside, each what it may see, but who blocks the speaker (XEP-0191 §2.1). Who has to be told otherwise.
+/// Broadcasts a frame to all occupants in the form that each may see, except those who block the sender (XEP-0191 §2.1). Returns
+/// the clients that did not get it and need individual handling.
 pub async fn tell(
     room: &Room,
     frame: &Frame,
@@ -98,7 +102,7 @@ pub async fn tell(
     let (mut late, mut told, mut batch) = (Vec::new(), 0, Batch::default());
     let (wakes, is_only_live) = (wakes(frame), is_only_live(frame));
     for (client, stanza) in room.audience(frame) {
-        // It reads or is told this later, by itself.
+        // A client that can wait gets this frame later, when it catches up.
         let can_wait = match client.hearing {
             Hearing::Live => false,
             Hearing::Dozing(_) => !wakes,
@@ -129,10 +133,10 @@ pub async fn tell(
     late
 }
 
-/// Tells one client what all others know, unless it blocks who said it.
+/// Sends a missed broadcast to one client, unless it blocks the sender.
 ///
 /// # Errors
-/// It had no room for it.
+/// The client's mailbox refused it.
 pub async fn tell_one(
     to: &Arc<SessionHandle>,
     (stanza, position): (Stanza, i64),
@@ -153,9 +157,9 @@ async fn blocks(facts: &AccountCache, handle: &SessionHandle, stanza: &Stanza) -
     known.is_some_and(|facts| from.is_some_and(|from| facts.blocks(from)))
 }
 
-/// Notes whether a client that enters blocks anybody: only for those that do a block list is looked at again.
+/// Records whether a joining client blocks anyone. Broadcasts check the block list only for clients that do.
 pub async fn note_blocks(facts: &AccountCache, handle: &SessionHandle) {
-    // First: a change meanwhile says so after it.
+    // Cleared before the lookup, so that a concurrent change of the block list sets it again.
     handle.set_may_block(false);
     let known = facts.load(&handle.bare).await;
     let is_open = known.is_ok_and(|known| known.is_none_or(|facts| !facts.blocks_anybody()));

@@ -1,5 +1,5 @@
-//! What is said again after a failed resumption is not shown twice: its sender alone gets the first reflection again, for it
-//! waits for one.
+//! Detects messages that a client resends after a failed resumption, so that occupants do not see them twice. Only the sender
+//! gets the original reflection again, because its client is waiting for one.
 
 use eider_storage::{ArchiveFilter, Direction, PageRequest, Timestamp};
 use eider_xmpp::jid::Jid;

@@ -1,5 +1,5 @@
-//! Roles that people were given and that do not come with their affiliation. XEP-0045 §5.1 lets a role end with the visit; but a
-//! crash is no leaving, so whoever enters again soon after one has the role it had.
+//! Preserves granted roles, which are those that do not follow from an affiliation, across a crash. XEP-0045 §5.1 lets a role end
+//! with the visit, but a crash is not the user's choice to leave. A user who rejoins soon after one gets the role back.
 
 use std::collections::BTreeMap;
 

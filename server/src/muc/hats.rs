@@ -1,4 +1,4 @@
-//! XEP-0317: hats, which admins make and give to people by commands to the room (XEP-0050).
+//! XEP-0317: hats (titles shown beside a nickname), which admins create and assign with ad-hoc commands to the room (XEP-0050).
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! XEP-0045 §7.2.13 to §7.2.15: what was said before somebody entered, and the subject.
+//! XEP-0045 §7.2.13 to §7.2.15: the recent messages and the subject that a client gets when it joins.
 
 use std::collections::VecDeque;
 

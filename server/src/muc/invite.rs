@@ -1,4 +1,4 @@
-//! XEP-0045 §7.8, §7.9: invitations that the room passes on, and answers to them.
+//! XEP-0045 §7.8, §7.9: mediated invitations, which the room forwards, and the replies that decline them.
 
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};

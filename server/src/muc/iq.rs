@@ -1,4 +1,4 @@
-//! XEP-0045 §6.4 to §6.6, §17.4: requests to a room, and through it to its occupants.
+//! XEP-0045 §6.4 to §6.6, §17.4: IQ requests to a room, including service discovery, and those that it forwards to occupants.
 
 use std::collections::VecDeque;
 

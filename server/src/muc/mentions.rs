@@ -1,4 +1,4 @@
-//! XEP-0452: who is mentioned in a room, and the notice to who was away.
+//! XEP-0452: finds the members that a message mentions, and notifies those who are not in the room.
 
 use std::collections::BTreeSet;
 

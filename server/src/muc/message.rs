@@ -1,4 +1,4 @@
-//! XEP-0045 §7.4, §7.5, §8.1: what is said to all, to one, and the subject.
+//! XEP-0045 §7.4, §7.5, §8.1: groupchat messages, private messages between occupants, and subject changes.
 
 use std::collections::VecDeque;
 use std::hash::BuildHasher as _;
@@ -22,16 +22,16 @@ use super::refuse;
 use super::room::{Ask, Effect, Effects, Notification, Room};
 use crate::account::message::Message;
 
-/// §8.1: a subject alone; with a body or a thread it is a message like any other.
+/// §8.1: whether a message changes the subject. One that also has a body or a thread is an ordinary message.
 pub(super) fn is_subject(stanza: &Stanza) -> bool {
     let has = |name| stanza.has(name, ns::CLIENT);
     has("subject") && !has("body") && !has("thread") && !stanza.has("retract", ns::RETRACTION)
 }
 
-/// Private messages that are remembered.
+/// Number of private messages that are remembered.
 const WHISPERED_MAX: usize = 256;
 
-/// The last private messages, by who got them and their ids: by that alone an error tells what it answers.
+/// Hashes of the recipient and id of recent private messages. Only these show whether an error replies to a private message.
 #[derive(Default)]
 pub(super) struct Whispered(VecDeque<u64>);
 
@@ -74,15 +74,15 @@ impl Room {
         }
     }
 
-    /// The occupant that a client is.
+    /// The occupant who sent a request, or an error if the sender is not in the room.
     pub(super) fn speaker(&self, ask: &Ask) -> Result<&Occupant, StanzaError> {
         let text = "you are not in the room";
         let speaker = self.occupants.of(ask.from.key);
         speaker.ok_or_else(|| refuse(StanzaCondition::NotAcceptable).text(text))
     }
 
-    /// What an occupant says, as others get it: `from` its nick, without what only the room says. Who owns the room may
-    /// say when something was said elsewhere (§7.9).
+    /// An occupant's message as the others receive it: from the nickname, and without elements that only the room may add. Owners
+    /// may keep a `<delay/>`, to import the history of a one-to-one chat (§7.9).
     fn reflected(&self, speaker: &Occupant, stanza: &Stanza) -> Stanza {
         let room = self.jid.as_str();
         let is_owner = speaker.affiliation == Affiliation::Owner;
@@ -96,7 +96,7 @@ impl Room {
         said.strip(&is_forged).append(&speaker.id).build()
     }
 
-    /// Whether anything may be added to the archive. What was there before the host forbade it stays (`Task::trim`).
+    /// Whether messages may be added to the archive. If the host disables archives, the existing rows stay (see `Task::trim`).
     pub(super) fn may_keep(&self) -> bool {
         self.bounds.archives || !self.config.archived
     }
@@ -155,7 +155,7 @@ impl Room {
         Ok(())
     }
 
-    /// §7.5: to every client of the other occupant.
+    /// §7.5: sends a private message to every client of another occupant.
     fn whisper(
         &mut self,
         ask: &Ask,
@@ -169,7 +169,7 @@ impl Room {
         if !self.config.private_messages.has(speaker.role) {
             return Err(refuse(StanzaCondition::Forbidden));
         }
-        // By it clients, and carbons, know a private message.
+        // Clients and carbons recognise a private message by this element.
         let x = user::x(None, &[], None);
         let said = self.reflected(speaker, &ask.stanza);
         let said = said.rewrite().append(&x).build();
@@ -191,8 +191,8 @@ impl Room {
         Ok(())
     }
 
-    /// An error from a client. One that answers what the room has said to all, and says that the client is not reachable,
-    /// puts that outside; one that answers a private message goes to who wrote that.
+    /// Handles an error from a client. A reply to a private message is forwarded to that message's sender. Any other error
+    /// removes the client from the room if it says that the client is unreachable.
     fn answered(&mut self, ask: &Ask, out: &mut Effects) {
         let Some(speaker) = self.occupants.of(ask.from.key) else {
             return;

@@ -1,5 +1,7 @@
-//! XEP-0045: Multi-User Chat. `room` is a state machine over the files beside it, `task` feeds it and does what it says,
-//! `service` finds it.
+//! XEP-0045: Multi-User Chat (group chats).
+//!
+//! `room` is a state machine that turns events into effects and does no I/O. Most other files here implement one part of the
+//! specification on it. `task` runs one room and carries out its effects, and `service` finds or starts a room's task.
 
 mod abandoned_rooms;
 mod absent_members;

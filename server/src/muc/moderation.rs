@@ -1,5 +1,5 @@
-//! XEP-0424, XEP-0425: messages that are taken back, by who has said them or by a moderator. A tombstone comes in their place,
-//! in the archive and in what is shown to who enters.
+//! XEP-0424, XEP-0425: retraction of messages by their sender or by a moderator. A tombstone replaces the message, both in the
+//! archive and in the history that is sent on joining.
 
 use eider_storage::{
     AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Position, Timestamp, Tombstone,

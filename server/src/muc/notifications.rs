@@ -1,5 +1,5 @@
-//! What a room writes to accounts, whether they are inside or not: private messages, invitations, news of affiliations. The room
-//! goes on while these are stored.
+//! Sends a room's messages to accounts, which need not be in the room: private messages, invitations and affiliation changes. A
+//! separate task sends them in order, so that the room does not wait while they are stored.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,5 +1,7 @@
-//! XEP-0045: who is inside, and how the others see them. A presence exists in three forms: for who sees real JIDs, for the
-//! others, and for oneself. The one that most are shown is kept for a while: many enter at once, or nobody.
+//! XEP-0045: a room's occupants, their clients and their presence.
+//!
+//! A presence has three forms: for occupants who see real JIDs, for the others, and for its own sender. The most common form is
+//! cached for a short time, because joins tend to come in bursts.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, OnceLock};
@@ -81,9 +83,9 @@ pub struct Occupant {
     pub usual: OnceLock<Stanza>,
     /// Whether most of the others see its real JID.
     pub is_known: bool,
-    /// The steps at which they were first and last told so; 0: not yet.
+    /// The step at which its presence was first broadcast; 0 if it has not been yet.
     pub since: u64,
-    /// See `since`.
+    /// The step at which its presence was last broadcast; 0 if it has not been yet.
     pub changed: u64,
 }
 

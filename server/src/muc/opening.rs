@@ -1,4 +1,4 @@
-//! How a room comes into memory: from storage with who was inside, or because somebody makes it (XEP-0045 §10.1).
+//! Loads a room from the database and readmits its stored occupants, or creates the room on the first join (XEP-0045 §10.1).
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What administrators of the server change about a room, with or without a running server.
+//! Applies an operator's changes to a room's configuration and affiliations, whether or not the server is running.
 
 use eider_storage::{RoomAffiliation, RoomSettings};
 use eider_xmpp::error::{StanzaCondition, StanzaError};

@@ -1,4 +1,4 @@
-//! XEP-0045 §10: what owners do: configure and destroy the room.
+//! XEP-0045 §10: the requests with which owners configure and destroy a room.
 
 use eider_storage::{RoomGone, Timestamp};
 use eider_xmpp::element::Element;

@@ -1,4 +1,4 @@
-//! XEP-0045 §7.1, §7.2, §7.6, §7.7, §7.14: entering, leaving, another nick, another presence.
+//! XEP-0045 §7.1, §7.2, §7.6, §7.7, §7.14: joining, leaving, nickname changes and presence updates.
 
 use std::sync::{Arc, OnceLock};
 

@@ -1,4 +1,5 @@
-//! How often one account may have others hear something but messages: entering, another nick, a subject, invitations, retractions.
+//! Limits how often an account can make a room notify others, apart from ordinary messages: joins, nickname changes, subject
+//! changes, invitations, registrations and retractions.
 
 use std::collections::HashSet;
 

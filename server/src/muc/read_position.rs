@@ -1,5 +1,6 @@
-//! What each client inside has been told. One that had no room for something, and one whose phone sleeps (XEP-0352), miss
-//! nothing: messages are read on from the room's archive, and who has come and gone is told from notes.
+//! Tracks what each client in a room has received, so that neither a client with a full mailbox nor an inactive one (XEP-0352)
+//! misses anything. Missed messages are read from the room's archive. Missed joins and leaves are replayed from the occupant list
+//! and from notes in memory. `catch_up.rs` sends them.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -15,45 +16,45 @@ use super::nick;
 use super::occupant::{Forms, Occupant, Remark};
 use super::room::{Frame, Room};
 
-/// Notes that are kept. A client that lacks older ones enters again.
+/// Maximum number of notes. A client that needs older ones is removed and must join again.
 const NOTES_MAX: usize = 2_000;
 
-/// How far somebody has been told everything.
+/// The point up to which a client has received everything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Heard {
-    /// The last message of the archive.
+    /// The archive position of the last message.
     pub position: i64,
-    /// The last step of all else: each thing that everybody is told is one.
+    /// The number of the last broadcast. Each broadcast is one step, whether or not it is archived.
     pub step: u64,
 }
 
-/// Whether a client is told things as they happen.
+/// Whether a client gets broadcasts as they happen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Hearing {
-    /// It has been told everything.
+    /// The client is up to date.
     #[default]
     Live,
-    /// Who comes and goes since this step it is told before the next message, or once it wakes.
+    /// The client is inactive. It gets the joins and leaves since this step before the next message, or when it becomes active.
     Dozing(u64),
-    /// It had no room, and reads on from here.
+    /// The client's mailbox was full, and it catches up from this position.
     Behind(Heard),
 }
 
-/// Who has gone, a subject, or what the room itself has said.
+/// A broadcast that is not archived: a departure, a subject change, or a message from the room itself.
 struct Note {
     step: u64,
-    /// The step at which an occupant who is gone had come; 0 for what the room says.
+    /// For a departure, the step at which the occupant had joined; otherwise 0.
     since: u64,
     forms: Forms,
-    /// Whether everybody saw real JIDs then.
+    /// Whether all occupants saw real JIDs at that time.
     showed_jids: bool,
 }
 
-/// What happened lately and is in no archive.
+/// The recent broadcasts that are not archived, kept for clients that catch up.
 #[derive(Default)]
 pub struct Notes {
     now: Heard,
-    /// The newest step of which there is no note any more.
+    /// The step of the newest note that was dropped.
     forgotten: u64,
     kept: VecDeque<Note>,
     /// The steps at the last two marks.
@@ -61,7 +62,7 @@ pub struct Notes {
 }
 
 impl Notes {
-    /// Of a room whose archive ends there.
+    /// Empty notes for a room whose archive ends at `position`.
     pub fn from(position: i64) -> Notes {
         Notes {
             now: Heard { position, step: 0 },
@@ -69,12 +70,12 @@ impl Notes {
         }
     }
 
-    /// Some time has passed.
+    /// Records the current step. Called periodically.
     pub fn mark(&mut self) {
         self.marks = [self.marks[1], self.now.step];
     }
 
-    /// A step of some time ago: what was told before it has arrived.
+    /// A step that is old enough for everything sent before it to have arrived.
     pub fn lately(&self) -> u64 {
         self.marks[0].max(self.forgotten)
     }
@@ -90,12 +91,12 @@ impl Notes {
 }
 
 impl Room {
-    /// How far everybody has been told by now.
+    /// The position of a client that is up to date.
     pub fn now(&self) -> Heard {
         self.notes.now
     }
 
-    /// An occupant was inside when the room was loaded: who was not told all by then is shown it again.
+    /// Marks an occupant who was readmitted on loading as changed, so that clients that were behind get its presence.
     pub fn show_again(&mut self, key: &str) {
         self.notes.now.step += 1;
         let step = self.notes.now.step;
@@ -104,7 +105,7 @@ impl Room {
         }
     }
 
-    /// The subject, and who sees real JIDs, for who was not told all before the room was loaded.
+    /// Adds notes with the subject and the room's anonymity, for clients that were behind when the room was loaded.
     pub fn keep_own_words(&mut self) {
         let code = if self.config.shows_jids { 172 } else { 173 };
         let message = Stanza::empty(Kind::Message);
@@ -125,7 +126,7 @@ impl Room {
         }
     }
 
-    /// Notes what everybody is about to be told; how far they were before.
+    /// Records a frame that is about to be broadcast. Returns the position before it.
     pub fn note(&mut self, frame: &Frame) -> Heard {
         let before = self.notes.now;
         self.notes.now.step += 1;
@@ -155,8 +156,8 @@ impl Room {
         before
     }
 
-    /// What a client was not told since that step, but messages of occupants: with their steps, in order. `None` where nobody
-    /// knows any more.
+    /// Everything except occupants' messages that a client has missed after step `since`, ordered by step. Returns `None` if the
+    /// client is not in the room, or if the notes that it needs were dropped.
     pub fn news(&self, session: u64, since: u64) -> Option<Vec<(u64, Stanza)>> {
         let own = self.occupants.of(session)?;
         if since < self.notes.forgotten {
@@ -165,13 +166,13 @@ impl Room {
         let sees_jids = self.sees_jids(own.role);
         let saw_jids = |note: &Note| note.showed_jids || own.role == Role::Moderator;
         let notes = self.notes.kept.iter();
-        // Nobody needs to hear that somebody went whom it never saw. Of one that has come back nobody knows whom it saw.
+        // Departures of occupants that the client never saw are skipped. After a rejoin, it is unknown whom it saw.
         let is_back = (own.clients.iter()).any(|one| one.handle.key == session && one.is_back);
         let saw = |note: &Note| {
             if !is_back {
                 return note.since <= since;
             }
-            // The others may have been told that it had left, but it must not be told so itself.
+            // The others may have been told that this client had left, but the client itself must not be.
             let stanza = &note.forms.open;
             !(is_farewell(stanza) && stanza.from() == Some(&own.jid.to_jid()))
         };
@@ -190,7 +191,7 @@ impl Room {
         Some(news)
     }
 
-    /// How the others see a client, as it is told itself.
+    /// A client's current self-presence (status 110).
     pub fn own_presence(&self, session: u64) -> Option<Stanza> {
         let own = self.occupants.of(session)?;
         let client = own.clients.iter().find(|one| one.handle.key == session)?;
@@ -198,7 +199,7 @@ impl Room {
         Some(own.own(&said, &client.handle.full, &Remark::default()))
     }
 
-    /// How a client is told things; `None` where it is outside.
+    /// A client's delivery state, or `None` if it is not in the room.
     pub fn hearing(&self, session: u64) -> Option<Hearing> {
         let occupant = self.occupants.of(session)?;
         let mut clients = occupant.clients.iter();
@@ -206,7 +207,7 @@ impl Room {
         Some(client.hearing)
     }
 
-    /// Up to where a client has been given the archive.
+    /// The archive position up to which a client has been sent all messages.
     pub fn position_of(&self, session: u64) -> i64 {
         match self.hearing(session) {
             Some(Hearing::Behind(heard)) => heard.position,
@@ -214,7 +215,7 @@ impl Room {
         }
     }
 
-    /// Notes how it is from now on.
+    /// Sets a client's delivery state.
     pub fn hear(&mut self, session: u64, hearing: Hearing) {
         let key = self.occupants.key_of(session).cloned();
         let occupant = key.and_then(|key| self.occupants.get_mut(&key));
@@ -224,8 +225,8 @@ impl Room {
         }
     }
 
-    /// Those who have gone while somebody who is still inside was not told: as occupants by their addresses here, of whom no
-    /// session will be found.
+    /// The occupants whose departure some client has not received yet. Each is listed under its address in the room, for which no
+    /// session will be found, so that loading the room announces the departure again.
     pub fn gone_unheard(&self) -> impl Iterator<Item = RoomOccupant> {
         let clients = self.occupants.clients();
         let heard = clients.map(|(_, client)| {
@@ -233,7 +234,7 @@ impl Room {
                 Hearing::Live => u64::MAX,
                 Hearing::Dozing(step) | Hearing::Behind(Heard { step, .. }) => step,
             };
-            // What was sent last to a session that has left its home may not have arrived.
+            // The last stanzas sent to a session that has left its home may not have arrived.
             match client.handle.mailbox.lost_since() {
                 Some(_) => step.min(self.notes.lately()),
                 None => step,

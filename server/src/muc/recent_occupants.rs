@@ -1,6 +1,8 @@
-//! A room stores its occupants with a delay, so after a crash the next home may not know everybody whom clients were shown.
-//! The home therefore sends its heir the address of each occupant who comes or goes. If the home dies, the heir reports those
-//! that were not stored as gone. Any that are still there are admitted again by `returning`.
+//! Prevents ghost occupants after a failover.
+//!
+//! A room stores its occupants with a delay, so after a crash the next home may not know everybody whom clients were shown. The
+//! home therefore sends its successor the address of each occupant who joins or leaves. If the home fails, the successor reports
+//! those that were not stored as gone. Any that are still there are readmitted by `rejoin.rs`.
 
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::time::Duration;
@@ -65,7 +67,7 @@ impl Recent {
 }
 
 impl Rooms {
-    /// See [`messages::OccupantChanged`].
+    /// Records that the member `run` has announced a join or leave at this address, in case this member takes over the room.
     pub fn occupant_changed(&self, run: Run, address: &Jid) {
         if let Some(address) = address.to_full() {
             self.0.recent.lock().add(address, run, Instant::now());

@@ -1,6 +1,8 @@
-//! In a cluster a room and its occupants have homes of their own, and either may get a new one. Then each session says where it
-//! sits and how far it has heard (`sessions/joined_rooms.rs`), and the room goes on from there. Nobody else notices. Who does not come
-//! back has left.
+//! Keeps occupants in their rooms when a slot moves or a member fails.
+//!
+//! In a cluster, a room and each of its occupants have their own homes, and any of these can change. Each session then reports
+//! its occupant address and the last message that it received (`sessions/joined_rooms.rs`), and the room continues from there.
+//! The other occupants notice nothing. An occupant whose session does not report back in time is removed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,16 +24,16 @@ use super::task::{Job, Known, Task, What};
 use crate::cluster::slots::Slots;
 use crate::sessions::SessionHandle;
 
-/// For so long a place is kept for a session whose home has ended.
+/// How long an occupant stays in the room after its session's home has failed.
 const KEPT: Duration = Duration::from_secs(15);
-/// And up to twice this longer.
+/// Timers for the grace period are combined within this interval, which extends the period by up to twice as much.
 const SLACK: Duration = Duration::from_secs(1);
-/// For so long after a room has a new home, a session whose word was held up on the way is let in again.
+/// For this long after a room is loaded on a new home, a session that it does not know can rejoin. The report may be delayed.
 const LATEST: Duration = Duration::from_secs(120);
 
 impl Room {
-    /// A session is inside by this address, and has heard up to this position. `may_be_unknown`: it may be right though the
-    /// room knows nothing of it.
+    /// Readmits a session that reports this occupant address and archive position. With `may_be_unknown`, the report is accepted
+    /// even if the room has no record of the occupant.
     fn come_back(
         &mut self,
         session: &Arc<SessionHandle>,
@@ -56,7 +58,7 @@ impl Room {
             Some(Hearing::Dozing(step) | Hearing::Behind(Heard { step, .. })) => step,
             Some(Hearing::Live) | None => now.step,
         };
-        // What was on its way to the last home is told again, which does no harm.
+        // Stanzas that were in transit to the previous home are sent again. Duplicates of them are harmless.
         let step = step.min(self.notes.lately());
         if position < now.position || (step < now.step && session.is_awake()) {
             let heard = Heard { position, step };
@@ -70,7 +72,8 @@ impl Room {
         out
     }
 
-    /// It came in just before the room's home died, which had not stored that yet; or it was given up. False where it has no place any more.
+    /// Admits a session of which the room has no record: it joined just before the room's home failed, or its grace period has
+    /// expired. Returns false if its nickname is taken or it may no longer join.
     fn admit_unknown(
         &mut self,
         session: &Arc<SessionHandle>,
@@ -99,7 +102,7 @@ impl Room {
 }
 
 impl Task {
-    /// See [`Room::come_back`].
+    /// Handles a session's report that it is in the room. The report is ignored if a newer home has already sent one.
     pub(super) fn come_back(
         &mut self,
         session: &Arc<SessionHandle>,
@@ -110,7 +113,7 @@ impl Task {
             return Effects::default();
         }
         self.visitors_changed();
-        // Later it was put outside while it had no home.
+        // After the window, an unknown session is one that was removed from the room while it had no home.
         let may_be_unknown = self.loaded_at.elapsed() < LATEST
             && self
                 .shared
@@ -124,7 +127,7 @@ impl Task {
         room.come_back(session, (address, position), may_be_unknown)
     }
 
-    /// Whether a later home has spoken for its client already: what an earlier one has sent may come after that.
+    /// Whether a newer home has already reported for this client. A report from an older home can arrive after that.
     fn is_outdated(&self, session: &SessionHandle, address: &Jid) -> bool {
         let Known::Room(room) = &self.known else {
             return false;
@@ -141,7 +144,7 @@ impl Task {
         same.any(|one| !one.ended().is_cancelled() && epoch(one) > epoch(session))
     }
 
-    /// See [`Client::is_back`](super::occupant::Client::is_back).
+    /// Whether a session has rejoined after its home or the room's changed. Such a client has missed no messages.
     pub(super) fn is_back(&self, session: &SessionHandle) -> bool {
         let Known::Room(room) = &self.known else {
             return false;
@@ -154,7 +157,7 @@ impl Task {
         clients.any(|client| client.handle.key == session.key && client.is_back)
     }
 
-    /// Puts those outside who have not come back in time.
+    /// Removes the occupants whose grace period has expired.
     pub(super) fn give_up_absent(&mut self) -> Effects {
         let Some(room) = self.room() else {
             return Effects::default();
@@ -169,9 +172,9 @@ impl Task {
         Effects(left.flatten().collect())
     }
 
-    /// Somebody may be absent from now on.
+    /// Starts a timer that checks for absent occupants after the grace period.
     pub(super) fn await_absent(&mut self) {
-        // Once for many.
+        // One timer serves all occupants that are lost at about the same time.
         if self
             .awaits_absent
             .is_none_or(|since| since.elapsed() >= SLACK)
@@ -197,25 +200,25 @@ impl Shared {
 }
 
 impl Rooms {
-    /// See [`Back`](crate::cluster::peers::messages::Back). Done once the room takes it next.
+    /// Passes a session's report that it is in a room to that room. Returns once the report is queued.
     pub async fn come_back(&self, session: Arc<SessionHandle>, address: Jid, position: i64) {
         let room = address.bare();
         let what = What::Back(session, address, position);
         self.0.tell(&room, Job { what, done: None }).await;
     }
 
-    /// Other homes have died, with sessions that may be inside.
+    /// Starts the grace period in all loaded rooms after other members have failed, whose sessions may be occupants.
     pub fn await_absent(&self) {
         self.0.await_absent(self.0.loaded(|_| true));
     }
 
-    /// See [`Missed`](crate::cluster::peers::messages::Missed).
+    /// Tells a room that a stanza for this federated user was lost, so that it removes the user.
     pub async fn has_missed(&self, room: &BareJid, visitor: Jid) {
         let what = What::Missed(Visitors::One(visitor));
         self.0.tell(room, Job { what, done: None }).await;
     }
 
-    /// The home of these slots has died with what was on its way to their domains.
+    /// Tells all loaded rooms that the home of these slots has failed, and with it the stanzas queued for their remote domains.
     pub fn visitors_have_missed(&self, slots: Slots) {
         let (shared, slots) = (self.0.clone(), Arc::new(slots));
         tokio::spawn(async move {
@@ -226,7 +229,7 @@ impl Rooms {
         });
     }
 
-    /// Ends the tasks of the rooms in these slots, which are closed; who is inside is noted for their next home.
+    /// Stops the tasks of the rooms in these slots, which must be closed already. Each stores its occupants for the next home.
     pub async fn close_slots(&self, slots: &Slots) {
         let peers = &self.0.sessions.peers;
         let ways = self
@@ -236,7 +239,7 @@ impl Rooms {
     }
 }
 
-/// Done once the task of a room has ended.
+/// Asks a room's task to stop, and waits until it has.
 async fn close(way: mpsc::Sender<Job>) {
     let (done, closed) = oneshot::channel();
     let job = Job {

@@ -1,4 +1,4 @@
-//! XEP-0045 §7.10, §7.13, §8.6, §9.9: people ask for membership and for voice, and others decide.
+//! XEP-0045 §7.10, §7.13, §8.6, §9.9: requests for membership and for voice, and their approval by admins and moderators.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! XEP-0045 §5.1: roles, what they allow, and who may change them.
+//! XEP-0045 §5.1: the role that an occupant starts with, and the rules for changing it.
 
 use eider_xmpp::error::StanzaCondition;
 use eider_xmpp::payload::muc::{Affiliation, Role};

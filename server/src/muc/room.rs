@@ -1,7 +1,7 @@
-//! XEP-0045: a room as a state machine. [`Room::apply`] takes what has happened and says what is to be done; it never waits.
+//! XEP-0045: a room as a state machine. [`Room::apply`] takes an event and returns effects. It never waits and does no I/O.
 //!
-//! A lasting change takes two steps: it is stored, and only then comes true and is told. A message is committed to the room's
-//! archive, and only then reflected.
+//! A persistent change takes two steps: it is stored first, and then applied and announced. Likewise, a message is committed to
+//! the room's archive before it is reflected to the occupants.
 
 use std::sync::Arc;
 
@@ -37,123 +37,123 @@ use crate::ban_lists::Hashes;
 use crate::sessions::SessionHandle;
 use crate::xep::archive::Senders;
 
-/// A stanza of a client for the room or one of its occupants, both addresses in it.
+/// A stanza from a client to the room or to one of its occupants. Both `from` and `to` are set.
 #[derive(Clone)]
 pub struct Ask {
-    /// Who sent it.
+    /// The sender's session.
     pub from: Arc<SessionHandle>,
     /// The stanza.
     pub stanza: Stanza,
 }
 
-/// What has happened.
+/// An input to the room's state machine.
 pub enum Event {
-    /// Somebody wants something. With a private message: what the sender's own account keeps of it.
+    /// A client sent a stanza. A private message comes with the copy for the sender's own archive and carbons.
     Asked(Ask, Option<Box<Message>>),
-    /// A lasting change is stored.
+    /// A persistent change has been stored and can be applied.
     Stored(Box<Lasting>),
-    /// A message lies in the archive at this position.
+    /// A message has been committed at this archive position, or at 0 if it is not archived.
     Committed(Stanza, i64),
-    /// A client has missed something that nobody can tell it any more.
+    /// A client has missed something that can no longer be sent to it, so it must be removed.
     Lost(Arc<SessionHandle>),
-    /// An account is no more.
+    /// An account was removed.
     AccountGone(BareJid),
-    /// These addresses are banned from all rooms of the host from now on, because this list has them.
+    /// These addresses were added to the named ban list, and are now banned from all rooms of the host.
     Banned(Arc<Hashes>, Arc<str>),
-    /// An administrator of the server ends the room, or changes it.
+    /// An operator destroys or changes the room.
     Ordered(RoomOrder),
-    /// The host has no rooms any more.
+    /// The host's group chat service was disabled.
     SwitchedOff,
-    /// Some time has passed.
+    /// A periodic timer expired.
     Tick,
 }
 
-/// A stanza for everybody inside.
+/// A stanza to broadcast to all occupants.
 pub struct Frame {
-    /// In its two forms.
+    /// The stanza with and without real JIDs.
     pub forms: Forms,
-    /// Where it lies in the archive; 0: it does not.
+    /// Its archive position, or 0 if it is not archived.
     pub position: i64,
-    /// See [`Occupant::since`], of who goes by it.
+    /// For a presence, the step at which its occupant was first announced ([`Occupant::since`]); otherwise 0.
     pub since: u64,
-    /// Sessions that do not get it.
+    /// The keys of the sessions that do not get it.
     pub but: SmallVec<[u64; 2]>,
 }
 
-/// A message for an account, whether it is inside or not.
+/// A message for an account, which need not be in the room.
 pub struct Notification {
-    /// What it gets, `from` the room or an occupant.
+    /// The message, from the room or an occupant.
     pub stanza: Stanza,
-    /// To whom.
+    /// The recipient.
     pub to: Jid,
-    /// Further clients that get it where it could be delivered.
+    /// Additional clients that get a copy if the delivery succeeds.
     pub copies: SmallVec<[Arc<SessionHandle>; 1]>,
-    /// Who is told where it could not.
+    /// The request that gets an error reply if the delivery fails.
     pub by: Option<Ask>,
-    /// What the sender's own account keeps of it then.
+    /// The copy for the sender's own archive and carbons, used if the delivery succeeds.
     pub own: Option<Box<Message>>,
 }
 
-/// What is to be done, in this order.
+/// An action that the room's task carries out. Effects are carried out in order.
 pub enum Effect {
-    /// What a client has asked for: never refused.
+    /// Sends a reply to a client. A full mailbox does not refuse it.
     Answer(Arc<SessionHandle>, Stanza),
-    /// What others have said, for a client that enters: never refused, but not from those that it blocks.
+    /// Sends others' presence or history to a joining client, unless it blocks the sender. A full mailbox does not refuse it.
     Show(Arc<SessionHandle>, Stanza),
-    /// Tells one client.
+    /// Sends a stanza to one client.
     Send(Arc<SessionHandle>, Stanza),
-    /// Tells everybody inside.
+    /// Broadcasts to all occupants.
     Tell(Frame),
-    /// Tells one client what it has not heard yet.
+    /// Sends a client what it has missed since this position.
     Read(Arc<SessionHandle>, Heard),
-    /// Commits a message of this sender; kept in the archive or only put in order.
+    /// Commits a message from this real JID. If the flag is false, the message is only ordered and not archived.
     Commit(Stanza, Jid, bool),
-    /// Stores a change; then it comes true.
+    /// Stores a change, which then returns to the room as [`Event::Stored`].
     Store(Change, Box<Lasting>),
-    /// Posts a message.
+    /// Sends a message to an account.
     Post(Box<Notification>),
-    /// An occupant's account answers the request instead of its client.
+    /// Answers a request from an occupant's account instead of from its client.
     Account(Ask, BareJid, Jid),
     /// Answers from the archive, with the real JIDs that the requester may see.
     Archive(Ask, Senders),
-    /// Answers with the room's card.
+    /// Answers with the room's vCard.
     Card(Ask),
-    /// Takes a message back.
+    /// Retracts a message.
     Retract(Box<Retraction>),
-    /// Says who was away when this was said, and lies in the archive at this position.
+    /// Notifies absent members about a message, given with its archive position and time.
     Report(Stanza, i64, Timestamp),
 }
 
-/// What is to be done.
+/// The effects of one event, in order.
 #[derive(Default)]
 pub struct Effects(pub Vec<Effect>);
 
 impl Effects {
-    /// Answers an iq.
+    /// Answers an IQ with a result.
     pub fn result(&mut self, ask: &Ask, payload: Option<Element>) {
         let result = iq_result(&ask.stanza, payload);
         self.0.push(Effect::Answer(ask.from.clone(), result));
     }
 
-    /// Answers anything with an error.
+    /// Answers a stanza of any kind with an error.
     pub fn refuse(&mut self, ask: &Ask, error: &StanzaError) {
         let Some(mut reply) = error_reply(&ask.stanza, error) else {
             return;
         };
         if reply.kind() == Kind::Presence {
-            // §7.2.5: by this clients know that it is about a room.
+            // §7.2.5: clients recognise a failed join by this element.
             let x = Fragment::new(&Element::new("x", ns::MUC));
             reply = reply.rewrite().append(&x).build();
         }
         self.0.push(Effect::Answer(ask.from.clone(), reply));
     }
 
-    /// Tells one client.
+    /// Sends a stanza to one client.
     pub fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
         self.0.push(Effect::Send(to.clone(), stanza));
     }
 
-    /// Tells everybody but the clients of an occupant.
+    /// Broadcasts a presence to everyone except the clients of the occupant `but`.
     pub fn tell(&mut self, forms: Forms, but: &Occupant) {
         let own = but.clients.iter().map(|client| client.handle.key);
         self.0.push(Effect::Tell(Frame {
@@ -164,12 +164,12 @@ impl Effects {
         }));
     }
 
-    /// Tells everybody the same.
+    /// Broadcasts a stanza that is not archived.
     pub fn tell_all(&mut self, stanza: Stanza) {
         self.reflect(stanza, 0);
     }
 
-    /// The same of what lies in the archive at this position.
+    /// Broadcasts a message that is stored at this archive position.
     pub fn reflect(&mut self, stanza: Stanza, position: i64) {
         self.0.push(Effect::Tell(Frame {
             forms: Forms {
@@ -183,34 +183,34 @@ impl Effects {
     }
 }
 
-/// Bounds that no owner can exceed.
+/// The host's limits, which a room's owner cannot exceed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Bounds {
-    /// Nicks inside.
+    /// Maximum number of occupants, counted by nickname.
     pub occupants: u32,
-    /// Messages shown to who enters.
+    /// Maximum number of history messages sent on joining.
     pub history: u32,
-    /// Whether anything may be archived.
+    /// Whether the host allows archives.
     pub archives: bool,
-    /// Changes that one account makes within a minute.
+    /// Maximum number of changes (such as joins and invitations) per account and minute.
     pub changes: u32,
 }
 
-/// What ids are made of.
+/// The keys from which a room derives ids.
 pub struct Ids {
-    /// Those of messages.
+    /// Encodes archive positions as stanza-ids.
     pub messages: Arc<StanzaIds>,
-    /// The key of those of occupants.
+    /// The HMAC key for occupant ids.
     pub occupants: hmac::Key,
 }
 
-/// More admins and owners than this do not get into a full room (§7.2.9).
+/// §7.2.9: admins and owners can join a full room until it exceeds its limit by this many.
 const BEYOND_FULL: usize = 50;
 
-/// For so long a presence is kept as others are shown it.
+/// How long rendered presences and other short-lived state are cached.
 const REST_SECONDS: u64 = 30;
 
-/// See the module's documentation.
+/// The in-memory state of one room: its configuration, affiliations, occupants and history.
 pub struct Room {
     pub(super) id: AccountId,
     pub(super) jid: BareJid,
@@ -223,13 +223,13 @@ pub struct Room {
     /// The message that set the subject, with its delay.
     pub(super) subject: Option<Stanza>,
     pub(super) created_at: Timestamp,
-    /// Nobody has entered since it was made.
+    /// Nobody has joined since the room was created, so the next join gets status 201.
     pub(super) is_new: bool,
-    /// It is destroyed.
+    /// The room has been destroyed.
     pub(super) is_over: bool,
     pub(super) passed: Passed,
     pub(super) whispered: Whispered,
-    /// When the forms of presences were forgotten.
+    /// When the cached presences were last dropped.
     rested_at: Timestamp,
     pub(super) pace: Pace,
     pub(super) bounds: Bounds,
@@ -237,7 +237,7 @@ pub struct Room {
 }
 
 impl Room {
-    /// A room as it is stored, with nobody inside. `last`: the newest position of its archive.
+    /// Builds a room without occupants from its stored record. `last` is the newest position in its archive.
     pub fn new(
         jid: BareJid,
         record: &RoomRecord,
@@ -274,7 +274,7 @@ impl Room {
         }
     }
 
-    /// Takes what has happened; what is to be done.
+    /// Applies an event, and returns the effects to carry out.
     pub fn apply(&mut self, event: Event, now: Timestamp) -> Effects {
         let mut out = Effects::default();
         let clients = self.occupants.clients_len();
@@ -328,7 +328,7 @@ impl Room {
         out
     }
 
-    /// §7.4: reflects what is committed.
+    /// §7.4: adds the stanza-id to a committed message and reflects it to all occupants.
     fn committed(&mut self, stanza: &Stanza, position: i64, now: Timestamp, out: &mut Effects) {
         let mut stanza = stanza.clone();
         if position > 0 {
@@ -347,18 +347,18 @@ impl Room {
         }
     }
 
-    /// Whether who may enter can read everything that was said: its owner wants that, and the host allows it.
+    /// Whether the archive can be queried: the owner has enabled it, and the host allows it.
     pub(super) fn is_archived(&self) -> bool {
         self.config.archived && self.bounds.archives
     }
 
-    /// Messages that are shown to who enters.
+    /// Maximum number of history messages sent on joining.
     pub fn history_max(&self) -> usize {
         let max = self.config.history_max.unwrap_or(u32::MAX);
         max.min(self.bounds.history) as usize
     }
 
-    /// A message of the archive as it is told later; `None` where it cannot be read.
+    /// Prepares an archived message for late delivery, with its stanza-id and delay. Returns `None` if it cannot be parsed.
     pub fn told_later(&self, row: &ArchivedRow) -> Option<Stanza> {
         let stanza = Stanza::parse_stored(row.bytes.clone()).ok()?;
         let id = self.ids.messages.encode(self.id, row.pos.0);
@@ -367,7 +367,7 @@ impl Room {
         Some(delayed(&stanza, &self.jid, row.at))
     }
 
-    /// Takes a message of the archive into the history again.
+    /// Restores an archived message to the history.
     pub fn remember(&mut self, row: &ArchivedRow) {
         let max = self.history_max();
         if let Some(stanza) = self.told_later(row) {
@@ -375,10 +375,10 @@ impl Room {
         }
     }
 
-    /// XEP-0421 §4.1: the same for an account at every visit, and another one in each room.
+    /// XEP-0421 §4.1: the occupant id, which is stable for an account across visits and differs between rooms.
     ///
-    /// It changes when the room starts or stops showing real JIDs. An id that was shown beside a JID would otherwise identify
-    /// the sender of anonymous messages.
+    /// It changes when the room starts or stops showing real JIDs. An id that was shown beside a JID would otherwise identify the
+    /// sender of anonymous messages.
     pub(super) fn occupant_id(&self, account: &BareJid) -> Fragment {
         let mut of = self.id.0.to_be_bytes().to_vec();
         of.extend_from_slice(account.as_str().as_bytes());
@@ -391,10 +391,10 @@ impl Room {
         occupant_id::fragment(&URL_SAFE_NO_PAD.encode(&tag.as_ref()[..16]))
     }
 
-    /// Whether this account may be inside, whatever its nick. Who may enter may read the archive too.
+    /// Checks that an account may join, regardless of its nickname, and returns its affiliation.
     ///
     /// # Errors
-    /// What it is told (§7.2.17).
+    /// The error to reply with (§7.2.17).
     pub fn may_enter(
         &self,
         account: &BareJid,
@@ -417,12 +417,12 @@ impl Room {
         Ok(affiliation)
     }
 
-    /// §17.2, rule 3: until its owner has configured it there is no room for anybody else.
+    /// §17.2, rule 3: until a room is configured, it does not exist for anyone but its owners.
     fn is_locked(&self, ask: &Ask) -> bool {
         !self.config.is_open && self.affiliations.of(&ask.from.bare) != Affiliation::Owner
     }
 
-    /// The same as [`Room::may_enter`] for a client. One that is inside has said the password.
+    /// Like [`Room::may_enter`], for the sender of a request. An occupant need not give the password again.
     pub(super) fn admits(
         &self,
         ask: &Ask,
@@ -433,7 +433,7 @@ impl Room {
         self.may_enter(&ask.from.bare, said.or(password))
     }
 
-    /// §7.2.9: whether there is room for one more nick.
+    /// §7.2.9: checks that the room has space for one more occupant.
     pub(super) fn check_room(&self, affiliation: Affiliation) -> Result<(), StanzaError> {
         let max = self.config.occupants_max.unwrap_or(u32::MAX);
         let mut max = max.min(self.bounds.occupants) as usize;
@@ -452,8 +452,7 @@ impl Room {
         self.config.shows_jids || role == Role::Moderator
     }
 
-    /// §10.1.3, §7.14: who has made a room and gone without configuring it has made none, and a temporary one goes with its
-    /// last occupant.
+    /// §10.1.3, §7.14: destroys an empty room if it is temporary, or if its creator left without configuring it.
     pub(super) fn end_if_deserted(&mut self, out: &mut Effects) {
         if self.occupants.is_empty() && !self.config.lasts() && !self.is_over {
             let end = Box::new(Lasting::End {
@@ -464,22 +463,22 @@ impl Room {
         }
     }
 
-    /// Whether it can be forgotten until somebody asks for it.
+    /// Whether the room can be unloaded until it is needed again.
     pub fn is_idle(&self) -> bool {
         self.occupants.is_empty()
     }
 
-    /// Whether it is destroyed.
+    /// Whether the room has been destroyed.
     pub fn is_over(&self) -> bool {
         self.is_over
     }
 
-    /// Everybody inside.
+    /// The current occupants.
     pub fn occupants(&self) -> &Occupants {
         &self.occupants
     }
 
-    /// Who gets a frame, and in which form.
+    /// The clients that get a frame, each with the form that it may see.
     pub fn audience<'a>(
         &'a self,
         frame: &'a Frame,
@@ -492,7 +491,7 @@ impl Room {
         })
     }
 
-    /// Its number.
+    /// The room's id in the database.
     pub fn id(&self) -> AccountId {
         self.id
     }

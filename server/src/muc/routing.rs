@@ -1,4 +1,4 @@
-//! How presence and administrators reach a room, wherever its home is.
+//! Routes presence and operator commands to a room. If the room's home is another member, they are sent there as peer messages.
 
 use std::sync::{Arc, Weak};
 
@@ -47,7 +47,7 @@ impl From<Order> for RoomOrder {
 }
 
 impl Rooms {
-    /// Gives a presence to its room, whose home is here; what says when that has handled it.
+    /// Queues a presence for a room whose home is this member. The receiver completes when the room has handled it.
     pub async fn presence_here(
         &self,
         from: &Arc<SessionHandle>,
@@ -58,7 +58,8 @@ impl Rooms {
         answer
     }
 
-    /// See [`RoomPresence::awake`]; nothing for a client that sleeps.
+    /// Tells a room on this member that a client is active again (XEP-0352), so that it sends the presence that it held back.
+    /// Does nothing if the client is a remote session that has become inactive again.
     pub async fn awake_here(&self, client: &Arc<SessionHandle>, room: &BareJid) {
         if client.is_awake() || client.mailbox.home().is_none() {
             let what = What::Awake(client.clone());
@@ -66,7 +67,7 @@ impl Rooms {
         }
     }
 
-    /// See [`RoomPresence::account_gone`].
+    /// Tells the rooms that are loaded on this member that an account was removed.
     pub async fn account_gone_here(&self, account: &BareJid) {
         for room in self.0.loaded(|_| true) {
             let what = What::Event(Event::AccountGone(account.clone()));
@@ -74,7 +75,7 @@ impl Rooms {
         }
     }
 
-    /// Carries out an order for a room whose home is here.
+    /// Runs an operator's command on a room whose home is this member, and waits until it is done.
     pub async fn obey(&self, room: &BareJid, order: RoomOrder) {
         let (done, answer) = oneshot::channel();
         let job = Job {
@@ -117,7 +118,7 @@ impl RoomPresence for Weak<Shared> {
                 }
             }
             if enters {
-                // It is told much: the next time only once it has taken that.
+                // A join produces many stanzas. The session must take them before it can join again, which limits its mailbox.
                 from.mailbox.taken().await;
             }
         })

@@ -1,4 +1,4 @@
-//! XEP-0433: a search among the rooms of a service that want to be found.
+//! XEP-0433: searches the public rooms of a service.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::xep::{Access, Answer, Request, Route, handler};
 const PAGE_ROOMS: u32 = 100;
 /// Rooms that one search looks at.
 const LOOKED_AT_MAX: usize = 10_000;
-/// One search is under way at a time, and others wait for so long.
+/// Only one search runs at a time. Others wait this long for their turn.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 impl Rooms {

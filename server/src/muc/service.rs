@@ -1,4 +1,5 @@
-//! XEP-0045 §6.1 to §6.3: the service of a host, and the way to its rooms. A room is loaded when somebody wants something of it.
+//! XEP-0045 §6.1 to §6.3: the group chat service of each host. It answers service discovery and passes stanzas to the rooms'
+//! tasks. A room is loaded on demand, when the first job for it arrives.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
@@ -45,20 +46,20 @@ use crate::spec::{Component, Target};
 use crate::xep::archive::{Archives, Asked, Senders};
 use crate::xep::{self, Access, Afterwards, Answer, Request, Route, Routes, handler, request_kind};
 
-/// What waits for one room; further senders wait.
+/// Capacity of a room's job queue. Senders wait while it is full.
 const JOBS_MAX: usize = 64;
-/// Rooms listed at once.
+/// Maximum number of rooms on one page of the room list.
 const PAGE_ROOMS: u32 = 100;
 
-/// What rooms are built over.
+/// The dependencies of [`Rooms`].
 pub struct RoomsParts {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
     /// The database.
     pub storage: Arc<dyn Storage>,
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
-    /// Account facts.
+    /// The account cache.
     pub facts: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
@@ -66,17 +67,17 @@ pub struct RoomsParts {
     pub delivery: Arc<LocalDelivery>,
     /// The archive writer.
     pub writer: Writer,
-    /// Other servers.
+    /// Federation with remote servers.
     pub remote_domains: Arc<RemoteDomains>,
-    /// Ids of archived messages.
+    /// Encodes archive positions as stanza-ids.
     pub ids: Arc<StanzaIds>,
-    /// The key of occupants' ids.
+    /// The HMAC key from which occupant ids are derived.
     pub occupant_key: Vec<u8>,
-    /// Counters.
+    /// The server's metrics.
     pub metrics: Arc<Metrics>,
 }
 
-/// What all rooms share.
+/// State and dependencies shared by the tasks of all rooms.
 pub struct Shared {
     pub(super) config: ConfigWatch,
     pub(super) storage: Arc<dyn Storage>,
@@ -86,15 +87,15 @@ pub struct Shared {
     pub(super) post: Post,
     pub(super) remote_domains: Arc<RemoteDomains>,
     pub(super) metrics: Arc<Metrics>,
-    /// The server stops.
+    /// Cancelled when the server shuts down.
     pub(super) closing: CancellationToken,
     pub(super) who_was_away: Vec<Box<dyn WhoWasAway>>,
     pub(super) ban_lists: Arc<BanLists>,
     archives: Archives,
-    /// Of accounts, which know this service.
+    /// The IQ handlers. The reference is weak because some of the handlers hold this service.
     routes: OnceLock<Weak<Routes>>,
     rooms: Mutex<HashMap<BareJid, mpsc::Sender<Job>, RandomState>>,
-    /// New rooms of each account.
+    /// Limits how fast each account creates rooms.
     pub(super) pace: Mutex<Pace>,
     pub(super) recent: Mutex<Recent>,
     pub(super) tasks: TaskTracker,
@@ -105,7 +106,7 @@ pub struct Shared {
 pub struct Rooms(pub(super) Arc<Shared>);
 
 impl Rooms {
-    /// Rooms over these parts; none is loaded.
+    /// Creates the service, with no room loaded.
     pub fn new(parts: RoomsParts) -> Rooms {
         let RoomsParts {
             config,
@@ -159,23 +160,23 @@ impl Rooms {
         }))
     }
 
-    /// Requests for the accounts of occupants go by these. Once, before any session is served.
+    /// Sets the IQ handlers that answer requests to occupants' accounts. Must be called once, before any session is served.
     pub fn extend(&self, routes: &Arc<Routes>) {
         let set = self.0.routes.set(Arc::downgrade(routes)).is_ok();
         assert!(set, "set once");
     }
 
-    /// The way of presence to them. It keeps nothing alive: who changes accounts has presence for longer than the archive's
-    /// writer may run.
+    /// Returns the handle through which presence reaches rooms. It is weak: the code that changes accounts keeps the presence
+    /// service alive for longer than the archive writer may run.
     pub fn for_presence(&self) -> Arc<dyn RoomPresence> {
         Arc::new(Arc::downgrade(&self.0))
     }
 
-    /// A message that passed its sender's stages: for a room, or for an occupant. `failed`: the sessions that its client could
-    /// not resume, where it may have sent this before. Given back where its room has too much to do: [`Rooms::wait`].
+    /// Queues a message for a room or an occupant, after the sender's rules have been applied. `failed` lists the sessions that
+    /// the client could not resume, in which it may already have sent this message.
     ///
     /// # Errors
-    /// The message.
+    /// Returns the message if the room's queue is full or closed. Call [`Rooms::wait`] and try again.
     pub fn message(
         &self,
         from: &Arc<SessionHandle>,
@@ -207,21 +208,21 @@ impl Rooms {
                     {
                         Err(message)
                     }
-                    // The server stops: that nobody answers says that it was not stored.
+                    // The server is shutting down. The dropped `done` tells the sender that the message was not stored.
                     _ => Ok(answer),
                 }
             }
         }
     }
 
-    /// Waits until a room takes something; false where it is not served here any more.
+    /// Waits until the room's queue has space. Returns false if this member no longer serves the room.
     pub async fn wait(&self, room: &BareJid) -> bool {
         let way = self.0.way(room);
         drop(way.reserve().await);
         self.0.is_served(room)
     }
 
-    /// An iq for a room or an occupant; done once it is answered or passed on.
+    /// Handles an IQ for a room or an occupant. Returns once it has been answered or forwarded.
     pub async fn iq(&self, from: &Arc<SessionHandle>, stanza: Stanza) {
         let (done, answer) = oneshot::channel();
         self.ask(from, stanza, Some(done)).await;
@@ -245,19 +246,19 @@ impl Rooms {
         self.0.tell(&room, Job { what, done }).await;
     }
 
-    /// Ends deserted rooms now and then, until the server stops. To be called once the sessions of the last run are there.
+    /// Starts the periodic removal of abandoned temporary rooms. Call it after the saved sessions have been restored.
     pub fn look_after(&self) {
         self.0.tasks.spawn(abandoned_rooms::run(self.0.clone()));
     }
 
-    /// Ends every room's task; who is inside is noted for the next start.
+    /// Stops the tasks of all rooms. Each stores its occupants for the next start.
     pub async fn close(&self) {
         self.0.closing.cancel();
         self.0.tasks.close();
         self.0.tasks.wait().await;
     }
 
-    /// What the service itself answers.
+    /// The IQ handlers of the service itself: discovery and search.
     pub fn routes(&self) -> Vec<Route> {
         let discovery = [ns::DISCO_INFO, ns::DISCO_ITEMS].map(|namespace| Route {
             target: Target::Component(Component::Rooms),
@@ -294,7 +295,7 @@ impl Rooms {
     }
 }
 
-/// What the owners of a stored room call it.
+/// The display name in a room's stored settings, or an empty string.
 pub fn name_of(settings: &RoomSettings) -> String {
     let config: Option<RoomConfig> = serde_json::from_slice(&settings.config).ok();
     config.map(|config| config.name).unwrap_or_default()
@@ -303,19 +304,19 @@ pub fn name_of(settings: &RoomSettings) -> String {
 impl Shared {
     fn is_served(&self, room: &BareJid) -> bool {
         let peers = &self.sessions.peers;
-        // What is said to the service as if it were a room is refused anywhere.
+        // An address without a localpart is the service and not a room. Any member can refuse such a stanza.
         let is_here = room.localpart().is_none() || peers.keeps(peers.slot(room.as_str()));
         is_here && !self.closing.is_cancelled()
     }
 
-    /// Takes the ways to some rooms away.
+    /// Unregisters the matching rooms and returns their job queues.
     pub(super) fn take_ways(&self, is_taken: impl Fn(&BareJid) -> bool) -> Vec<mpsc::Sender<Job>> {
         let mut rooms = self.rooms.lock();
         let taken = rooms.extract_if(|room, _| is_taken(room));
         taken.map(|(_, way)| way).collect()
     }
 
-    /// The way to a room, whose task is started where there is none.
+    /// Returns a room's job queue, and starts its task if necessary. The queue is closed if this member does not serve the room.
     fn way(self: &Arc<Self>, room: &BareJid) -> mpsc::Sender<Job> {
         let mut rooms = self.rooms.lock();
         if let Some(way) = rooms.get(room).filter(|way| !way.is_closed()) {
@@ -339,13 +340,13 @@ impl Shared {
         while self.is_served(room) {
             match self.way(room).send(job).await {
                 Ok(()) => return,
-                // It was idle, and has just ended.
+                // The task was idle and has just exited. The next attempt starts a new one.
                 Err(mpsc::error::SendError(back)) => job = back,
             }
         }
     }
 
-    /// Takes an idle room's task out, unless somebody is on the way to it.
+    /// Unregisters an idle room, unless a job is queued or about to be sent. Returns whether the task may exit.
     pub(super) fn forget(&self, room: &BareJid, jobs: &mpsc::Receiver<Job>) -> bool {
         let mut rooms = self.rooms.lock();
         let is_alone = jobs.is_empty() && jobs.sender_strong_count() <= 1;
@@ -355,7 +356,7 @@ impl Shared {
         is_alone
     }
 
-    /// Asks the settings of the host that has this service.
+    /// Calls `ask` with the settings of the host that owns this service. Returns the default if there is no such host.
     pub(super) fn with_host<T: Default>(&self, service: &str, ask: impl FnOnce(&Host) -> T) -> T {
         let config = self.config.borrow();
         Component::of(&config, service).map_or_else(T::default, |(_, host)| ask(host))
@@ -370,19 +371,19 @@ impl Shared {
         })
     }
 
-    /// Routes of requests, unless the server has stopped.
+    /// The IQ handlers, or `None` after shutdown.
     pub(super) fn routes(&self) -> Option<Arc<Routes>> {
         self.routes.get().and_then(Weak::upgrade)
     }
 
-    /// Some of the rooms that are in memory.
+    /// The addresses of the loaded rooms that match the filter.
     pub(super) fn loaded(&self, is_wanted: impl Fn(&BareJid) -> bool) -> Vec<BareJid> {
         let rooms = self.rooms.lock();
         let rooms = rooms.keys().filter(|room| is_wanted(room));
         rooms.cloned().collect()
     }
 
-    /// §17.4: an occupant's account answers for its client.
+    /// §17.4: answers a request to an occupant from its account (for example for the vCard) instead of from its client.
     pub(super) async fn ask_account(&self, ask: &Ask, account: BareJid, from: Jid) {
         let payload = ask.stanza.children().next().map(|child| child.element());
         let (Some(payload), Some(routes)) = (payload, self.routes()) else {
@@ -394,7 +395,7 @@ impl Shared {
                 .remote_domains
                 .ask(|id| stanza.rewrite().id(id).build())
                 .await;
-            // The rest of an error may say whose it is.
+            // Only the condition is kept, because the rest of an error could reveal the real JID.
             let plain = |error: StanzaError| StanzaError::new(error.condition);
             return self.answer(ask, answer.map_err(plain));
         }
@@ -414,7 +415,7 @@ impl Shared {
         afterwards.run().await;
     }
 
-    /// XEP-0313: a page of a room's archive.
+    /// XEP-0313: answers a query to a room's archive.
     pub(super) async fn read_archive(&self, ask: &Ask, room: AccountId, senders: Senders) {
         let payload = ask.stanza.children().next().map(|child| child.element());
         let (Some(payload), Some(jid)) = (payload, ask.stanza.to().map(Jid::bare)) else {
@@ -450,7 +451,7 @@ impl Shared {
         }
     }
 
-    /// §6.3: rooms that want to be found, in pages by their names.
+    /// §6.3: lists the public rooms, in pages ordered by name.
     async fn list(&self, request: &Request) -> Answer {
         let bad = || StanzaError::new(StanzaCondition::BadRequest);
         let set = request

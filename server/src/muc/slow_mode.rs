@@ -1,4 +1,4 @@
-//! XEP-0500: how long an account waits between two messages.
+//! XEP-0500: slow mode, which enforces a minimum time between two messages from the same account.
 
 use std::collections::HashMap;
 

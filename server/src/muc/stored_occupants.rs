@@ -1,6 +1,6 @@
-//! Occupants that outlive the room's home: those of other servers, and in a cluster all. They are stored, and granted roles with
-//! them. Clients of other servers notice nothing of what happens here, so the room itself has to tell them where they are not
-//! inside any more.
+//! Stores the occupants that can outlive the room's home, together with granted roles. On a single server these are the federated
+//! users (called visitors here); in a cluster, all occupants. A federated client does not notice a crash of this server, so the
+//! room must tell it when it is no longer an occupant.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -111,7 +111,7 @@ impl Task {
         }
     }
 
-    /// See [`What::Missed`].
+    /// Removes these federated users from the room, because stanzas for them may have been lost.
     pub(super) fn lose_visitors(&mut self, meant: &Visitors) -> Effects {
         let peers = self.shared.sessions.peers.clone();
         let is_meant = |client: &Jid| match meant {

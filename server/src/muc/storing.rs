@@ -1,4 +1,5 @@
-//! What a room's task has written: messages, lasting changes, and the end of what nobody is shown any more.
+//! The database writes of a room's task: committing messages, storing persistent changes, and deleting messages that a room
+//! without an archive no longer needs for its history.
 
 use eider_storage::Keep;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
@@ -51,7 +52,8 @@ pub(super) fn check_upgraded(
 }
 
 impl Task {
-    /// Gives a message to the archive's writer, which commits all rooms' and accounts' together, and with it what it takes back.
+    /// Submits a message, with the tombstones of what it retracts, to the archive writer. The writer commits the messages of all
+    /// rooms and accounts in batches.
     pub(super) fn commit(
         &mut self,
         stanza: Stanza,
@@ -85,7 +87,7 @@ impl Task {
         });
     }
 
-    /// Stores a change; then it comes true.
+    /// Stores a change and then applies it. If the outcome of the write is unknown, the room is reloaded.
     pub(super) async fn store(&mut self, change: &Change, lasting: Box<Lasting>) -> Effects {
         let Known::Room(room) = &self.known else {
             return Effects::default();
@@ -122,7 +124,7 @@ impl Task {
         out
     }
 
-    /// A room without an archive keeps only what who enters is shown.
+    /// Deletes the rows of a room without an archive that its history does not need, once over `after` messages were added.
     pub(super) async fn trim(&mut self, after: u32) {
         let Known::Room(room) = &self.known else {
             return;

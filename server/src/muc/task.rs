@@ -1,5 +1,7 @@
-//! The task of one room: it loads the room, feeds it what happens, and does what that comes to. One order for all: of what waits
-//! for its commit only messages overlap.
+//! The task of one room. It loads the room, passes events to it, and carries out the resulting effects, including all I/O.
+//!
+//! Several messages can wait for their commit at once. Every other event waits until they have been sent, so that all occupants
+//! see the same order.
 
 use std::collections::{HashMap, VecDeque};
 use std::panic::AssertUnwindSafe;
@@ -34,46 +36,46 @@ use crate::errors::storage_error;
 use crate::sessions::SessionHandle;
 use crate::sessions::resumable::Lineage;
 
-/// Messages that wait for their commit at once.
+/// Maximum number of messages that wait for their commit at once.
 pub(super) const COMMITTING_MAX: usize = 256;
-/// A room without anybody is forgotten after this time, and one with somebody is looked at.
+/// After this long without a job, an empty room is unloaded and an occupied one gets an [`Event::Tick`].
 const PAUSE: Duration = Duration::from_secs(30);
-/// Between attempts to load a room that has occupants.
+/// Time between attempts to load a room that has occupants.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
-/// For so long a client may send something again, which the archive has to know by then.
+/// How long after the last message a client may still resend one. The archive must keep it that long to detect the duplicate.
 const SENT_AGAIN: Duration = Duration::from_secs(5 * 60);
-/// Messages after which a room without an archive deletes what nobody is shown any more.
+/// A room without an archive deletes the rows that its history no longer needs after this many messages.
 const TRIM_AFTER: u32 = 100;
 
-/// What reaches a room's task.
+/// The kinds of job that a room's task receives.
 pub enum What {
-    /// Something that happens to the room.
+    /// An event for the room's state machine.
     Event(Event),
-    /// A message that its sender may have sent before, and the sessions that it could not resume.
+    /// A message that may be a duplicate, with the sessions that its sender could not resume.
     Again(Ask, Option<Box<Message>>, Lineage),
-    /// A client wants to hear everything at once again.
+    /// A client is active again (XEP-0352), and gets the presence that was held back.
     Awake(Arc<SessionHandle>),
-    /// What a client lacks, as it was read from the archive.
+    /// A page of messages that a client has missed, read from the archive.
     Read(Arc<SessionHandle>, Lacked),
-    /// A session is inside by this address and has heard up to this position: see `returning`.
+    /// A session reports its occupant address and the last archive position that it received (see `rejoin.rs`).
     Back(Arc<SessionHandle>, Jid, i64),
-    /// The time of some who have not come back may be over.
+    /// The grace period of occupants whose home has failed may have expired.
     Absent,
-    /// What was told to clients of other servers may not have got there.
+    /// Stanzas for these federated users may have been lost.
     Missed(Visitors),
-    /// Its slot goes to another home.
+    /// The room's slot moves to another member, so the task must stop.
     Close,
 }
 
-/// The same, and who waits for it.
+/// An entry in a room's job queue.
 pub struct Job {
-    /// What.
+    /// The work to do.
     pub what: What,
-    /// Told once it is handled.
+    /// Notified when the job has been handled.
     pub done: Option<oneshot::Sender<Stored>>,
 }
 
-/// A message on its way into the archive.
+/// A message that waits for the archive writer's commit.
 pub(super) struct Committing {
     pub(super) answer: oneshot::Receiver<Stored>,
     pub(super) stanza: Stanza,
@@ -81,13 +83,13 @@ pub(super) struct Committing {
     pub(super) done: Option<oneshot::Sender<Stored>>,
 }
 
-/// What is known of the address.
+/// The task's knowledge of the room at its address.
 pub(super) enum Known {
-    /// Nothing yet, or nothing that is believed any more: then who was inside.
+    /// The room is not loaded. If its state in memory was discarded, this holds the occupants to readmit.
     Unread(Option<Inside>),
-    /// There is no room; its name may be held.
+    /// The room does not exist. If it was destroyed, its name may still be reserved.
     Nothing(Option<RoomGone>),
-    /// There is one.
+    /// The room is loaded.
     Room(Box<Room>),
 }
 
@@ -99,52 +101,52 @@ enum Next {
     Close,
 }
 
-/// What follows a step of the task.
+/// What the task does after a step.
 enum Step {
     On,
     End,
-    /// With who waits for that.
+    /// Stores the occupants and exits, then notifies the requester.
     Close(Option<oneshot::Sender<Stored>>),
 }
 
-/// See the module's documentation.
+/// Owns one room's state and handles its jobs in order.
 pub struct Task {
     pub(super) shared: Arc<Shared>,
     pub(super) jid: BareJid,
     pub(super) jobs: mpsc::Receiver<Job>,
     pub(super) known: Known,
     pub(super) committing: VecDeque<Committing>,
-    /// Waits until all that is committing has been told.
+    /// A job that must wait until all pending messages have been committed and sent.
     pub(super) held: Option<Job>,
-    /// Tells of a new configuration.
+    /// Tracks whether the current configuration has been applied.
     config: ConfigWatch,
-    /// Wakes it for one.
+    /// Wakes the task when the configuration changes.
     reloads: ConfigWatch,
     pub(super) since_trim: u32,
     /// When the last message was stored.
     said_at: Instant,
-    /// Takes letters, once there was one.
+    /// The queue for messages to accounts, created on first use.
     pub(super) postman: Option<mpsc::UnboundedSender<Post>>,
-    /// The host has no rooms any more.
+    /// The host's group chat service has been disabled.
     is_off: bool,
-    /// How far everybody was before what is being told.
+    /// During a broadcast, the position before it. After a panic, the occupants continue from there.
     pub(super) telling: Option<Heard>,
-    /// What clients that may send something again have said before, by their sessions.
+    /// Recent messages of clients that may resend them, for duplicate detection.
     pub(super) earlier: HashMap<Sayer, Vec<Earlier>>,
-    /// When to store who of other servers is inside.
+    /// When the occupant list must be stored next.
     pub(super) note_visitors_at: Option<Instant>,
-    /// The granted roles that were stored with them last.
+    /// The granted roles that were last stored with the occupant list.
     pub(super) noted_roles: Vec<RoomOccupant>,
-    /// Who was inside when the room was given up, until it is loaded again.
+    /// The occupants' sessions, kept from when the room's state is discarded until it is reloaded.
     pub(super) given_up: HashMap<Jid, Arc<SessionHandle>>,
-    /// When it last began to wait for somebody to come back.
+    /// When the last timer for absent occupants was started.
     pub(super) awaits_absent: Option<Instant>,
-    /// When it was loaded.
+    /// When the room was loaded.
     pub(super) loaded_at: Instant,
 }
 
 impl Task {
-    /// The task of the room at `jid`.
+    /// Creates the task of the room at `jid`. The first job loads the room.
     pub fn new(shared: Arc<Shared>, jid: BareJid, jobs: mpsc::Receiver<Job>) -> Task {
         Task {
             config: shared.config.clone(),
@@ -169,8 +171,8 @@ impl Task {
         }
     }
 
-    /// Runs until the room is idle or the server stops. A panic costs the room its state in memory: it is loaded again, with who
-    /// was inside.
+    /// Runs until the room is idle or the server stops. After a panic, the room's state in memory is discarded and the room is
+    /// reloaded with its occupants.
     pub async fn run(mut self) {
         loop {
             match AssertUnwindSafe(self.step()).catch_unwind().await {
@@ -208,9 +210,9 @@ impl Task {
         Step::On
     }
 
-    /// Whether it may be looked at while others wait for their commit: what is said to all, but for the subject, and what takes
-    /// back something. What may have been said before may still be among those. A page for a client that is behind needs no
-    /// wait either: see [`Task::tell_read`].
+    /// Whether a job may be handled while messages wait for their commit. This is true of groupchat messages, except subject
+    /// changes and retractions. A possible duplicate must wait until its sender's earlier messages have been read, because the
+    /// original may be among the pending ones. A page for a client that is behind never waits: see [`Task::tell_read`].
     fn overlaps(&self, what: &What) -> bool {
         let ask = match what {
             What::Event(Event::Asked(ask, _)) => ask,
@@ -224,7 +226,7 @@ impl Task {
             && !ask.stanza.has("retract", ns::RETRACTION)
     }
 
-    /// The room, where it is in memory.
+    /// The room, if it is loaded.
     pub(super) fn room(&mut self) -> Option<&mut Room> {
         match &mut self.known {
             Known::Room(room) => Some(room),
@@ -280,7 +282,7 @@ impl Task {
                 self.said_at = Instant::now();
                 self.trim(TRIM_AFTER).await;
             }
-            // A writer that is gone has not stored what it never answered.
+            // The message was refused, or the writer stopped without storing it.
             other => {
                 if let (Some(done), Ok(refused)) = (done, other) {
                     let _ = done.send(refused);
@@ -331,12 +333,13 @@ impl Task {
             _ => None,
         };
         let out = match &self.known {
-            // It was on its way when the service was switched off.
+            // The event was already queued when the service was disabled.
             _ if self.is_off => refused(&event),
             Known::Room(_) => self.apply(event),
             Known::Nothing(_) | Known::Unread(_) => self.without_room(event).await,
         };
-        // First too: who is told that it is inside has its seat, whichever home dies then.
+        // Update a remote session's record before the effects too. A client that sees its join confirmed can then rejoin,
+        // whichever home fails.
         if let Some(client) = client.as_ref().filter(|one| one.mailbox.home().is_some()) {
             self.seat_again(client);
         }
@@ -344,7 +347,7 @@ impl Task {
         if !is_talk {
             self.roles_changed(client.is_none());
         }
-        // An earlier farewell may have taken back what its session has noted since.
+        // An unavailable presence from an earlier leave may have erased what the session has recorded since.
         if let Some(client) = client {
             self.seat_again(&client);
         }
@@ -358,7 +361,7 @@ impl Task {
         }
     }
 
-    /// The room cannot be read: all who wait for it by now are told so, not each after a wait of its own.
+    /// Refuses all queued jobs after the room failed to load, so that each does not wait for its own failed attempt.
     async fn refuse_waiting(&mut self, first: Job, error: &eider_storage::Error) {
         let error = storage_error(error);
         let mut jobs = vec![first];
@@ -376,7 +379,7 @@ impl Task {
                 What::Event(Event::Asked(ask, _)) | What::Again(ask, ..) => {
                     out.refuse(&ask, &error);
                 }
-                // It may lack something that nobody else will make the room tell it.
+                // The client may have missed something that no other job would make the room send, so this is retried.
                 what @ (What::Awake(_) | What::Back(..) | What::Missed(_)) => self.later(what),
                 What::Event(_) | What::Read(..) | What::Absent | What::Close => {}
             }
@@ -384,7 +387,7 @@ impl Task {
         }
     }
 
-    /// Takes the bounds of a new configuration. What everybody inside has to know of it.
+    /// Applies the limits of a reloaded configuration. If the service is now disabled, the effects remove all occupants.
     fn reconfigure(&mut self) -> Effects {
         if !self.config.has_changed().unwrap_or(false) {
             return Effects::default();
@@ -410,7 +413,7 @@ impl Task {
 
     async fn carry_out(&mut self, out: Effects, mut done: Option<oneshot::Sender<Stored>>) {
         self.carry_all(out, &mut done).await;
-        // Where there is no room, somebody else may make one.
+        // A room's absence is not cached, because an operator's command can create it.
         if matches!(self.known, Known::Nothing(_)) {
             self.known = Known::Unread(None);
         }
@@ -419,7 +422,7 @@ impl Task {
         }
     }
 
-    /// Does what is to be done, and what that leads to. `done` is taken where others tell it.
+    /// Carries out effects, and those that they produce. An effect that completes later takes `done` and notifies it then.
     async fn carry_all(&mut self, out: Effects, done: &mut Option<oneshot::Sender<Stored>>) {
         let mut queue = VecDeque::from(out.0);
         while let Some(effect) = queue.pop_front() {
@@ -431,7 +434,7 @@ impl Task {
         }
     }
 
-    /// Does one thing, and what can be done with it of those that follow in the queue; what that leads to.
+    /// Carries out one effect, and any that follow it in `queue` and can be batched with it. Returns the resulting effects.
     async fn carry(
         &mut self,
         effect: Effect,
@@ -450,7 +453,7 @@ impl Task {
                     return self.apply(event);
                 }
             }
-            // What it looks like itself need not wake a phone.
+            // An update of a client's own presence is no reason to wake an inactive phone.
             Effect::Send(to, stanza)
                 if stanza.kind() == Kind::Presence
                     && !delivery::is_farewell(&stanza)
@@ -493,7 +496,7 @@ impl Task {
         Effects::default()
     }
 
-    /// Tells everybody inside.
+    /// Broadcasts a frame to all occupants.
     async fn tell(&mut self, frame: &Frame) -> Effects {
         self.inform_heir(frame);
         let Known::Room(room) = &mut self.known else {
@@ -510,7 +513,7 @@ impl Task {
         out
     }
 
-    /// Nothing has happened for a while. True where the room is forgotten.
+    /// Does the periodic work of a quiet room. Returns true if the room was unregistered and the task must exit.
     async fn pause(&mut self) -> bool {
         if !matches!(self.known, Known::Unread(None)) {
             let what = What::Event(Event::Tick);
@@ -532,7 +535,7 @@ impl Task {
     }
 }
 
-/// Does what takes time while the room goes on.
+/// Runs slow work in its own task, so that the room does not wait for it.
 fn aside(work: impl Future<Output = ()> + Send + 'static, done: Option<oneshot::Sender<Stored>>) {
     tokio::spawn(async move {
         work.await;
@@ -542,7 +545,7 @@ fn aside(work: impl Future<Output = ()> + Send + 'static, done: Option<oneshot::
     });
 }
 
-/// What is answered where there are no rooms any more.
+/// The error reply for an event that arrives after the service was disabled.
 fn refused(event: &Event) -> Effects {
     let mut out = Effects::default();
     if let Event::Asked(ask, _) = event {

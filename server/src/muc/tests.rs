@@ -1,4 +1,4 @@
-//! A room with clients, and everything that it tells them.
+//! A test bench for the room state machine, which records every stanza that the room sends to its clients.
 
 mod around;
 mod away;

@@ -1,4 +1,4 @@
-//! XEP-0060 §4.1 and §4.5: affiliations, access models and what they let an entity do.
+//! XEP-0060 §4.1 and §4.5: decides what an entity may do on a node, from its affiliation and the node's access model.
 
 use super::config::{AccessModel, NodeConfig, PublishModel, words};
 use super::error::Problem;

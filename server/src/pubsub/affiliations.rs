@@ -1,4 +1,4 @@
-//! XEP-0060 §5.7 and §8.9: affiliations.
+//! XEP-0060 §5.7 and §8.9: listing and changing the affiliations of nodes.
 
 use std::collections::HashSet;
 

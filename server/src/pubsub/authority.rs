@@ -1,4 +1,5 @@
-//! Who has the say over a service. Nothing else tells the nodes of an account from those of a service of its own.
+//! The ownership rules and limits of a service. This is the only place that distinguishes an account's nodes (PEP) from those of
+//! a standalone pubsub service.
 
 use eider_xmpp::jid::{BareJid, Jid};
 

@@ -1,4 +1,4 @@
-//! XEP-0060 §8.6: an owner decides on subscription requests, by message.
+//! XEP-0060 §8.6: asks a node's owners to approve a subscription request, and handles the form that they send back by message.
 
 use eider_storage::PubsubRelation;
 use eider_xmpp::element::Element;

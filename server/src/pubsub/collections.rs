@@ -1,4 +1,5 @@
-//! XEP-0248: nodes that hold other nodes, as a tree: a node lies in one collection at most. Who puts one there owns both.
+//! XEP-0248: collection nodes. They form a tree, so a node is in at most one collection. Adding a node to a collection requires
+//! ownership of both.
 
 use eider_storage::PubsubMove;
 use eider_xmpp::element::Element;

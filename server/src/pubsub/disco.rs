@@ -1,4 +1,4 @@
-//! XEP-0030 in XEP-0060 §5.1 to §5.5: what an account and its nodes say of themselves.
+//! XEP-0060 §5.1 to §5.5: service discovery (XEP-0030) for PEP accounts, pubsub services, and their nodes and items.
 
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;

@@ -1,4 +1,5 @@
-//! XEP-0060: from a request to the function that answers it.
+//! XEP-0060: dispatches each request to its handler. Also has the lookups that handlers share: a node, and the requester's rights
+//! on it.
 
 use bytes::Bytes;
 use eider_storage::{PubsubNode, PubsubRelation};

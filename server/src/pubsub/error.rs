@@ -1,4 +1,4 @@
-//! XEP-0060 §11: why a request fails, and the stanza error that says so.
+//! XEP-0060 §11: the reasons why a request fails, and their stanza errors. The `Display` text is sent to the client.
 
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};

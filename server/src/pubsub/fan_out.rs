@@ -1,6 +1,7 @@
-//! XEP-0060 §7.1.2: how subscribers of a service are told, where there may be any number of them: one event of a node after
-//! another, page by page, so that a crash costs at most that a page is told twice. Whoever may not be subscribed any more is
-//! found on the way.
+//! XEP-0060 §7.1.2: notifies the subscribers of a standalone service, where a node can have any number of them.
+//!
+//! A node's events are sent in order, one page of subscribers at a time, so a crash at worst repeats one page. Access is checked
+//! again for each subscriber, and a subscription that is no longer allowed is removed.
 
 use async_trait::async_trait;
 use eider_storage::{PubsubEvent, PubsubRelation, Timestamp};

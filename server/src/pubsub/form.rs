@@ -1,4 +1,4 @@
-//! XEP-0004 in XEP-0060: configuration, options and approval as forms.
+//! The data forms (XEP-0004) of XEP-0060: node configuration, metadata, subscription options and subscription approval.
 
 use eider_storage::PubsubRelation;
 use eider_xmpp::datetime;

@@ -1,7 +1,8 @@
-//! XEP-0060 and XEP-0163: pubsub nodes, on accounts and at services of their own.
+//! XEP-0060 and XEP-0163: the pubsub engine, used both for accounts (PEP) and for each host's standalone service (`service/`).
 //!
-//! [`Engine`] answers the requests of a service from storage and says what is to be sent to whom; it sends nothing
-//! itself and never knows sessions or members: [`Audience`] tells it who is there. [`Authority`] says who has the say.
+//! [`Engine`] answers requests from storage and returns the notifications to send. It sends nothing itself and knows nothing
+//! about sessions or cluster members. [`Audience`] gives it rosters and presence, and [`Authority`] the ownership rules and
+//! limits.
 
 mod access;
 mod affiliations;

@@ -1,4 +1,4 @@
-//! XEP-0060 §7.1.2 and XEP-0163 §4.3: notifications, and who gets them.
+//! XEP-0060 §7.1.2 and XEP-0163 §4.3: builds notifications, and determines their recipients for an account's nodes.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! XEP-0059 in XEP-0060: pages of lists that are at hand.
+//! Result set management (XEP-0059) for the lists in XEP-0060 replies.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! XEP-0060 §8.7: an owner asks for the subscription requests that wait for a word.
+//! XEP-0060 §8.7: lets an owner retrieve the subscription requests that are waiting for approval.
 
 use eider_storage::PubsubRelation;
 use eider_xmpp::element::Element;

@@ -1,4 +1,5 @@
-//! How much a service of its own has stored: counted, for it has too many nodes to be added up at each publication.
+//! Enforces the storage quota of a standalone service. It keeps a running total, because such a service has too many nodes to add
+//! up their sizes for each published item.
 
 use std::collections::HashMap;
 

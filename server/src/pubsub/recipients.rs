@@ -1,7 +1,8 @@
-//! XEP-0060 §7.1.2 and XEP-0248 §5.3.1: who hears of an event: subscribers of its node, and those of the collections above.
+//! XEP-0060 §7.1.2 and XEP-0248 §5.3.1: finds the recipients of an event, who are the subscribers of its node and of the
+//! collections above it.
 //!
-//! An event that waits is told by the collections above its node as they are then. Who may hear of a node its own
-//! configuration says, whichever collection it lies in.
+//! A queued event uses the collections that are above its node when it is sent. Access depends only on the node's own
+//! configuration, whichever collection it is in.
 
 use std::collections::HashMap;
 

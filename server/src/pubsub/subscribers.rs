@@ -1,5 +1,5 @@
-//! XEP-0060 §8.8 and XEP-0163 §7.1: the subscriptions of a node, as its owners see and change them, and as they follow from who
-//! may read it.
+//! XEP-0060 §8.8 and XEP-0163 §7.1: lets owners list and change a node's subscriptions, and updates subscriptions when access to
+//! the node changes.
 
 use eider_storage::PubsubRelation;
 use eider_xmpp::element::Element;

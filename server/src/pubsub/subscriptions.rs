@@ -1,4 +1,4 @@
-//! XEP-0060 §5.6 and §6.1 to §6.4: subscriptions and their options, as subscribers see and change them.
+//! XEP-0060 §5.6 and §6.1 to §6.4: the subscriber's requests to subscribe, unsubscribe, list subscriptions and set their options.
 
 use bytes::Bytes;
 use eider_storage::{PubsubRelation, Timestamp};

@@ -1,4 +1,4 @@
-//! What forms make of a configuration.
+//! Tests how submitted forms change a room's configuration.
 
 use super::*;
 

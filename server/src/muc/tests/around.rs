@@ -1,4 +1,4 @@
-//! What surrounds a room: mailboxes of clients, and the database in which a start finds it.
+//! Tests a room together with real mailboxes and a database: full mailboxes, catching up, and loading after a crash.
 
 use bytes::Bytes;
 use eider_storage::{

@@ -1,4 +1,4 @@
-//! Who was away when something was said, and who is mentioned.
+//! Tests which members count as absent for a message, and which of them it mentions.
 
 use super::*;
 use crate::muc::absent_members::Missed;

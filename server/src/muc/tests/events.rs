@@ -1,4 +1,5 @@
-//! Random events: one order for all, no real JID where it is hidden, nothing to who is outside.
+//! Applies random events to a room. All occupants must see the same order, hidden real JIDs must not leak, and non-occupants must
+//! get no broadcasts.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! XEP-0045, tables 3 to 7: each cell, by doing it.
+//! Tests every cell of tables 3 to 7 of XEP-0045 (roles and affiliations) by attempting the action.
 
 use super::*;
 use crate::muc::affiliation;

@@ -1,4 +1,4 @@
-//! XEP-0060 §16.4.4: the fields of `pubsub#node_config`, one line of the table each.
+//! XEP-0060 §16.4.4: the table of `pubsub#node_config` fields, with the label, getter and setter of each.
 
 use super::{
     AccessModel, Amount, ItemReply, NodeConfig, NodeFull, NodeType, NotificationType, PublishModel,

@@ -1,4 +1,4 @@
-//! XEP-0060 §8.7: the one command of the service (XEP-0050), by which owners ask for subscription requests that wait.
+//! XEP-0060 §8.7: the service's only ad-hoc command (XEP-0050), with which owners retrieve pending subscription requests.
 
 use std::sync::Arc;
 

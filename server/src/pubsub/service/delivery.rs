@@ -1,5 +1,5 @@
-//! What the service tells on its way to people: headlines and what concerns only who is there at once, all else as messages
-//! that are owed.
+//! Delivers the service's notifications. Headlines, and notifications meant only for online subscribers, go directly to the
+//! current sessions. All others are stored with a delivery debt, like ordinary messages.
 
 use std::sync::Arc;
 
@@ -60,7 +60,7 @@ impl Shared {
 }
 
 impl PubsubServices {
-    /// See [`messages::Notice`].
+    /// Delivers a notification from another member to the sessions of an account whose home is this member.
     pub async fn notify_here(&self, to: &Jid, notice: &Stanza) {
         self.0.notify_here(to, notice).await;
     }

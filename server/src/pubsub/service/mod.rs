@@ -1,6 +1,7 @@
-//! XEP-0060: the publish-subscribe service of each host, over the engine in `pubsub/`. `service` answers requests and
-//! messages, `commands` has what owners ask for by command, `telling` has subscribers told, `delivery` brings them what they are
-//! told.
+//! XEP-0060: the standalone publish-subscribe service of each host, built on the engine in `pubsub/`.
+//!
+//! `requests` answers IQs and messages, and `commands` the owners' ad-hoc command. `notifier` schedules the nodes that have
+//! pending notifications, and `delivery` delivers those.
 
 use eider_xmpp::jid::BareJid;
 

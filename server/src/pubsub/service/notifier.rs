@@ -1,4 +1,5 @@
-//! Has subscribers told what is stored for them: of one node one thing after another, of several nodes at once.
+//! The background task that sends stored notifications. Each node's events are sent in order, and several nodes are served
+//! concurrently, in turns.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,7 +18,7 @@ const PAGES_PER_TURN: usize = 4;
 const FIRST_PAUSE: Duration = Duration::from_secs(10);
 /// Before another try where storage fails.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// Between two looks where nothing calls for one.
+/// How often pending notifications are checked for if nothing wakes the task.
 const LOOK_PAUSE: Duration = Duration::from_secs(60);
 
 impl PubsubServices {

@@ -1,4 +1,5 @@
-//! What the service answers, and what follows.
+//! The entry points of the pubsub service. Passes IQs, messages and presence changes to the engine, and sends the resulting
+//! notifications.
 
 use std::sync::{Arc, Weak};
 

@@ -1,4 +1,4 @@
-//! XEP-0248: who hears of nodes by the collections above them.
+//! XEP-0248: tests notifications to the subscribers of the collections above a node.
 
 use bytes::Bytes;
 use eider_storage::PubsubRelation;

@@ -1,4 +1,4 @@
-//! XEP-0060 at a service of its own: nodes of several people, with any number of subscribers.
+//! XEP-0060: tests a standalone service, whose nodes have different owners and any number of subscribers.
 
 use bytes::Bytes;
 use eider_storage::PubsubRelation;

@@ -1,4 +1,4 @@
-//! XEP-0060 and XEP-0163: requests against a real database.
+//! The fixtures for testing XEP-0060 and XEP-0163 requests against a real database.
 
 mod collections;
 mod fan_out;

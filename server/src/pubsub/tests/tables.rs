@@ -1,5 +1,5 @@
-//! XEP-0060, the tables of affiliations (§4.1) and of access models (§4.5): each cell, by doing it, at an account and at a
-//! service of its own.
+//! Tests every cell of XEP-0060's tables of affiliations (§4.1) and access models (§4.5) by attempting the action, both on an
+//! account and on a standalone service.
 
 use bytes::Bytes;
 use eider_storage::PubsubRelation;
