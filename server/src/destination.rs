@@ -1,31 +1,31 @@
-//! Where a stanza goes. `router.rs` decides it, once for each stanza, and hands it on.
+//! Classifies the address of a stanza. `router.rs` does this once for each stanza and passes the result on.
 
 use eider_xmpp::jid::Jid;
 
 use crate::config::{Config, Host};
 use crate::spec::Component;
 
-/// Whether other servers find an address here: at a host, a service, or an external component.
+/// Whether remote servers reach this address through this server: it belongs to a host, a service or an external component.
 pub fn is_served(config: &Config, jid: &Jid) -> bool {
-    let is_elsewhere = matches!(Destination::of(config, jid), Destination::Remote);
-    !is_elsewhere || config.component(jid.domain()).is_some()
+    let is_remote = matches!(Destination::of(config, jid), Destination::Remote);
+    !is_remote || config.component(jid.domain()).is_some()
 }
 
-/// See the module's documentation.
+/// The kind of entity that an address names, with its host if that is local.
 #[derive(Debug, Clone, Copy)]
 pub enum Destination<'c> {
-    /// This server itself, by the name of one of its hosts.
+    /// The server itself, addressed by the domain of one of its hosts.
     Server(&'c Host),
-    /// An account of that host, or a resource of it.
+    /// An account on this host, or one of its resources.
     Account(&'c Host),
-    /// A service of that host.
+    /// A built-in service of this host.
     Component(Component, &'c Host),
-    /// Another server, or an external component: their people have no sessions here.
+    /// A remote server or an external component. Their users have no sessions on this server.
     Remote,
 }
 
 impl<'c> Destination<'c> {
-    /// Where an address leads.
+    /// Classifies an address.
     pub fn of(config: &'c Config, to: &Jid) -> Destination<'c> {
         match config.host(to.domain()) {
             None => match Component::of(config, to.domain()) {
@@ -37,7 +37,7 @@ impl<'c> Destination<'c> {
         }
     }
 
-    /// The settings of the host it belongs to, where that is ours.
+    /// The settings of the local host that the address belongs to, if any.
     pub fn host(self) -> Option<&'c Host> {
         match self {
             Destination::Server(host)

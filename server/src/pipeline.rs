@@ -1,4 +1,6 @@
-//! The stages of a message, in the order of lines.
+//! The rules that a message passes before it is stored or delivered: first the sender's, then the recipient's.
+//!
+//! The pipeline does no I/O. If it needs data that is not in memory, it returns a [`Next`] that tells the caller what to load.
 
 use std::sync::Arc;
 
@@ -25,38 +27,38 @@ use crate::sessions::resends::{arrival_key, resend_key};
 use crate::spec::Component;
 use eider_xmpp::payload::carbons::Copies;
 
-/// Whose stages a message passes here.
+/// Which sides of a message this member processes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ends {
-    /// Both have their home here.
+pub enum Sides {
+    /// The sender's and the recipient's.
     Both,
-    /// Those of its recipient follow at another home.
+    /// Only the sender's. The recipient's home processes the other side afterwards.
     Sender,
-    /// It has passed those of its sender at another home.
+    /// Only the recipient's. The sender's home has already processed the other side.
     Recipient,
 }
 
-/// What becomes of a message after its stages.
+/// What the caller must do with a message next.
 pub enum Next {
-    /// Facts of these accounts are not in memory: load them and ask again.
+    /// Load these accounts into the cache and run the pipeline again.
     Load(SmallVec<[BareJid; 2]>),
-    /// How much waits for this account is not in memory: read it and ask again.
+    /// Load the size of this account's offline backlog and run the pipeline again.
     LoadOwed(BareJid),
-    /// The contacts of this account are not in memory: read them and ask again.
+    /// Load this account's contacts and run the pipeline again.
     LoadContacts(BareJid),
-    /// Goes on now; nothing is to be written.
+    /// Deliver it now. There is nothing to store.
     Deliver(Message),
-    /// Goes on once its rows are committed.
+    /// Commit its rows, and then deliver it.
     Commit(Message),
-    /// Goes to a room, with what the sender's account keeps of it once the room has taken it.
+    /// Pass it to a room. The rows are the sender's side, to be stored once the room has accepted it.
     Room(Message),
-    /// Goes to the home of its recipient; this is what the sender's account keeps of it once that has taken it.
+    /// Send it to the recipient's home. The rows are the sender's side, to be stored once that member has accepted it.
     CrossMember(Message),
-    /// Ends here, with or without an answer for the sender.
+    /// Do not deliver it. Send this reply, if there is one, to the sender.
     End(Option<Stanza>),
 }
 
-/// The stages of messages. Holds what they read.
+/// Applies the sender's and the recipient's rules to messages.
 pub struct Pipeline {
     sessions: Arc<Sessions>,
     facts: Arc<AccountCache>,
@@ -65,7 +67,7 @@ pub struct Pipeline {
 }
 
 impl Pipeline {
-    /// Stages that look at these.
+    /// Creates a pipeline that reads these in-memory sources.
     pub fn new(
         sessions: Arc<Sessions>,
         facts: Arc<AccountCache>,
@@ -80,16 +82,16 @@ impl Pipeline {
         }
     }
 
-    /// A message on its way from `from` to `to`.
+    /// Decides what happens to a message from `from` to `to`.
     pub fn message(
         &self,
         config: &Config,
         (from, to): (&Jid, &Jid),
         destination: Destination<'_>,
         stanza: &Stanza,
-        ends: Ends,
+        sides: Sides,
     ) -> Next {
-        let (sender, recipient) = match self.facts_of(config, from, to, destination, ends) {
+        let (sender, recipient) = match self.facts_of(config, from, to, destination, sides) {
             Ok(known) => known,
             Err(missing) => return Next::Load(missing),
         };
@@ -98,7 +100,7 @@ impl Pipeline {
             from,
             to,
             sender: sender.as_deref(),
-            ends,
+            sides,
             is_to_room: matches!(destination, Destination::Component(Component::Rooms, _)),
         };
         let stanza = match outgoing.stages(stanza) {
@@ -109,13 +111,13 @@ impl Pipeline {
             return self.to_room(host, &outgoing, stanza);
         }
         match destination.host() {
-            _ if ends == Ends::Sender => self.to_home(&outgoing, stanza),
+            _ if sides == Sides::Sender => self.to_home(&outgoing, stanza),
             Some(host) => self.incoming(host, &outgoing, recipient, stanza),
             None => self.to_elsewhere(&outgoing, stanza),
         }
     }
 
-    /// The sender's side of a message whose recipient's side is at another home.
+    /// The sender's side of a message whose recipient's side is processed by another member.
     fn to_home(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
         let Some(host) = out.config.host(out.from.domain()) else {
             return Next::CrossMember(Message::new(stanza, out.from.clone(), out.to.clone()));
@@ -126,7 +128,7 @@ impl Pipeline {
         }
     }
 
-    /// What the sender's account keeps and copies of a message whose recipient is not here.
+    /// The sender's archive row, resend key and carbons for a message whose recipient is not on this member.
     fn own_side(
         &self,
         host: &Host,
@@ -150,7 +152,8 @@ impl Pipeline {
         }
     }
 
-    /// The sender's side of a message to another server. What would be kept here for who is away, waits for a server that is.
+    /// The sender's side of a message to a remote server. A message that would be stored for an offline user goes through the
+    /// outbox, so that it survives an outage of that server.
     fn to_elsewhere(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
         let sender = Destination::of(out.config, out.from).host();
         let Some(host) = sender else {
@@ -179,13 +182,13 @@ impl Pipeline {
         }
     }
 
-    /// The words by which a message is found.
+    /// The text for the full-text index, if that is enabled and the message is archived.
     fn text(&self, out: &Outgoing<'_>, rows: &[Row], stanza: &Stanza) -> Option<String> {
         let is_found = out.config.archive.full_text && rows.iter().any(|row| row.archived);
         is_found.then(|| hints::body_text(stanza)).flatten()
     }
 
-    /// The sender's side of a message to a room: of a private one its account has a copy.
+    /// The sender's side of a message to a room. Only a private message is archived and copied for the sender's account.
     fn to_room(&self, host: &Host, out: &Outgoing<'_>, stanza: Stanza) -> Next {
         let rows = match self.rows(host, out, None, &stanza, false) {
             Ok(rows) => rows,
@@ -203,14 +206,14 @@ impl Pipeline {
         })
     }
 
-    /// Facts of both ends, or who has to be loaded first.
+    /// The cached accounts of the sender and the recipient, or the accounts that must be loaded first.
     fn facts_of(
         &self,
         config: &Config,
         from: &Jid,
         to: &Jid,
         destination: Destination<'_>,
-        ends: Ends,
+        sides: Sides,
     ) -> Result<(Known, Known), SmallVec<[BareJid; 2]>> {
         let mut missing = SmallVec::new();
         let mut look = |bare: &str, load: &dyn Fn() -> BareJid| match self.facts.cached(bare) {
@@ -220,13 +223,13 @@ impl Pipeline {
                 None
             }
         };
-        // Of people elsewhere nothing is stored.
+        // Remote users have no account on this server.
         let sender = match config.host(from.domain()) {
-            Some(_) if ends != Ends::Recipient => look(from.bare_str(), &|| from.bare()),
+            Some(_) if sides != Sides::Recipient => look(from.bare_str(), &|| from.bare()),
             _ => None,
         };
         let recipient = match destination {
-            Destination::Account(_) if ends != Ends::Sender => look(to.bare_str(), &|| to.bare()),
+            Destination::Account(_) if sides != Sides::Sender => look(to.bare_str(), &|| to.bare()),
             _ => None,
         };
         if missing.is_empty() {
@@ -236,12 +239,12 @@ impl Pipeline {
         }
     }
 
-    /// Stops 3 to 5 where the recipient is a local account.
+    /// The recipient's side for a local account: existence, blocking, RFC 6121 §8.5, archiving and the offline limits.
     fn incoming(&self, host: &Host, out: &Outgoing<'_>, recipient: Known, stanza: Stanza) -> Next {
         let kind = stanza.message_type();
-        let anonymous_here =
+        let is_anonymous =
             recipient.is_none() && self.sessions.with(out.to.bare_str(), |e| e.is_some());
-        if recipient.is_none() && !anonymous_here {
+        if recipient.is_none() && !is_anonymous {
             return refuse(&stanza, StanzaCondition::ServiceUnavailable);
         }
         let known = recipient;
@@ -260,7 +263,8 @@ impl Pipeline {
             Ok(rows) => rows,
             Err(account) => return Next::LoadContacts(account),
         };
-        // What a bound resource takes does not wait, whether it takes its account's messages or not (RFC 6121 §8.5.3.1).
+        // A message for a bound resource is not an offline message, even if that resource does not receive messages for the
+        // bare JID (RFC 6121 §8.5.3.1).
         let taken = reachable || takers == Takers::Resource;
         let waits = rows.iter().find(|row| row.debt).filter(|_| !taken);
         let waiting = waits.and_then(|row| Some((known?, row.archived)));
@@ -292,8 +296,8 @@ impl Pipeline {
         }
     }
 
-    /// The rows to be committed: the sender's before the recipient's; one row for a note to oneself.
-    /// Or whose contacts have to be read first.
+    /// The rows to commit: the sender's before the recipient's, and only one for a message to oneself. The error names the
+    /// account whose contacts must be loaded first.
     fn rows(
         &self,
         host: &Host,
@@ -331,8 +335,7 @@ impl Pipeline {
         Ok(rows)
     }
 
-    /// Whether an account archives what it exchanges with `peer`, or whose contacts say so and
-    /// have to be read first.
+    /// Whether an account archives its messages with `peer`. The error names the account if its contacts must be loaded first.
     fn archives(&self, host: &Host, facts: &CachedAccount, peer: &Jid) -> Result<bool, BareJid> {
         match archiving(host, facts, peer) {
             Archiving::All => Ok(true),
@@ -345,7 +348,7 @@ impl Pipeline {
         }
     }
 
-    /// What RFC 6121 §8.5 says, and whether any resource takes the account's messages.
+    /// The verdict of RFC 6121 §8.5, and whether any resource receives messages for the bare JID.
     fn verdict(&self, to: &Jid, kind: MessageType, kept: bool) -> (Verdict, bool) {
         self.sessions.with(to.bare_str(), |entry| {
             let sessions = entry
@@ -360,10 +363,10 @@ impl Pipeline {
     }
 }
 
-/// XEP-0280: copies on either side, where its host makes any.
+/// XEP-0280: which sides get carbon copies. Each side's host must have carbons enabled.
 fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
     let sender_host = out.config.host(out.from.domain());
-    let sender_host = sender_host.filter(|_| out.ends != Ends::Recipient);
+    let sender_host = sender_host.filter(|_| out.sides != Sides::Recipient);
     let is_copy = || stanza.has("sent", ns::CARBONS) || stanza.has("received", ns::CARBONS);
     let copies = match out.from.is_bare() && is_copy() {
         true => Copies::default(),
@@ -375,8 +378,8 @@ fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
     }
 }
 
-/// XEP-0160 §2: so much waits for an account that is away, and no more. What waits is never deleted, so that nothing else
-/// bounds the archive of who never comes back.
+/// XEP-0160 §2: whether the message fits within the account's offline limits, or `None` if its backlog must be loaded first.
+/// Undelivered messages are never deleted, so nothing else limits the archive of a user who never returns.
 fn within_offline_bounds(
     config: &Config,
     facts: &CachedAccount,
@@ -407,18 +410,18 @@ struct Outgoing<'a> {
     from: &'a Jid,
     to: &'a Jid,
     sender: Option<&'a CachedAccount>,
-    ends: Ends,
+    sides: Sides,
     is_to_room: bool,
 }
 
-/// Whether it is an account that says when a message was sent.
+/// Whether a `<delay/>` element was added by an account, and not by a server.
 fn is_by_account(delay: &Child<'_>) -> bool {
     let from = delay.attr("from").map(|from| Jid::parse(&from));
     from.is_some_and(|from| from.is_ok_and(|from| from.localpart().is_some()))
 }
 
 impl Outgoing<'_> {
-    /// The sender's stages: blocking, then what only the server may assert is stripped.
+    /// Applies the sender's block list, and then strips elements that the sender may not set.
     fn stages(&self, stanza: &Stanza) -> Result<Stanza, StanzaError> {
         if stanza.bad_to() || stanza.bad_from() {
             return Err(StanzaError::new(StanzaCondition::JidMalformed).kind(ErrorType::Modify));
@@ -430,7 +433,8 @@ impl Outgoing<'_> {
         Ok(self.stamped(stanza))
     }
 
-    /// `from` is stamped always, `to` made explicit; elements that the sender may not assert go (docs/invariants.md, "Elements that only their owner may set").
+    /// Always sets `from` and `to`, and removes elements that the sender may not set (docs/invariants.md, "Elements that only
+    /// their owner may set").
     fn stamped(&self, stanza: &Stanza) -> Stanza {
         let strip = |child: &Child<'_>| self.forged(child);
         stanza
@@ -441,14 +445,14 @@ impl Outgoing<'_> {
             .build()
     }
 
-    /// What a message for an account is recognised by when it is sent again, where no archive has it to compare: the sender's, or
-    /// the addressee's where the sender is elsewhere.
+    /// The key for recognising a duplicate of a message that has no archive row to compare it with. The key belongs to the
+    /// sender's account, or to the recipient's if the sender is on a remote server or another member.
     fn resend_key(&self, rows: &[Row], stanza: &Stanza) -> Option<ResendKey> {
         let (first, now) = (rows.first()?, crate::clock::timestamp);
         match self.sender {
             Some(facts) if !first.outgoing => resend_key(facts.id, stanza, now()),
             None if !first.archived
-                && (self.ends == Ends::Recipient || self.is_from_elsewhere()) =>
+                && (self.sides == Sides::Recipient || self.is_from_remote_domain()) =>
             {
                 arrival_key(first.owner, stanza, now())
             }
@@ -456,28 +460,29 @@ impl Outgoing<'_> {
         }
     }
 
-    fn is_from_elsewhere(&self) -> bool {
+    fn is_from_remote_domain(&self) -> bool {
         let sender = Destination::of(self.config, self.from);
         matches!(sender, Destination::Remote)
     }
 
-    /// Whether a host or an account itself sends, and not a client: only the server and privileged components (XEP-0356) can.
+    /// Whether the sender is a host or a bare account, and not a client. Only the server and privileged components (XEP-0356)
+    /// can send from these addresses.
     fn is_by_server(&self) -> bool {
         self.from.is_bare() && self.config.host(self.from.domain()).is_some()
     }
 
-    /// What only its owner may assert: stanza-ids by either account here, carbons, delays by a host of ours.
+    /// Whether the sender may not set this element: a stanza-id by either local account, a carbon, or a delay by a local host.
     fn forged(&self, child: &Child<'_>) -> bool {
         match (child.ns.as_ref(), child.name) {
             (ns::STANZA_ID, "stanza-id") => child.element().attr("by").is_none_or(|by| {
                 Jid::parse(by).is_ok_and(|by| {
                     let is_senders = by.as_str() == self.from.bare_str();
-                    // A room elsewhere has given its own, which clients need.
-                    (is_senders && !self.is_from_elsewhere()) || by.as_str() == self.to.bare_str()
+                    // A remote room adds its own stanza-id, which clients need.
+                    (is_senders && !self.is_from_remote_domain()) || by.as_str() == self.to.bare_str()
                 })
             }),
             (ns::CARBONS, "sent" | "received") => !self.is_by_server(),
-            // §7.9 of XEP-0045: what was said between accounts may be told to a room.
+            // XEP-0045 §7.9: a user may send the history of a one-to-one chat to a room, with the original times.
             _ => {
                 forged_delay(self.config, child)
                     && !(self.is_by_server() || (self.is_to_room && is_by_account(child)))
@@ -486,8 +491,8 @@ impl Outgoing<'_> {
     }
 }
 
-/// Nobody takes the message. A headline ends in silence whatever the reason, as it does where its addressee is away
-/// (RFC 6121 §8.5.2.2.1): else it would tell who has an account, and who is blocked.
+/// Refuses a message. A headline is always dropped silently, as it is if its addressee is offline (RFC 6121 §8.5.2.2.1).
+/// Otherwise the errors would reveal who has an account and who is blocked.
 fn refuse(stanza: &Stanza, condition: StanzaCondition) -> Next {
     if stanza.message_type() == MessageType::Headline {
         return Next::End(None);
@@ -495,15 +500,15 @@ fn refuse(stanza: &Stanza, condition: StanzaCondition) -> Next {
     Next::End(error_reply(stanza, &StanzaError::new(condition)))
 }
 
-/// What an account archives of what it exchanges with one peer.
+/// Which messages with one peer an account archives.
 enum Archiving {
     All,
     Nothing,
-    /// Everything where the peer is in the roster.
+    /// All of them, if the peer is in the roster.
     Contacts,
 }
 
-/// XEP-0441; the host may decide for all.
+/// Applies the account's archive preferences (XEP-0441), unless the host overrides them.
 fn archiving(host: &Host, facts: &CachedAccount, peer: &Jid) -> Archiving {
     if !host.archives() {
         return Archiving::Nothing;

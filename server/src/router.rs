@@ -1,4 +1,4 @@
-//! Sends each stanza to its [`Destination`]. Nothing else decides where one goes.
+//! Routes each stanza to its [`Destination`]. No other module decides where a stanza goes.
 
 mod blocked;
 mod cross_member;
@@ -36,7 +36,7 @@ use crate::destination::Destination;
 use crate::errors::storage_error;
 use crate::metrics::Metrics;
 use crate::muc::Rooms;
-use crate::pipeline::{Ends, Next, Pipeline};
+use crate::pipeline::{Sides, Next, Pipeline};
 use crate::pubsub::service::PubsubServices;
 use crate::services::messages::Post;
 use crate::sessions::mailbox::Delivery;
@@ -48,39 +48,39 @@ use crate::xep::{Routes, request_kind};
 
 use pending_requests::PendingRequests;
 
-/// Between two tries to read what a message needs that may be stored already.
+/// The pause before a failed read is retried for a message that may already be stored.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
-/// When an item that may begin may also be delivered.
+/// When an inbox item that has been started may be delivered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Turn {
-    /// At once: everything before it has been.
+    /// Immediately, because all earlier items have been delivered.
     Now,
-    /// Behind messages that wait for their commit.
+    /// After earlier messages that are waiting for their commit.
     AfterCommits,
-    /// At once; and whoever routes it keeps its addressee's slot here, whatever the door and the gate say by now.
+    /// Immediately. The caller already holds the addressee's slot on this member, even if the slot has since started to move.
     Admitted,
 }
 
 impl Turn {
-    /// Whether the slot of the addressee is kept here already: by who routes, or as the sender's own.
-    fn keeps_here(self, from: &SessionHandle, to: &Jid) -> bool {
+    /// Whether the addressee's slot is already held on this member, either by the caller or because it is the sender's own.
+    fn holds_slot(self, from: &SessionHandle, to: &Jid) -> bool {
         self == Turn::Admitted || to.bare_str() == from.bare.as_str()
     }
 }
 
-/// How far a stanza has come when the router hands back control.
+/// The state of a stanza when the router returns.
 pub enum Step {
-    /// Handled.
+    /// The stanza is handled.
     Done,
-    /// Handled once the writer answers.
+    /// The stanza is handled when the writer answers.
     Committing(oneshot::Receiver<Stored>),
-    /// Handled once this has run.
+    /// The stanza is handled, or must be routed again, when this future completes.
     Run(BoxFuture<'static, After>),
 }
 
 impl Step {
-    /// Keeps the slot of its addressee here until a request that may write is done.
+    /// Keeps the addressee's slot on this member until an IQ `set` has completed.
     fn staying(self, request: &Stanza, stay: Stay) -> Step {
         match self {
             Step::Run(run) if stay.matters() && request_kind(request) == Some(true) => {
@@ -91,16 +91,16 @@ impl Step {
     }
 }
 
-/// What follows a [`Step::Run`].
+/// The result of a [`Step::Run`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum After {
-    /// Handled.
+    /// The stanza is handled.
     Done,
-    /// What was missing is in memory now: route the stanza again.
-    Again,
+    /// The missing data has been loaded, so the stanza must be routed again.
+    Reroute,
 }
 
-/// See the module's documentation.
+/// Passes stanzas from clients, remote servers and components to the code that handles their destination.
 pub struct Router {
     config: ConfigWatch,
     facts: Arc<AccountCache>,
@@ -121,13 +121,13 @@ pub struct Router {
     write_order: Arc<write_order::WriteOrder>,
 }
 
-/// The parts a router sends to.
+/// The dependencies of a [`Router`].
 pub struct RouterParts {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
-    /// Account facts.
+    /// The account cache.
     pub facts: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
@@ -137,26 +137,26 @@ pub struct RouterParts {
     pub presence: Arc<Presence>,
     /// The archive writer.
     pub writer: Writer,
-    /// Routes of iq requests.
+    /// The handlers of IQ requests.
     pub routes: Arc<Routes>,
-    /// What clients answer about their capabilities, and owners about subscriptions.
+    /// PEP, which receives clients' answers to capability queries and owners' decisions on subscriptions.
     pub pep: Arc<Pep>,
     /// Group chats.
     pub rooms: Rooms,
     /// Publish-subscribe services.
     pub pubsub: PubsubServices,
-    /// Messages sent again.
+    /// Duplicate detection.
     pub resends: Arc<Resends>,
-    /// Counters.
+    /// Metrics.
     pub metrics: Arc<Metrics>,
     /// Access rules.
     pub policy: Arc<Policy>,
-    /// Other servers.
+    /// Remote servers and external components.
     pub remote_domains: Arc<RemoteDomains>,
 }
 
 impl Router {
-    /// A router over its parts.
+    /// Creates a router.
     pub fn new(parts: RouterParts) -> Router {
         let pipeline = Pipeline::new(
             parts.sessions.clone(),
@@ -194,7 +194,7 @@ impl Router {
         }
     }
 
-    /// The routes of iq requests.
+    /// The handlers of IQ requests.
     pub fn routes(&self) -> &Routes {
         &self.routes
     }
@@ -209,13 +209,13 @@ impl Router {
         &self.pubsub
     }
 
-    /// Routes a stanza that a session of ours sent.
+    /// Routes a stanza that a session sent.
     pub fn route(&self, from: &Arc<SessionHandle>, stanza: &Stanza, turn: Turn) -> Step {
         let config = self.config.borrow().clone();
         if stanza.kind() == Kind::Presence {
             return self.presence(config, from, stanza);
         }
-        // Without an address the account itself is meant (RFC 6120 §10.3).
+        // A stanza without `to` is addressed to the sender's own account (RFC 6120 §10.3).
         let to = match stanza.to() {
             Some(to) => to.clone(),
             None => from.bare.to_jid(),
@@ -227,7 +227,7 @@ impl Router {
         }
         let is_to_pubsub = matches!(destination, Destination::Component(Component::Pubsub, _));
         if stanza.kind() == Kind::Iq || is_to_pubsub {
-            let stay = match turn.keeps_here(from, &to) {
+            let stay = match turn.holds_slot(from, &to) {
                 true => Ok(Stay::default()),
                 false => self.sessions.peers.enter(&to),
             };
@@ -271,7 +271,7 @@ impl Router {
         }))
     }
 
-    /// XEP-0060 §8.6: an account's word on who may subscribe to its pubsub nodes.
+    /// XEP-0060 §8.6: an account approves or denies a subscription to one of its PEP nodes.
     fn decision(&self, from: &Arc<SessionHandle>, stanza: &Stanza) -> Step {
         let (pep, from, stanza) = (self.pep.clone(), from.clone(), stanza.clone());
         Step::Run(Box::pin(async move {
@@ -289,17 +289,17 @@ impl Router {
         stanza: &Stanza,
         turn: Turn,
     ) -> Step {
-        // Until the writer or the room has it.
-        let stay = match turn.keeps_here(from, to) {
+        // The slot stays on this member until the writer or the room has the message.
+        let stay = match turn.holds_slot(from, to) {
             true => Ok(Stay::default()),
             false if self.may_be_half_done(from, stanza, destination) => {
                 Err(self.post.slot(to, destination))
             }
             false => self.post.enter(to, destination),
         };
-        let (apart, pipeline) = (stay.as_ref().err().copied(), &self.post.pipeline);
-        let ends = apart.map_or(Ends::Both, |_| Ends::Sender);
-        match pipeline.message(config, (&from.full, to), destination, stanza, ends) {
+        let (remote_slot, pipeline) = (stay.as_ref().err().copied(), &self.post.pipeline);
+        let sides = remote_slot.map_or(Sides::Both, |_| Sides::Sender);
+        match pipeline.message(config, (&from.full, to), destination, stanza, sides) {
             Next::Load(accounts) => self.load(from, stanza, accounts.into_vec()),
             Next::LoadOwed(account) => self.load_owed(from, stanza, account),
             Next::LoadContacts(account) => self.load_contacts(from, stanza, account),
@@ -307,12 +307,12 @@ impl Router {
                 self.delivery.deliver(&message, &[]);
                 Step::Done
             }
-            // Nothing to write, but the writer delivers what stands before it.
+            // There is nothing to store, but going through the writer keeps it behind the sender's earlier messages.
             Next::Deliver(message) => Step::Committing(self.writer.submit(message, from.weight())),
             Next::Commit(message) => self.commit(from, stanza, message),
-            Next::Room(message) => self.to_room(from, stanza, message, apart),
+            Next::Room(message) => self.to_room(from, stanza, message, remote_slot),
             Next::CrossMember(own) => {
-                self.send_apart(from, stanza, (apart.unwrap_or(Slot::KEEPER), own), turn)
+                self.send_apart(from, stanza, (remote_slot.unwrap_or(Slot::KEEPER), own), turn)
             }
             Next::End(reply) => {
                 answer(from, reply);
@@ -321,20 +321,20 @@ impl Router {
         }
     }
 
-    /// A message to a room is handled once the room has told it to all.
+    /// Routes a message to a room. It is handled when the room has sent it to its occupants.
     fn to_room(
         &self,
         from: &Arc<SessionHandle>,
         stanza: &Stanza,
         message: Message,
-        apart: Option<Slot>,
+        remote_slot: Option<Slot>,
     ) -> Step {
-        // What was said to all lies in the room's archive, what was said to one in the account's.
+        // Duplicates of a groupchat message are found in the room's archive, and those of a private message in the account's.
         let is_to_all = message.stanza.message_type() == MessageType::Groupchat;
         if !is_to_all && let Some(step) = self.sent_before(from, stanza, &message) {
             return step;
         }
-        if let Some(slot) = apart {
+        if let Some(slot) = remote_slot {
             return self.to_room_apart(from, slot, &message);
         }
         let failed = is_to_all
@@ -346,13 +346,13 @@ impl Router {
                 let rooms = self.rooms.clone();
                 Step::Run(Box::pin(async move {
                     rooms.wait(&message.to.bare()).await;
-                    After::Again
+                    After::Reroute
                 }))
             }
         }
     }
 
-    /// Submits a message, unless the account has sent it before.
+    /// Submits a message to the writer, unless it is a duplicate.
     fn commit(&self, from: &Arc<SessionHandle>, stanza: &Stanza, message: Message) -> Step {
         if let Some(step) = self.sent_before(from, stanza, &message) {
             return step;
@@ -371,7 +371,7 @@ impl Router {
         Step::Committing(self.writer.submit(message, from.weight()))
     }
 
-    /// What the sender is told of a message that is more than may wait for its recipient.
+    /// The error for a message that exceeds its recipient's offline limit, if it does. Also counts the refusal.
     fn over_bound(&self, message: &Message) -> Option<StanzaError> {
         message.over_bound.then(|| {
             let archived = message.rows.iter().any(|row| row.debt && row.archived);
@@ -383,7 +383,7 @@ impl Router {
         })
     }
 
-    /// Reads facts into memory and has the stanza routed again.
+    /// Loads accounts into the cache, and has the stanza routed again.
     fn load(&self, from: &Arc<SessionHandle>, stanza: &Stanza, accounts: Vec<BareJid>) -> Step {
         let facts = self.facts.clone();
         read_first(from, stanza, move || {
@@ -397,7 +397,7 @@ impl Router {
         })
     }
 
-    /// The same for the contacts of an account.
+    /// Loads an account's contacts, and has the stanza routed again.
     fn load_contacts(&self, from: &Arc<SessionHandle>, stanza: &Stanza, account: BareJid) -> Step {
         let presence = self.presence.clone();
         read_first(from, stanza, move || {
@@ -406,7 +406,7 @@ impl Router {
         })
     }
 
-    /// Reads how much waits for an account, and has the stanza routed again.
+    /// Loads the size of an account's offline backlog, and has the stanza routed again.
     fn load_owed(&self, from: &Arc<SessionHandle>, stanza: &Stanza, account: BareJid) -> Step {
         let facts = self.facts.clone();
         read_first(from, stanza, move || {
@@ -415,7 +415,7 @@ impl Router {
         })
     }
 
-    /// Answers a stanza that could not be stored: `resource-constraint`, try again.
+    /// Answers a stanza that could not be stored with `resource-constraint`, so that the sender can retry.
     pub fn not_stored(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
         let error = StanzaError::new(StanzaCondition::ResourceConstraint)
             .kind(eider_xmpp::error::ErrorType::Wait);
@@ -427,17 +427,18 @@ impl Router {
         refuse(from, stanza, &crate::errors::unconfirmed());
     }
 
-    /// See [`LocalDelivery::bounce`].
+    /// Returns an error to the sender of a stanza that could not be delivered ([`LocalDelivery::bounce`]).
     pub fn bounce(&self, stanza: &Stanza, error: &StanzaError) {
         self.delivery.bounce(stanza, error);
     }
 
-    /// See [`LocalDelivery::bounce_here`].
+    /// Delivers an error to a session on this member ([`LocalDelivery::bounce_here`]).
     pub fn bounce_here(&self, reply: &Stanza) {
         self.delivery.bounce_here(reply);
     }
 
-    /// What happens to a stanza that its session could not take any more (docs/invariants.md, "When a session ends").
+    /// Bounces a stanza that its session ended without delivering, unless it is still owed or was not a direct delivery
+    /// (docs/invariants.md, "When a session ends").
     pub fn undelivered(&self, delivery: &Delivery) {
         if delivery.debt.is_some() || delivery.origin != crate::sessions::mailbox::Origin::Direct {
             return;
@@ -447,8 +448,9 @@ impl Router {
     }
 }
 
-/// Reads what a stanza needs, and has it routed again; refuses it where storage fails. But a message that may be stored
-/// already, because its client sends some again, waits: nobody can say yet that it was not sent.
+/// Loads the data that a stanza needs and has it routed again, or refuses it if the database fails.
+///
+/// A message that may be a resend waits for the database instead. It may already be stored, so an error could be untrue.
 fn read_first<R>(
     from: &Arc<SessionHandle>,
     stanza: &Stanza,
@@ -471,12 +473,13 @@ where
             tokio::time::sleep(RETRY_PAUSE).await;
             waits = may_be_stored(&from, &stanza);
         }
-        After::Again
+        After::Reroute
     }))
 }
 
-/// Whether the session may send there. Access rules restrict only what leaves this server and its components. Anonymous users
-/// are confined to their host and its `anonymous_domains`, and never reach another server: anybody could send spam that way.
+/// Checks that the session may send to this address. Access rules restrict only stanzas that leave this server and its
+/// components. Anonymous users are confined to their host and its `anonymous_domains`, and never reach a remote server, because
+/// anybody could send spam that way.
 fn may_send(
     policy: &Policy,
     config: &Config,
@@ -488,9 +491,9 @@ fn may_send(
         host: Some(from.bare.domain()),
         address: from.peer(),
     };
-    // Whoever acts for a host has no resource.
+    // A handle that acts for a host has no account either, but it also has no resource.
     let is_anonymous = from.account.is_none() && from.full.resource().is_some();
-    let is_outside = matches!(destination, Destination::Remote)
+    let is_denied_remote = matches!(destination, Destination::Remote)
         && (is_anonymous || !policy.allows(Action::SendOutside, &subject()))
         && config.component(to.domain()).is_none();
     let confined_to = is_anonymous.then(|| config.host(from.bare.domain()));
@@ -498,20 +501,20 @@ fn may_send(
         let is_own = destination.host().is_some_and(|host| host.name == own.name);
         !is_own && !own.anonymous_domains.iter().any(|one| one == to.domain())
     });
-    match is_outside || leaves_host {
+    match is_denied_remote || leaves_host {
         true => Err(StanzaError::new(StanzaCondition::NotAllowed)),
         false => Ok(()),
     }
 }
 
-/// Sends an answer to the session that asked.
+/// Sends a reply, if there is one, to the session that made the request.
 fn answer(to: &SessionHandle, reply: Option<Stanza>) {
     if let Some(reply) = reply {
         let _ = to.mailbox.push(Delivery::answer(reply));
     }
 }
 
-/// Sends an error to the session that asked, where one may be sent.
+/// Sends an error to the session, unless the stanza must not be answered with one.
 fn refuse(to: &SessionHandle, stanza: &Stanza, error: &StanzaError) {
     answer(to, error_reply(stanza, error));
 }

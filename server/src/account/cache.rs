@@ -1,8 +1,9 @@
-//! Account facts that every message needs: who exists, block list, archive preferences.
+//! The account cache: what every message needs to know about an account, such as whether it exists, its block list and its
+//! archive preferences.
 //!
-//! Cached and bounded; [`AccountCache::forget`] is the one way to drop an entry, and a load
-//! that was under way when it was called does not come back as a stale entry. Who changes an
-//! account calls it on a way that goes to its end whatever becomes of the session that asked.
+//! The cache has a size limit. Entries are invalidated only through [`AccountCache::forget`] and its variants, and a load that
+//! was in progress at that time does not insert a stale entry. Code that changes an account must call it from a task that runs
+//! to completion even if the requesting session ends.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -20,71 +21,72 @@ use tokio::time::Instant;
 use crate::cluster::peers::{Peers, messages};
 use crate::config::ConfigWatch;
 
-/// A total that leaves no room is believed for so long: what was paid since may not have been in storage yet.
-const FULL_BELIEVED: Duration = Duration::from_secs(5);
+/// How long a total that is at its limit is trusted. It is then read again, because recent acknowledgements may not have been
+/// stored when it was read.
+const FULL_TOTAL_TTL: Duration = Duration::from_secs(5);
 
-/// What waits for an account that is away, counted since it was last read.
+/// The size of an account's offline backlog: read from the database once, and then counted in memory.
 #[derive(Debug, Default)]
 pub struct Owed {
     count: Mutex<Count>,
-    /// One reads the total at a time, and those behind it take what it read.
+    /// Lets only one task read the total at a time. Tasks that waited use its result.
     reading: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
 struct Count {
-    /// Read at this time, and what was stored since.
+    /// The total in the database plus the messages stored since, and the time when it was read.
     total: Option<(DebtTotals, Instant)>,
-    /// On its way into storage.
+    /// Messages that are submitted but not yet committed.
     submitted: DebtTotals,
 }
 
-/// What may wait of one kind.
+/// The offline limit for either archived or unarchived messages.
 #[derive(Debug, Clone, Copy)]
 pub struct Bound {
-    /// Whether it is of those that are archived, or of the others.
+    /// Whether the limit is the one for archived messages.
     pub archived: bool,
-    /// Messages.
+    /// The maximum number of messages.
     pub rows_max: u64,
-    /// Bytes of them.
+    /// Their maximum total size.
     pub bytes_max: u64,
 }
 
 impl Owed {
-    /// Whether one more message is within its bound; `None` where the total has to be read first.
+    /// Whether one more message fits within the limit. `None` if the total must be read first.
     pub fn has_room(&self, bytes: u64, bound: &Bound, now: Instant) -> Option<bool> {
         let count = self.count.lock();
         let (total, read_at) = count.total.as_ref()?;
         let (total, submitted) = (total.of(bound.archived), count.submitted.of(bound.archived));
         let has_room = total.rows + submitted.rows < bound.rows_max
             && total.bytes + submitted.bytes + bytes <= bound.bytes_max;
-        (has_room || now < *read_at + FULL_BELIEVED).then_some(has_room)
+        (has_room || now < *read_at + FULL_TOTAL_TTL).then_some(has_room)
     }
 
     fn is_fresh(&self, now: Instant) -> bool {
         let count = self.count.lock();
         count
             .total
-            .is_some_and(|(_, read_at)| now < read_at + FULL_BELIEVED)
+            .is_some_and(|(_, read_at)| now < read_at + FULL_TOTAL_TTL)
     }
 
     fn was_read(&self, total: DebtTotals, now: Instant) {
         self.count.lock().total = Some((total, now));
     }
 
-    /// Nothing is owed: everything was acknowledged, though storage may not know yet.
+    /// Resets the total to zero because everything was acknowledged, even if that is not stored yet.
     pub fn settle(&self, now: Instant) {
         self.was_read(DebtTotals::default(), now);
     }
 
-    /// The account takes its messages: what is owed afterwards is not known.
+    /// Discards the total because the account is receiving its messages, and it is unknown how many will remain.
     pub fn forget(&self) {
         self.count.lock().total = None;
     }
 }
 
-/// A message counted as owed to an account from before its commit on, so that a flood in flight
-/// is within the bounds too. Dropped without that commit, it counts no more.
+/// Counts a message towards an account's offline limit from before its commit, so that a flood of uncommitted messages cannot
+/// exceed the limit. If this is dropped before the commit, the message no longer counts.
 #[derive(Debug)]
 pub struct Counted {
     facts: Arc<CachedAccount>,
@@ -94,7 +96,7 @@ pub struct Counted {
 }
 
 impl Counted {
-    /// Counts a message of so many bytes.
+    /// Starts counting a message of this size.
     pub fn new(facts: Arc<CachedAccount>, archived: bool, bytes: u64) -> Counted {
         let mut count = facts.owed.count.lock();
         let submitted = count.submitted.of_mut(archived);
@@ -109,7 +111,7 @@ impl Counted {
         }
     }
 
-    /// The message is committed: it is owed.
+    /// Moves the message into the total, because it is committed.
     pub fn stored(&self) {
         if self.stored.swap(true, Ordering::Relaxed) {
             return;
@@ -138,25 +140,25 @@ impl Drop for Counted {
     }
 }
 
-/// What is known of one account.
+/// The cached data of one account.
 #[derive(Debug)]
 pub struct CachedAccount {
-    /// Its number in storage.
+    /// The account's id in the database.
     pub id: AccountId,
-    /// Whether logging in is barred.
+    /// Whether logins are refused.
     pub disabled: bool,
     /// Subscription requests that wait for the user's answer (RFC 6121 §3.1.3).
     pub pending_requests: u32,
-    /// What the user set about archiving; `None` leaves it to the host.
+    /// The user's archive preferences. If `None`, the host's default applies.
     pub archive_preferences: Option<ArchivePreferences>,
-    /// How much waits for the account while nobody takes it.
+    /// The size of the account's offline backlog.
     pub owed: Owed,
     bare: BareJid,
     blocked: HashSet<String>,
 }
 
 impl CachedAccount {
-    /// Keeps of the login record of the account `bare` what messages need.
+    /// Keeps the parts of the account's login record that messages need.
     pub fn new(bare: BareJid, record: LoginRecord) -> CachedAccount {
         CachedAccount {
             id: record.id,
@@ -169,12 +171,12 @@ impl CachedAccount {
         }
     }
 
-    /// Whose they are.
+    /// The account's address.
     pub fn bare(&self) -> &BareJid {
         &self.bare
     }
 
-    /// What the user chose for messages with `peer` (XEP-0441 §2); `None` leaves it to the host.
+    /// The user's archive preference for messages with `peer` (XEP-0441 §2). If `None`, the host's default applies.
     pub fn archive_choice(&self, peer: &Jid) -> Option<ArchiveDefault> {
         let preferences = self.archive_preferences.as_ref()?;
         let names = |list: &[String]| {
@@ -190,13 +192,13 @@ impl CachedAccount {
         Some(preferences.default)
     }
 
-    /// Whether there is anybody on the block list.
+    /// Whether the block list has any entries.
     pub fn blocks_anybody(&self) -> bool {
         !self.blocked.is_empty()
     }
 
-    /// Whether stanzas from or to `jid` are blocked (XEP-0191 §2.1, the four forms of a JID). An
-    /// account never blocks itself, also where it blocks its domain.
+    /// Whether stanzas from or to `jid` are blocked (XEP-0191 §2.1, the four forms of a JID). An account never blocks itself,
+    /// even if it blocks its own domain.
     pub fn blocks(&self, jid: &Jid) -> bool {
         if self.blocked.is_empty() || jid.bare_str() == self.bare.as_str() {
             return false;
@@ -211,10 +213,10 @@ impl CachedAccount {
     }
 }
 
-/// An account's facts, or `None` where there is no such account.
+/// A cached account, or `None` if the account does not exist.
 pub type Known = Option<Arc<CachedAccount>>;
 
-/// See the module's documentation.
+/// Caches accounts, and the absence of accounts, so that routing a message usually needs no query.
 pub struct AccountCache {
     storage: Arc<dyn Storage>,
     config: ConfigWatch,
@@ -234,15 +236,15 @@ impl AccountCache {
         }
     }
 
-    /// What is in memory, without waiting.
+    /// Looks an account up in memory only. `None` if it is not cached.
     pub fn cached(&self, account: &str) -> Option<Known> {
         self.cache.get(account)
     }
 
-    /// What is in memory or storage.
+    /// Returns an account from the cache, or loads it from the database.
     ///
     /// # Errors
-    /// Storage's.
+    /// Fails if the query fails.
     pub async fn load(&self, account: &BareJid) -> Result<Known, eider_storage::Error> {
         let guard = match self.cache.get_value_or_guard_async(account).await {
             Ok(known) => return Ok(known),
@@ -258,15 +260,15 @@ impl AccountCache {
         };
         let known: Known =
             known.map(|record| Arc::new(CachedAccount::new(account.clone(), record)));
-        // Refused where `forget` was called meanwhile: then the next reader asks storage again.
+        // The insert fails if `forget` was called in the meantime. The next reader then queries the database again.
         let _ = guard.insert(known.clone());
         Ok(known)
     }
 
-    /// Reads how much waits for an account, so that [`Owed`] can count on: at most once in a while, whoever asks.
+    /// Reads the size of an account's offline backlog into [`Owed`]. A recent total is not read again, however many tasks ask.
     ///
     /// # Errors
-    /// Storage's.
+    /// Fails if a query fails.
     pub async fn load_owed(&self, account: &BareJid) -> Result<(), eider_storage::Error> {
         if let Some(facts) = self.load(account).await? {
             let _turn = facts.owed.reading.lock().await;
@@ -286,7 +288,7 @@ impl AccountCache {
         Ok(())
     }
 
-    /// Drops what is known of an account, because it has changed: also at other homes, whose rooms and services read it.
+    /// Invalidates an account that has changed. Other members do so too, because their rooms and services also read it.
     pub fn forget(&self, account: &str) {
         self.forget_here(account);
         let changed = || {
@@ -296,12 +298,12 @@ impl AccountCache {
         self.peers.tell_all(changed);
     }
 
-    /// The same where another home says so.
+    /// Invalidates an account on this member only, for example because another member reported a change.
     pub fn forget_here(&self, account: &str) {
         self.cache.remove(account);
     }
 
-    /// The same of many.
+    /// Invalidates all accounts on this member for which `is_stale` returns true.
     pub fn forget_where(&self, is_stale: impl Fn(&str) -> bool) {
         self.cache.retain(|account, _| !is_stale(account.as_str()));
     }
@@ -377,7 +379,7 @@ mod tests {
         let has_room = |rows_max, now| facts.owed.has_room(0, &bound(true, rows_max), now);
         assert_eq!(has_room(9, now), Some(false));
         assert!(facts.owed.is_fresh(now));
-        let later = now + FULL_BELIEVED;
+        let later = now + FULL_TOTAL_TTL;
         assert_eq!(has_room(9, later), None);
         assert!(!facts.owed.is_fresh(later));
         assert_eq!(has_room(10, later), Some(true));

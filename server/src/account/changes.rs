@@ -1,5 +1,6 @@
-//! How an account is made, changed, barred and removed, and what becomes of its sessions then: by whoever asks for it,
-//! with or without a running server.
+//! Creates, changes, disables and removes accounts, and closes the sessions that a change affects.
+//!
+//! All callers use this code, whether or not a server is running.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -51,7 +52,7 @@ impl Change {
     /// What has happened, for the log.
     pub fn done(&self) -> &'static str {
         match self {
-            Change::Add(_) => "account made",
+            Change::Add(_) => "account created",
             Change::Password(_) => "password changed",
             Change::Remove => "account removed",
             Change::Enable(true) => "account enabled",
@@ -73,7 +74,7 @@ impl Change {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// It is to be made and is there.
-    #[error("the account {0} exists already")]
+    #[error("the account {0} already exists")]
     Exists(String),
     /// It is to be changed and is not there.
     #[error("there is no account {0}")]
@@ -265,7 +266,8 @@ impl AccountChanges {
     /// is answered. Returns how many ended.
     ///
     /// # Errors
-    /// See [`Error`].
+    /// Fails if the account already exists or is missing, the password is unusable, or the database or the account's home
+    /// fails.
     pub async fn change(
         &self,
         config: Arc<Config>,
@@ -275,9 +277,9 @@ impl AccountChanges {
     ) -> Result<usize, Error> {
         let (peers, jid) = (&self.sessions.peers, account.jid());
         let is_own = asking.as_ref().is_some_and(|one| one.bare.as_str() == jid);
-        let apart = BareJid::parse(&jid).ok().filter(|_| !is_own);
+        let other_account = BareJid::parse(&jid).ok().filter(|_| !is_own);
         let Some((slot, jid)) =
-            apart.and_then(|jid| Some((peers.remote_slot(&jid.to_jid())?, jid)))
+            other_account.and_then(|jid| Some((peers.remote_slot(&jid.to_jid())?, jid)))
         else {
             return self.change_here(config, account, change, asking).await;
         };
@@ -286,13 +288,13 @@ impl AccountChanges {
             change,
         };
         let reply = peers.ask(slot, &asked).get().await;
-        let unknown = || eider_storage::Error::Unknown("its home does not answer".into());
+        let unknown = || eider_storage::Error::Unknown("the account's home member did not answer".into());
         let told = reply.ok_or_else(unknown)?;
         Ok(told?)
     }
 
-    /// The same for another home.
-    pub async fn asked(
+    /// Makes a change that another member requested for an account whose home is this member.
+    pub async fn change_for_member(
         &self,
         config: Arc<Config>,
         account: &BareJid,
@@ -331,7 +333,7 @@ impl AccountChanges {
         let storage = self.storage.clone();
         let forget = async move {
             if let Err(error) = storage.pubsub_forget(&jid).await {
-                tracing::warn!(account = jid, %error, "its place at pubsub nodes is not taken back");
+                tracing::warn!(account = jid, %error, "cannot delete the pubsub subscriptions and affiliations of a removed account");
             }
         };
         match asking {
@@ -388,7 +390,7 @@ impl AccountChanges {
             return;
         };
         if let Err(error) = self.presence.leaving(&bare).await {
-            tracing::warn!(account, %error, "contacts are not told that the account is removed");
+            tracing::warn!(account, %error, "cannot notify the contacts of an account that is being removed");
         }
     }
 
@@ -438,7 +440,7 @@ pub async fn credentials(password: &str, iterations: u32) -> Result<Credentials,
     let derived = tokio::task::spawn_blocking(move || {
         let mut salts = [[0; sasl::scram::SALT_BYTES]; 3];
         for salt in &mut salts {
-            rand::fill(salt).map_err(|_| "the system gives no random bytes".to_owned())?;
+            rand::fill(salt).map_err(|_| "cannot generate a salt: the operating system's random number generator failed".to_owned())?;
         }
         Ok(sasl::ScramKeys::derive_all(&prepared, salts, iterations))
     });

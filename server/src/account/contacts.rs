@@ -1,4 +1,4 @@
-//! RFC 6121 §2.1: the part of a roster that presence and pubsub need, held in memory.
+//! An in-memory copy of the parts of a roster (RFC 6121 §2.1) that presence and pubsub need.
 
 use std::collections::HashSet;
 use std::sync::Arc;

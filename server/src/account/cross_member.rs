@@ -1,5 +1,6 @@
-//! A message whose two ends have different homes makes two commits: the recipient's home is asked first, and then the sender's
-//! account keeps its own. It is handled after both.
+//! The sender's side of a message whose sender and recipient have different homes.
+//!
+//! Such a message takes two commits: first at the recipient's home, and then at the sender's. It is handled after both.
 
 use eider_storage::AccountId;
 use eider_xmpp::payload::carbons::Copies;
@@ -10,8 +11,8 @@ use super::message::{Message, Row};
 use super::writer::{Stored, Writer};
 use crate::cluster::peers::messages::Kept;
 
-/// Stores what a sender's account keeps of a message that its recipient has, and copies it to the sender's other clients. It is
-/// never refused: its sender would send it again.
+/// Stores the sender's side of a message that its recipient already has, and sends carbons to the sender's other clients. This
+/// is never refused, because the sender would then send the message again.
 pub fn keep_own(writer: &Writer, own: Message, weight: u32, done: oneshot::Sender<Stored>) {
     if own.rows.is_empty() && own.resend_key.is_none() && !own.carbons.sent {
         let _ = done.send(Ok(0));
@@ -20,7 +21,7 @@ pub fn keep_own(writer: &Writer, own: Message, weight: u32, done: oneshot::Sende
     writer.submit_until_stored(own, weight, done);
 }
 
-/// What the sender's side of a message to a room comes to.
+/// Reduces the sender's side of a room message to what is sent to the room's home.
 pub fn kept(own: &Message) -> Kept {
     Kept {
         archive: own.rows.first().map(|row| row.owner.0),
@@ -28,7 +29,7 @@ pub fn kept(own: &Message) -> Kept {
     }
 }
 
-/// The other way round.
+/// The inverse of [`kept`]: rebuilds the sender's side at the room's home.
 pub fn own_side(stanza: Stanza, kept: Kept) -> Option<Message> {
     let (from, to) = (stanza.from()?.clone(), stanza.to()?.clone());
     let row = |account| Row {

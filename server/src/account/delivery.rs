@@ -1,4 +1,5 @@
-//! Which of an account's resources get a stanza, and when (RFC 6121 §8.5, XEP-0280).
+//! Delivers stanzas to the mailboxes of an account's sessions, and decides which resources get a message or a carbon copy
+//! (RFC 6121 §8.5, XEP-0280).
 
 use std::sync::Arc;
 
@@ -23,30 +24,29 @@ use crate::sessions::{Entry, SessionHandle, Sessions};
 /// Which of an account's resources get a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Takers {
-    /// The one resource it names.
+    /// The resource that the message is addressed to.
     Resource,
-    /// The resources of the highest non-negative priority, all equals (RFC 6121 §8.5.2.1.1).
+    /// All resources that share the highest non-negative priority (RFC 6121 §8.5.2.1.1).
     Account,
-    /// Every resource of non-negative priority (headlines).
+    /// Every resource with a non-negative priority (for headlines).
     Everyone,
 }
 
-/// What RFC 6121 §8.5 says of a message before anything is written.
+/// What RFC 6121 §8.5 requires for a message. It is decided before anything is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// Goes on.
+    /// Deliver it to these resources.
     Deliver(Takers),
-    /// Answered with `service-unavailable`.
+    /// Answer with `service-unavailable`.
     Refuse,
-    /// Dropped in silence.
+    /// Drop it silently.
     Drop,
 }
 
-/// RFC 6121 §8.5.2 and §8.5.3 for messages to an existing account.
+/// Applies RFC 6121 §8.5.2 and §8.5.3 to a message for an existing account.
 ///
-/// `resource_bound`: `None` for a bare JID, else whether the named resource is bound.
-/// `reachable`: whether any resource is available with a non-negative priority.
-/// `kept`: whether the offline store would keep it.
+/// `resource_bound` is `None` for a bare JID, and otherwise whether the named resource is bound. `reachable` is whether any
+/// resource is available with a non-negative priority. `kept` is whether the message would be stored for offline delivery.
 pub fn message_verdict(
     kind: MessageType,
     resource_bound: Option<bool>,
@@ -63,7 +63,7 @@ pub fn message_verdict(
         (Some(false), Chat) | (None, Chat | Normal) if reachable || kept => {
             Verdict::Deliver(Takers::Account)
         }
-        // Neither reachable nor kept: what cannot be stored is not pretended to be.
+        // The message can be neither delivered nor stored, so the sender must be told.
         (Some(false), Chat) | (None, Chat | Normal) => Verdict::Refuse,
     }
 }
@@ -74,24 +74,24 @@ pub struct Incoming<'a> {
     pub stanza: &'a Stanza,
     /// The address it was sent to.
     pub to: &'a Jid,
-    /// See [`Takers`].
+    /// Which resources get it.
     pub takers: Takers,
-    /// Whether XEP-0280 lets copies be made.
+    /// Whether the other resources get carbon copies (XEP-0280).
     pub carbons: bool,
-    /// The account and its archive position, where it has one.
+    /// The recipient's row, if the message has one.
     pub stored: Option<Stored>,
 }
 
-/// A row just committed for an owner.
+/// A row that has just been committed.
 #[derive(Debug, Clone, Copy)]
 pub struct Stored {
-    /// Whose archive.
+    /// The account that owns the row.
     pub owner: AccountId,
-    /// Where in it.
+    /// The row's position in that account's archive.
     pub position: i64,
-    /// Whether queries see it, so that it gets a stanza-id.
+    /// Whether archive queries see it. Only then does the message get a stanza-id.
     pub archived: bool,
-    /// Whether it is owed until acknowledged.
+    /// Whether it is a delivery debt, which remains until a client acknowledges it.
     pub debt: bool,
 }
 
@@ -103,7 +103,7 @@ pub struct LocalDelivery {
 }
 
 impl LocalDelivery {
-    /// Delivers among `sessions`, with ids made by `ids`, and answers whoever is `outside`.
+    /// Delivers to `sessions` and `remote_domains`, with stanza-ids from `ids`.
     pub fn new(
         sessions: Arc<Sessions>,
         ids: Arc<StanzaIds>,
@@ -116,10 +116,10 @@ impl LocalDelivery {
         }
     }
 
-    /// Delivers to the recipient's resources or server, then copies for the sender's others. `positions`: of its rows,
-    /// where they are committed.
+    /// Delivers a message to the recipient's resources or remote server, and then sends carbons to the sender's other
+    /// resources. `positions` are those of its committed rows.
     pub fn deliver(&self, message: &Message, positions: &[i64]) {
-        // First: the sender's home stores its side before a reply can get there.
+        // Confirm first, so that the sender's home stores its side before a reply can arrive there.
         if let Some(receipt) = &message.receipt {
             receipt.done();
         }
@@ -144,7 +144,7 @@ impl LocalDelivery {
                 carbons: message.carbons.received,
                 stored,
             });
-            // The resource went away since the verdict, and nothing will deliver it later.
+            // The resource has gone since the verdict, and no debt will deliver the message later.
             bounced = !taken && !stored.is_some_and(|stored| stored.debt);
         }
         if let Some(outward) = message.outward {
@@ -156,7 +156,7 @@ impl LocalDelivery {
                 self.bounce(&message.stanza, &error);
             }
         }
-        // To oneself: every resource has it already, as recipient or by a received copy.
+        // Every resource already has a message to its own account, as its recipient or as a received carbon.
         if message.carbons.sent && message.from.bare_str() != message.to.bare_str() {
             self.sent_carbons(&message.from, &message.stanza, stored(true));
         }
@@ -166,7 +166,7 @@ impl LocalDelivery {
         }
     }
 
-    /// Delivers a message; true where at least one resource took it.
+    /// Delivers a message. Returns true if at least one resource accepted it.
     fn message(&self, incoming: &Incoming<'_>) -> bool {
         let stanza = self.identified(incoming.stanza, incoming.to.bare_str(), incoming.stored);
         self.sessions
@@ -176,7 +176,8 @@ impl LocalDelivery {
             })
     }
 
-    /// A committed message could not be delivered: it is owed to the account, whose best resource reads it.
+    /// Records a committed message that could not be delivered as a debt. The account's best session then reads it from
+    /// storage.
     pub fn owe(&self, account: &str, position: i64) {
         self.sessions.with(account, |entry| {
             if let Some(entry) = entry {
@@ -186,7 +187,7 @@ impl LocalDelivery {
         });
     }
 
-    /// XEP-0280 §8: copies of what one resource sent for the account's others.
+    /// XEP-0280 §8: copies a message that one resource sent to the account's other resources.
     fn sent_carbons(&self, sender: &Jid, stanza: &Stanza, stored: Option<Stored>) {
         self.sessions.with(sender.bare_str(), |entry| {
             let Some(entry) = entry else { return };
@@ -206,7 +207,7 @@ impl LocalDelivery {
         });
     }
 
-    /// The stanza with the owner's stanza-id (XEP-0359 §3), where it is archived.
+    /// Adds the owner's stanza-id (XEP-0359 §3) if the message is archived.
     pub fn identified(&self, stanza: &Stanza, by: &str, stored: Option<Stored>) -> Stanza {
         let Some(stored) = stored.filter(|stored| stored.archived) else {
             return stanza.clone();
@@ -216,7 +217,7 @@ impl LocalDelivery {
         stanza.rewrite().append(&element).build()
     }
 
-    /// Answers a stanza that nobody took: messages but headlines and errors, and iq requests.
+    /// Returns an error to the sender of an undeliverable IQ request or message. Headlines and errors are not answered.
     pub fn bounce(&self, stanza: &Stanza, error: &StanzaError) {
         let bounces = match stanza.kind() {
             Kind::Message => !matches!(
@@ -242,7 +243,7 @@ impl LocalDelivery {
         }
     }
 
-    /// Gives the error to the session that it is for.
+    /// Delivers an error to the session on this member that it is addressed to.
     pub fn bounce_here(&self, reply: &Stanza) {
         let Some(sender) = reply.to().and_then(Jid::to_full) else {
             return;
@@ -259,7 +260,7 @@ impl LocalDelivery {
         });
     }
 
-    /// Delivers an iq to the resource it names; false where that is not bound or takes no more.
+    /// Delivers an IQ to the resource that it names. Returns false if that resource is not bound or its mailbox refuses the IQ.
     pub fn iq(&self, to: &FullJid, stanza: Stanza) -> bool {
         let Some(handle) = self.sessions.find(to) else {
             return false;
@@ -267,7 +268,7 @@ impl LocalDelivery {
         handle.mailbox.push(Delivery::direct(stanza)).is_ok()
     }
 
-    /// Delivers to every resource for which `wanted` holds; how many took it.
+    /// Delivers a stanza to every resource for which `wanted` returns true. Returns how many accepted it.
     pub fn each(
         &self,
         account: &BareJid,
@@ -296,7 +297,7 @@ impl Deliver for LocalDelivery {
 
     fn failed(&self, message: &Message, positions: &[i64]) {
         let rows = message.rows.iter().zip(positions);
-        // Of an owner who is gone there is no row.
+        // No row was written if the owner has been removed.
         for (_, position) in rows.filter(|(row, position)| row.debt && **position > 0) {
             self.owe(message.to.bare_str(), *position);
         }
@@ -328,7 +329,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
         .map(|stored| stored.position);
     let mut targets = targets(&entry.sessions, incoming);
     if debt.is_some() && !targets.iter().any(|target| target.has_stream()) {
-        // It would wait for a client that may never come back while another is there.
+        // Otherwise the message would wait for a client that may never resume, although another one is connected.
         let connected = entry.sessions.iter().filter(|handle| handle.has_stream());
         targets.extend(best(connected));
     }
@@ -348,7 +349,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
                 taken = true;
                 holders.push(handle.key);
             }
-            // Its session reads it from storage.
+            // The mailbox is full, so the session will read the message from storage.
             Err(Refused::Owed) => {
                 taken = true;
                 leavers.extend(handle.takes_messages().then_some(handle.key));
@@ -370,7 +371,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
 
 type Targets = SmallVec<[Arc<SessionHandle>; 2]>;
 
-/// The resources of RFC 6121 §8.5 for this message, as they are now.
+/// The sessions that get this message under RFC 6121 §8.5, according to their current state.
 fn targets(sessions: &[Arc<SessionHandle>], incoming: &Incoming<'_>) -> Targets {
     let named = incoming.to.resource();
     if incoming.takers == Takers::Resource
@@ -385,12 +386,12 @@ fn targets(sessions: &[Arc<SessionHandle>], incoming: &Incoming<'_>) -> Targets 
             let takers = sessions.iter().filter(|handle| handle.takes_messages());
             takers.cloned().collect()
         }
-        // A resource that went away between the verdict and now: its messages go to the account.
+        // If the resource has gone since the verdict, the message is delivered as if addressed to the bare JID.
         Takers::Resource | Takers::Account => best(sessions.iter()),
     }
 }
 
-/// Those of the highest non-negative priority among some of an account's resources.
+/// The sessions with the highest non-negative priority among `sessions`.
 fn best<'a>(sessions: impl Iterator<Item = &'a Arc<SessionHandle>> + Clone) -> Targets {
     let takers = sessions.filter(|handle| handle.takes_messages());
     let highest = takers.clone().filter_map(|handle| handle.priority()).max();
@@ -400,8 +401,8 @@ fn best<'a>(sessions: impl Iterator<Item = &'a Arc<SessionHandle>> + Clone) -> T
         .collect()
 }
 
-/// XEP-0280 §7: copies for the resources that were not delivered to. Who takes the account's messages and has the copy
-/// needs no other: it holds the debt like those who were; their keys.
+/// XEP-0280 §7: sends carbons to the resources that did not get the message itself. If such a session also receives messages
+/// for the bare JID, its copy counts as a delivery and it holds the debt too. Returns the keys of those sessions.
 fn received_carbons(
     entry: &Entry,
     targets: &[Arc<SessionHandle>],
@@ -538,7 +539,7 @@ mod tests {
         let (sessions, delivery) = bench();
         let panicked = online(&sessions, "a@h/panicked");
         assert!(deliver(&delivery, 1));
-        // Its task had taken the mail, and is gone with it.
+        // The session's task had taken the message from its mailbox, and lost it in the panic.
         panicked.mailbox.close();
         let heir = online(&sessions, "a@h/heir");
         sessions.remove(&panicked, |_| {});

@@ -1,4 +1,7 @@
-//! Who is not at this server: how its stanzas get there, and who of its people speaks to us.
+//! The interface between local accounts and remote domains, which are remote servers and external components.
+//!
+//! It sends stanzas and requests to those domains. It also keeps a session handle for each remote user (a *visitor*) that is in
+//! use, so that rooms and request handlers can treat remote users like local ones.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
@@ -35,9 +38,9 @@ const CLIENTS_MAX: usize = 20;
 const VISITORS_MIN: usize = 1_024;
 
 /// Requests of services that may be under way.
-const ASKED_MAX: usize = 64;
+const REQUESTS_MAX: usize = 64;
 /// How long one waits for its turn, and as long for its answer.
-const ASKED_PATIENCE: Duration = Duration::from_secs(120);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Visitors whom somebody still holds: a room that they are in, a request that is being answered.
 #[derive(Default)]
@@ -49,7 +52,7 @@ struct Visitors {
     full_at: usize,
 }
 
-/// See the module's documentation.
+/// Sends stanzas to remote domains, and tracks the remote users who are in contact with this server.
 pub struct RemoteDomains {
     config: ConfigWatch,
     way: OnceLock<Weak<dyn OutboundRoute>>,
@@ -73,7 +76,7 @@ impl RemoteDomains {
             writer: OnceLock::new(),
             visitors: Mutex::default(),
             answers: Arc::default(),
-            asking: Semaphore::new(ASKED_MAX),
+            asking: Semaphore::new(REQUESTS_MAX),
             strangers: Strangers::default(),
             last: Mutex::default(),
             peers,
@@ -99,7 +102,7 @@ impl RemoteDomains {
         &self,
         request: impl FnOnce(&str) -> Stanza + Send,
     ) -> Result<Option<Element>, StanzaError> {
-        let turn = timeout(ASKED_PATIENCE, self.asking.acquire()).await;
+        let turn = timeout(REQUEST_TIMEOUT, self.asking.acquire()).await;
         let _turn = turn.map_err(|_| StanzaError::new(StanzaCondition::RemoteServerTimeout))?;
         self.ask_now(request).await
     }
@@ -107,7 +110,7 @@ impl RemoteDomains {
     /// The same for who sees to it that it has not too many under way.
     ///
     /// # Errors
-    /// See [`RemoteDomains::ask`].
+    /// Returns the error that the remote entity answered with, or the reason why no answer came.
     pub async fn ask_now(
         &self,
         request: impl FnOnce(&str) -> Stanza + Send,
@@ -119,7 +122,7 @@ impl RemoteDomains {
             (&mut expected.answer).await.map_err(none)
         };
         let late = |_| StanzaError::new(StanzaCondition::RemoteServerTimeout);
-        let answer = timeout(ASKED_PATIENCE, asked).await.map_err(late)??;
+        let answer = timeout(REQUEST_TIMEOUT, asked).await.map_err(late)??;
         match answer.child("error", ns::CLIENT) {
             Some(error) => Err(StanzaError::from_element(&error)),
             None => Ok(answer.children().next().map(|payload| payload.element())),
@@ -191,7 +194,7 @@ impl RemoteDomains {
     /// The same at the home of the domain, for what has waited for its turn already.
     ///
     /// # Errors
-    /// See [`RemoteDomains::deliver`].
+    /// Returns the error for the stanza's sender.
     pub fn deliver_here(&self, outbound: Outbound) -> Result<(), StanzaError> {
         self.deliver_by(outbound, |way, outbound| way.send(outbound))
     }
@@ -200,11 +203,11 @@ impl RemoteDomains {
         match self.enter(&outbound.stanza) {
             Ok(_stay) => way.send(outbound),
             Err(slot) => {
-                let parcel = messages::Outward {
+                let peer_message = messages::Outward {
                     stanza: outbound.stanza,
                     is_kept: false,
                 };
-                self.peers.send(slot, &parcel, drop);
+                self.peers.send(slot, &peer_message, drop);
                 Ok(())
             }
         }
@@ -231,7 +234,7 @@ impl RemoteDomains {
         send(&*way, outbound).map_err(|refused| match refused {
             Refused::Full | Refused::Owed => StanzaError::over("federation.queue_bytes")
                 .kind(ErrorType::Wait)
-                .text("too much waits for that server already"),
+                .text("too many stanzas are already queued for the remote server; try again later"),
             Refused::Closed => {
                 StanzaError::new(StanzaCondition::RemoteServerTimeout).kind(ErrorType::Wait)
             }
@@ -260,11 +263,11 @@ impl RemoteDomains {
                 None => false,
             },
             Err(slot) => {
-                let parcel = messages::Outward {
+                let peer_message = messages::Outward {
                     stanza,
                     is_kept: true,
                 };
-                let confirmed = self.peers.ask(slot, &parcel).get().await;
+                let confirmed = self.peers.ask(slot, &peer_message).get().await;
                 return confirmed.ok_or_else(crate::errors::unconfirmed);
             }
         };

@@ -1,4 +1,4 @@
-//! Rooms and pubsub nodes that nobody could use any more once an account is removed. They are deleted with it.
+//! Deletes the rooms and pubsub nodes that nobody could use any more once an account is removed.
 
 use eider_storage::{Error, PubsubRelation, RoomRecord, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
@@ -29,7 +29,7 @@ pub(super) async fn delete(
                 continue;
             };
             changes.end_room(&room, None, None).await?;
-            tracing::info!(%room, account, "room destroyed with its last member's account");
+            tracing::info!(%room, account, "room destroyed because its last member's account was removed");
             for _ in 0..SWEEP_STEPS {
                 if storage.sweep(Timestamp::default()).await? == 0 {
                     break;
@@ -84,7 +84,7 @@ async fn delete_nodes(
         storage
             .pubsub_delete(domain, node.id, farewell.as_deref())
             .await?;
-        tracing::info!(%service, node = name, account, "pubsub node deleted with its last publisher's account");
+        tracing::info!(%service, node = name, account, "pubsub node deleted because its last publisher's account was removed");
     }
     Ok(())
 }

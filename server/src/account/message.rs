@@ -1,4 +1,4 @@
-//! One message on its way from `pipeline.rs` through the writer to its delivery.
+//! A message on its way from `pipeline.rs` through the archive writer to its delivery.
 
 use eider_storage::{
     AccountId, MessageKind, OwnerRow, Position, ResendKey, RowFlags, Timestamp, Tombstone,
@@ -12,48 +12,48 @@ use crate::account::delivery::Takers;
 use crate::cluster::peers::Receipt;
 use eider_xmpp::payload::carbons::Copies;
 
-/// A message that passed every stage, with what is to be written before it goes on.
+/// A message that has passed the pipeline, with everything that must be stored before it is delivered.
 #[derive(Debug)]
 pub struct Message {
-    /// As recipients get it, without stanza-ids.
+    /// The stanza as recipients get it, but without stanza-ids.
     pub stanza: Stanza,
-    /// Who sent it.
+    /// The sender.
     pub from: Jid,
     /// The address it was sent to.
     pub to: Jid,
-    /// Which of the recipient's resources get it; `None` where there is nobody to deliver to.
+    /// Which of the recipient's resources get it. `None` if this member delivers it to no local account.
     pub takers: Option<Takers>,
-    /// Whether it is for another server.
+    /// Set if the message is for a remote server.
     pub outward: Option<Outward>,
-    /// For whom XEP-0280 lets copies be made.
+    /// Which sides get carbon copies (XEP-0280).
     pub carbons: Copies,
-    /// Rows to commit, sender's before recipient's.
+    /// The rows to commit, the sender's before the recipient's.
     pub rows: SmallVec<[Row; 2]>,
-    /// The words a search may find (XEP-0431).
+    /// The text for the full-text index (XEP-0431).
     pub text: Option<String>,
-    /// Where it counts against what may wait for an account that is away.
+    /// Set if the message counts towards its recipient's offline limit.
     pub owed: Option<Counted>,
-    /// Whether that is more than is kept: refused, unless it was stored before and is sent again.
+    /// Whether it exceeds the offline limit. It is then refused, unless it is a duplicate of a stored message.
     pub over_bound: bool,
-    /// How the sender's account recognises it when it is sent again without an archive.
+    /// The key for recognising a duplicate if the message has no archive row.
     pub resend_key: Option<ResendKey>,
-    /// What it takes back of an archive, in the same commit.
+    /// The archived messages that it retracts, in the same commit.
     pub tombstones: Vec<Tombstone>,
-    /// Its sender's home waits for it.
+    /// Set if the sender's home is another member, which waits for this confirmation.
     pub receipt: Option<Receipt>,
 }
 
-/// How long a message for another server is tried.
+/// How a message is sent to a remote server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outward {
-    /// Once.
+    /// In one attempt, without being stored.
     Once,
-    /// Until that server has it: the outbox keeps it by this number, which the writer gives.
+    /// Through the outbox, until the remote server confirms it. The writer assigns this sequence number.
     Kept(i64),
 }
 
 impl Outward {
-    /// Its number in the outbox, where it is kept there.
+    /// The sequence number, if the message goes through the outbox.
     pub fn kept(self) -> Option<i64> {
         match self {
             Outward::Once => None,
@@ -61,7 +61,7 @@ impl Outward {
         }
     }
 
-    /// The same, to be given.
+    /// The sequence number, for the writer to assign.
     pub fn number(&mut self) -> Option<&mut i64> {
         match self {
             Outward::Once => None,
@@ -71,7 +71,7 @@ impl Outward {
 }
 
 impl Message {
-    /// A message that nothing is written for, and that nobody gets yet.
+    /// Creates a message that has no rows and no recipients yet.
     pub fn new(stanza: Stanza, from: Jid, to: Jid) -> Message {
         Message {
             stanza,
@@ -90,28 +90,28 @@ impl Message {
         }
     }
 
-    /// Whether anything of it is written before it goes on.
+    /// Whether anything must be stored before it is delivered.
     pub fn is_stored(&self) -> bool {
         !self.rows.is_empty() || self.outward.and_then(Outward::kept).is_some()
     }
 }
 
-/// One owner's row.
+/// A message's row in one account's archive.
 #[derive(Debug, Clone, Copy)]
 pub struct Row {
-    /// Whose row.
+    /// The account that owns the row.
     pub owner: AccountId,
     /// Whether the owner sent it.
     pub outgoing: bool,
     /// Whether archive queries see it.
     pub archived: bool,
-    /// Whether it is owed to the owner until acknowledged.
+    /// Whether it is a delivery debt, which remains until a client acknowledges it.
     pub debt: bool,
 }
 
 impl Row {
-    /// The row as storage takes it; `message` is the index of the message's bytes in the commit, `acked_up_to` tells
-    /// how far an account has acknowledged what it was owed.
+    /// Converts the row for storage. `message` is the index of the message's bytes in the commit, and `acked_up_to` returns an
+    /// account's watermark.
     pub fn owner_row(
         &self,
         of: &Message,

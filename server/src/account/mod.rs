@@ -1,4 +1,4 @@
-//! Local users: who they are, what they are owed, who may see them.
+//! Local accounts: their cached data, the storage and delivery of their messages, their rosters and their presence.
 
 pub mod cache;
 pub mod changes;

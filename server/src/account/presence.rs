@@ -1,7 +1,7 @@
-//! RFC 6121 §4: presence of our sessions, who sees it, and how it ends.
+//! RFC 6121 §4: the presence of local sessions, from initial presence to the end of the session.
 //!
-//! A resource's presence changes, and is read to be shown to others, under the lock of its
-//! account's entry in `sessions/`: whoever is shown a presence gets the later ones after it.
+//! A resource's presence is changed, and read for sending to others, under the lock of its account's entry in `sessions/`. A
+//! recipient therefore gets a resource's presence stanzas in order.
 
 mod backlog;
 mod blocked;
@@ -103,7 +103,7 @@ pub trait RoomPresence: Send + Sync {
     fn order<'a>(&'a self, room: &'a BareJid, order: RoomOrder) -> BoxFuture<'a, ()>;
 }
 
-/// See the module's documentation.
+/// Handles presence and subscription stanzas, and notifies rooms and [`PresenceWatcher`]s of changes.
 pub struct Presence {
     config: ConfigWatch,
     sessions: Arc<Sessions>,
@@ -539,7 +539,7 @@ fn priority(stanza: &Stanza) -> Result<i8, StanzaError> {
         Some(element) => element.text().trim().parse().map_err(|_| {
             StanzaError::new(StanzaCondition::BadRequest)
                 .kind(ErrorType::Modify)
-                .text("a priority is an integer from -128 to 127")
+                .text("the priority must be an integer from -128 to 127")
         }),
     }
 }

@@ -1,4 +1,4 @@
-//! RFC 6121 §4.3: what a presence probe gets.
+//! RFC 6121 §4.3: the rules that decide how a presence probe is answered.
 
 use super::subscription::State;
 

@@ -1,8 +1,7 @@
-//! RFC 6121 §2 and §3: rosters in storage, their changes and what follows from them.
+//! RFC 6121 §2 and §3: reads and changes stored rosters, and builds the resulting roster pushes.
 //!
-//! Every change of one roster, and the pushes that tell of it, happen under the
-//! roster's lock ([`Rosters::lock`]), so that pushes come in the order of versions
-//! (RFC 6121 §2.6.3). Who holds one lock never waits for another.
+//! Every change to a roster and its pushes happen under that roster's lock ([`Rosters::lock`]), so that pushes arrive in
+//! version order (RFC 6121 §2.6.3). A task that holds one roster lock never waits for another.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -40,13 +39,13 @@ pub enum Error {
     #[error("storage: {0}")]
     Storage(#[from] eider_storage::Error),
     /// There is no such item.
-    #[error("not in the roster")]
+    #[error("the contact is not in the roster")]
     NotFound,
     /// The roster is full, or others change the item all the time.
-    #[error("the roster takes no more items")]
+    #[error("the roster is full, or the item is being changed concurrently")]
     Full,
     /// Too many others wait for the user's answer.
-    #[error("too many requests wait for an answer")]
+    #[error("too many subscription requests are pending")]
     TooManyRequests,
 }
 

@@ -1,8 +1,7 @@
-//! Public stanza-ids (XEP-0359, XEP-0313 §3): a position in an owner's archive, encrypted.
+//! Public stanza-ids (XEP-0359, XEP-0313 §3). An id is an encrypted position in its owner's archive.
 //!
-//! An id must be unpredictable and lead back to its archive row. Encrypting
-//! (owner, position) as one AES block gives both without a random column and
-//! its index: equal ids mean equal rows, and nobody without the key can guess one.
+//! An id must be unpredictable, and must lead back to its archive row. Encrypting (owner, position) as one AES block achieves
+//! both without a random column and its index. Equal ids mean equal rows, and nobody can guess an id without the key.
 
 use eider_storage::AccountId;
 use eider_xmpp::ns;
@@ -10,7 +9,7 @@ use eider_xmpp::ns;
 use crate::sealed_ids::SealedIds;
 use crate::spec::{Spec, Status, Target};
 
-/// See [`Spec`].
+/// Declares support for XEP-0359.
 pub const SPEC: Spec = Spec {
     number: 359,
     name: "Unique and Stable Stanza IDs",
@@ -24,11 +23,11 @@ pub const SPEC: Spec = Spec {
     switch: None,
 };
 
-/// Makes and reads stanza-ids.
+/// Encodes and decodes stanza-ids.
 pub struct StanzaIds(SealedIds);
 
 impl StanzaIds {
-    /// Stanza-ids under the installation's key.
+    /// Uses `ids`, which holds the installation's key.
     pub fn new(ids: SealedIds) -> StanzaIds {
         StanzaIds(ids)
     }
@@ -39,7 +38,7 @@ impl StanzaIds {
             .seal(owner.0.cast_unsigned(), position.cast_unsigned())
     }
 
-    /// The position an id stands for, or `None` for an id that is not of this owner's archive.
+    /// The position that an id stands for, or `None` if the id is not from this owner's archive.
     pub fn decode(&self, owner: AccountId, id: &str) -> Option<i64> {
         let (id_owner, position) = self.0.open(id)?;
         (id_owner.cast_signed() == owner.0).then_some(position.cast_signed())

@@ -1,5 +1,5 @@
-//! People of other servers who are in nobody's roster here: so much of what they send is taken, that one of their domains, or
-//! all together, do not fill an account.
+//! Rate limits for *strangers*: remote users who are not in the recipient's roster. The limits keep one remote domain, or all
+//! of them together, from flooding an account.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -44,7 +44,7 @@ impl<K: Hash + Eq> PerMinute<K> {
     }
 }
 
-/// See the module's documentation.
+/// Counts the stanzas from strangers per minute, for each remote domain and each local account.
 #[derive(Default)]
 pub struct Strangers {
     domains: Mutex<PerMinute<String>>,
@@ -78,7 +78,7 @@ impl Strangers {
 fn over(limit: &'static str) -> StanzaError {
     StanzaError::over(limit)
         .kind(ErrorType::Wait)
-        .text("too much comes from people who are in nobody's roster; try again in a minute")
+        .text("too many stanzas from senders who are not in the recipient's roster; try again in a minute")
 }
 
 #[cfg(test)]

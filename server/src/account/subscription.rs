@@ -1,7 +1,7 @@
-//! RFC 6121 §3: presence subscriptions, the state machine of Appendix A.
+//! RFC 6121 §3: presence subscriptions, as the state machine of Appendix A.
 //!
-//! Pure: a stanza and the state before it give the state after it and what follows.
-//! The state is the account's own; each side of a subscription keeps its own.
+//! The functions are pure: they map a stanza and the previous state to the next state and its effects. Each side of a
+//! subscription keeps its own state.
 
 pub use crate::cluster::peers::payload::{Presence, Request};
 

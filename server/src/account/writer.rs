@@ -1,7 +1,7 @@
-//! The archive writer: one commit for whatever has gathered while the last one ran.
+//! The archive writer. It stores all messages that were queued during the previous commit in one transaction (group commit).
 //!
-//! The writer also delivers, in commit order: two senders' messages then reach a
-//! recipient in the order of its archive. Only after that is the sender's session told.
+//! The writer also delivers the messages, in commit order, so that messages from different senders reach a recipient in the
+//! order of its archive. Only then does it notify the sender's session.
 
 mod heartbeat;
 mod queue;
@@ -27,56 +27,56 @@ use crate::fault::{self, Point};
 use crate::metrics::Metrics;
 use crate::sessions::ledger::Acknowledged;
 
-/// The weight of what services and other servers send: that of ordinary clients. One sender's messages have one weight and
-/// keep their order.
+/// The weight of messages from services and remote servers, which equals that of ordinary clients. All messages of one sender
+/// have the same weight and stay in order.
 pub const SERVICE_WEIGHT: u32 = 10;
-/// Messages in one commit at most.
+/// The maximum number of messages in one commit.
 const BATCH_MESSAGES: usize = 1_024;
-/// A message that waited this long while the database is away is refused: its sender gets
-/// `resource-constraint` within 5 s.
+/// A message that has waited this long is refused, so that its sender gets `resource-constraint` within 5 s if the database is
+/// down.
 const WAIT_MAX: Duration = Duration::from_millis(4_500);
-/// Between two looks at a database that does not answer.
+/// The pause between attempts while the database is unavailable.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
-/// Each row tells how far its owner's debts are paid; all that is paid is written after this time.
+/// How often changed watermarks are written. In between, each new row also stores its owner's watermark.
 const LEDGER_PERIOD: Duration = Duration::from_secs(2);
 
 /// Why a message was not stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NotStored {
-    /// Surely not stored: the sender may try again.
+    /// It is certainly not stored, so the sender can retry.
     Unavailable,
-    /// This member may not write any more.
+    /// This member has been fenced and may no longer write.
     Fenced,
 }
 
-/// Where the last row of a message lies, 0 where it has none; or why it was not stored.
+/// The position of a message's last row (0 if it has no rows), or the reason why it was not stored.
 pub type Stored = Result<i64, NotStored>;
 
-/// A message, and who waits for it.
+/// A queued message and the channel for its result.
 pub struct Submission {
-    /// See [`Message`].
+    /// The message to store and deliver.
     pub message: Message,
     /// When it was submitted.
     pub since: Instant,
-    /// Told once the message is stored and delivered, or surely not stored.
+    /// Notified when the message is stored and delivered, or certainly not stored.
     pub done: oneshot::Sender<Stored>,
     /// The weight of its sender's traffic class.
     weight: u32,
-    /// See [`Writer::submit_until_stored`].
+    /// Whether it is retried instead of refused ([`Writer::submit_until_stored`]).
     is_retried: bool,
 }
 
-/// Delivers what is committed; implemented by the router.
+/// The writer's interface to delivery, implemented in `account/delivery.rs`.
 pub trait Deliver: Send + Sync {
-    /// Delivers a message whose rows lie at `positions` (in the order of [`Message::rows`]).
+    /// Delivers a message whose rows were stored at `positions` (in the order of [`Message::rows`]).
     fn committed(&self, message: &Message, positions: &[i64]);
-    /// Delivering it has panicked: its debts stay owed.
+    /// Called if delivering the message panicked, so that its delivery debts remain.
     fn failed(&self, message: &Message, positions: &[i64]);
-    /// Acknowledged debts that changed and are not written yet.
+    /// Takes the acknowledgements that have changed since they were last written.
     fn paid(&self) -> Vec<(AccountId, Acknowledged)>;
-    /// Up to where the account of this bare JID and number has acknowledged all it was owed; 0: not known.
+    /// The watermark of the account with this bare JID and id, or 0 if it is unknown.
     fn acknowledged(&self, bare: &str, account: AccountId) -> i64;
-    /// The number by which the outbox keeps the next message to this domain.
+    /// The outbox sequence number for the next message to this domain.
     fn number(&self, domain: &str) -> i64;
 }
 
@@ -86,53 +86,53 @@ impl Submission {
         self.is_retried && !self.done.is_closed()
     }
 
-    /// Surely not stored: the sender may try again.
+    /// Reports that the message is certainly not stored, so the sender can retry.
     fn refuse(self) {
         let _ = self.done.send(Err(NotStored::Unavailable));
     }
 }
 
-/// The way to the writer. Cheap to clone.
+/// A handle for submitting messages to the writer. Cheap to clone.
 #[derive(Clone)]
 pub struct Writer {
-    door: Arc<Door>,
+    closer: Arc<QueueCloser>,
     pulse: Arc<Pulse>,
     metrics: Arc<Metrics>,
 }
 
-/// The same for who must not keep the writer at work.
+/// A [`Writer`] that does not keep the writer's task running.
 #[derive(Clone)]
 pub struct WeakWriter {
-    door: Weak<Door>,
+    closer: Weak<QueueCloser>,
     pulse: Arc<Pulse>,
     metrics: Arc<Metrics>,
 }
 
 impl WeakWriter {
-    /// The way, while anybody else has it.
+    /// Returns a [`Writer`] if at least one other still exists.
     pub fn upgrade(&self) -> Option<Writer> {
         Some(Writer {
-            door: self.door.upgrade()?,
+            closer: self.closer.upgrade()?,
             pulse: self.pulse.clone(),
             metrics: self.metrics.clone(),
         })
     }
 }
 
-/// Closes the queue once nobody can add to it.
-struct Door(Arc<Queue>);
+/// Closes the queue when the last [`Writer`] is dropped.
+struct QueueCloser(Arc<Queue>);
 
-impl Drop for Door {
+impl Drop for QueueCloser {
     fn drop(&mut self) {
         self.0.close();
     }
 }
 
-/// The writer's own end, to be run as one task.
+/// The receiving end of the queue, which runs as one task.
 pub struct WriterTask {
     storage: Arc<dyn Storage>,
     deliver: Arc<dyn Deliver>,
-    /// Not written yet because a commit failed; earlier than what the ledgers know.
+    /// Acknowledgements from a failed commit. They are older than those in the ledgers.
     paid: Vec<(AccountId, Acknowledged)>,
     ledger_period: Duration,
     pulse: Arc<Pulse>,
@@ -141,7 +141,7 @@ pub struct WriterTask {
 }
 
 impl Writer {
-    /// The two ends of a queue of at most `queue_max` messages and `queue_max_bytes` of them.
+    /// Creates both ends of a queue that holds at most `queue_max` messages and `queue_max_bytes` bytes.
     pub fn new(
         storage: Arc<dyn Storage>,
         deliver: Arc<dyn Deliver>,
@@ -161,35 +161,35 @@ impl Writer {
             metrics: metrics.clone(),
         };
         let writer = Writer {
-            door: Arc::new(Door(queue)),
+            closer: Arc::new(QueueCloser(queue)),
             pulse,
             metrics,
         };
         (writer, task)
     }
 
-    /// The same without keeping the writer alive.
+    /// Returns a handle that does not keep the writer alive.
     pub fn weak(&self) -> WeakWriter {
         WeakWriter {
-            door: Arc::downgrade(&self.door),
+            closer: Arc::downgrade(&self.closer),
             pulse: self.pulse.clone(),
             metrics: self.metrics.clone(),
         }
     }
 
-    /// A look at how many messages wait. Does not keep the writer alive.
+    /// Returns a function that reads the length of the queue. It does not keep the writer alive.
     pub fn depth(&self) -> impl Fn() -> usize + Send + Sync + use<> {
-        let queue = self.door.0.clone();
+        let queue = self.closer.0.clone();
         move || queue.len()
     }
 
-    /// Whether it lives and writes. Does not keep the writer alive.
+    /// The writer's heartbeat, for health checks. It does not keep the writer alive.
     pub fn pulse(&self) -> Arc<Pulse> {
         self.pulse.clone()
     }
 
-    /// Submits a message of a sender whose traffic class has this weight. The answer comes after
-    /// delivery; an error where the queue has no room for it, or lately needs it for heavier ones.
+    /// Submits a message with the weight of its sender's traffic class. The answer comes after delivery. It is an error if the
+    /// queue is full, or if heavier messages later push this one out.
     pub fn submit(&self, message: Message, weight: u32) -> oneshot::Receiver<Stored> {
         let (done, answer) = oneshot::channel();
         self.push(message, weight, done, false);
@@ -211,47 +211,47 @@ impl Writer {
             weight,
             is_retried,
         };
-        if let Some(limit) = self.door.0.push(submission) {
+        if let Some(limit) = self.closer.0.push(submission) {
             self.metrics.refused(limit);
         }
     }
 
-    /// Waits until all that was submitted before is stored and delivered, or surely not stored. False where
-    /// that takes longer than a message may wait.
+    /// Waits until all earlier submissions are stored and delivered, or certainly not stored. Returns false if that takes
+    /// longer than a message may wait.
     pub async fn settled(&self) -> bool {
         let (settled, answer) = oneshot::channel();
-        self.door.0.push_look(settled);
+        self.closer.0.push_barrier(settled);
         matches!(tokio::time::timeout(WAIT_MAX, answer).await, Ok(Ok(())))
     }
 
-    /// Has an account's acknowledged debts written soon.
+    /// Queues an account's acknowledgements for the next commit.
     pub fn paid(&self, account: AccountId, acknowledged: Acknowledged) {
-        self.door.0.push_paid(account, acknowledged);
+        self.closer.0.push_paid(account, acknowledged);
     }
 }
 
-/// What goes into one commit.
+/// The contents of one commit.
 #[derive(Default)]
 struct Batch {
     messages: Vec<Submission>,
     paid: Vec<(AccountId, Acknowledged)>,
-    /// Told once this is written.
-    looks: Vec<oneshot::Sender<()>>,
+    /// Callers of [`Writer::settled`] to notify once this batch is written.
+    barriers: Vec<oneshot::Sender<()>>,
 }
 
 impl Batch {
     fn is_empty(&self) -> bool {
-        self.messages.is_empty() && self.paid.is_empty() && self.looks.is_empty()
+        self.messages.is_empty() && self.paid.is_empty() && self.barriers.is_empty()
     }
 }
 
 impl WriterTask {
-    /// Runs until every [`Writer`] is gone and all is written.
+    /// Runs until every [`Writer`] is dropped and the queue is empty.
     pub async fn run(mut self) {
         let mut ledger_due = Instant::now() + self.ledger_period;
         while let Some(mut batch) = self.queue.take() {
             self.pulse.turn(Instant::now());
-            // Also while messages never stop coming.
+            // Watermarks must be written even if the queue is never empty.
             if ledger_due <= Instant::now() {
                 ledger_due = Instant::now() + self.ledger_period;
                 batch.paid.splice(..0, std::mem::take(&mut self.paid));
@@ -261,13 +261,13 @@ impl WriterTask {
                 let _ = tokio::time::timeout_at(ledger_due, self.queue.news()).await;
                 continue;
             }
-            let looks = std::mem::take(&mut batch.looks);
+            let barriers = std::mem::take(&mut batch.barriers);
             if !self.write(batch).await {
-                // Those who wait in `settled` are told that it is not.
+                // Dropping the barriers makes `settled` return false.
                 tokio::time::sleep(RETRY_PAUSE).await;
                 continue;
             }
-            for settled in looks {
+            for settled in barriers {
                 let _ = settled.send(());
             }
         }
@@ -314,7 +314,7 @@ impl WriterTask {
                 true
             }
             Err(error) => {
-                warn!(%error, messages = batch.messages.len(), "messages not stored");
+                warn!(%error, messages = batch.messages.len(), "cannot store messages in the database");
                 self.metrics.commit_failures.inc();
                 let may_retry = may_pass(&error) && !self.queue.is_closed();
                 let messages = batch.messages.into_iter();
@@ -324,14 +324,14 @@ impl WriterTask {
                 refuse(refused, &error);
                 self.queue.put_back(retried);
                 self.paid.extend(batch.paid);
-                // What gathered behind a commit that took its whole deadline has waited as long.
+                // Messages that were queued behind a commit that timed out have waited just as long.
                 self.queue.refuse_older(Duration::ZERO);
                 is_settled
             }
         }
     }
 
-    /// Numbers what the outbox is to keep: in the order in which it is committed and sent.
+    /// Assigns outbox sequence numbers, in the order in which the messages are committed and sent.
     fn number(&self, messages: &mut [Submission]) {
         for Submission { message, .. } in messages {
             if let Some(number) = message.outward.as_mut().and_then(Outward::number) {
@@ -392,36 +392,36 @@ impl WriterTask {
         }
     }
 
-    /// Delivers a stored message. Where that panics the message stays owed, and all others go on: without this
-    /// task nobody's messages would.
+    /// Delivers a stored message. If that panics, the message remains owed and the writer continues, because all other messages
+    /// depend on this task.
     fn committed(&self, message: &Message, positions: &[i64]) {
         let delivered = catch_unwind(AssertUnwindSafe(|| {
             self.deliver.committed(message, positions);
         }));
         if delivered.is_err() {
             self.metrics.panics.inc();
-            error!(from = %message.from, "delivery of a message failed; it stays owed");
+            error!(from = %message.from, "delivering a message panicked; the message is stored and will be delivered later");
             let owed = catch_unwind(AssertUnwindSafe(|| self.deliver.failed(message, positions)));
             if owed.is_err() {
-                error!(from = %message.from, "the message is delivered after the next start");
+                error!(from = %message.from, "scheduling the redelivery also panicked; the message will be delivered after the next restart");
             }
         }
     }
 
-    /// Asks until the fate of a commit is known. Nobody is told anything meanwhile; what
-    /// waits in the queue is surely not stored and is refused in time.
+    /// Queries the database until the outcome of a commit is known. The commit's senders get no answer in the meantime. Queued
+    /// messages are certainly not stored, so they are refused when they time out.
     async fn resolve(&self, unknown: &Unknown) -> Result<Vec<Position>, eider_storage::Error> {
-        warn!("the outcome of a commit is unknown; asking the database");
+        warn!("the outcome of a commit is unknown; checking the database");
         loop {
             self.pulse.note(Outcome::Unknown, Instant::now());
             match self.storage.archive_resolve(unknown).await {
                 Ok(Some(positions)) => return Ok(positions),
                 Ok(None) => {
                     return Err(eider_storage::Error::Unavailable(
-                        "the commit did not happen".into(),
+                        "the transaction was not committed".into(),
                     ));
                 }
-                Err(error) => error!(%error, "the fate of a commit cannot be learnt yet"),
+                Err(error) => error!(%error, "cannot determine the outcome of a commit yet; retrying"),
             }
             self.queue.refuse_older(WAIT_MAX);
             tokio::time::sleep(RETRY_PAUSE).await;
@@ -430,13 +430,13 @@ impl WriterTask {
 }
 
 impl Drop for WriterTask {
-    /// However its task ends.
+    /// Reports the exit to health checks, even after a panic or a cancellation.
     fn drop(&mut self) {
         self.pulse.end();
     }
 }
 
-/// How many debts a batch makes.
+/// The number of delivery debts that a batch creates.
 fn debts(batch: &Batch) -> u64 {
     let rows = batch
         .messages

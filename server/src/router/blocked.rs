@@ -1,4 +1,4 @@
-//! XEP-0191: requests between accounts one of which blocks the other
+//! XEP-0191: stops IQs between two parties if one blocks the other.
 
 use std::sync::Arc;
 

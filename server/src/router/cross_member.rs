@@ -1,4 +1,4 @@
-//! Stanzas whose addressee has another home: how they leave, and how they go on there.
+//! Stanzas whose addressee has its home on another member: forwarding them, and handling them on that member.
 
 use std::sync::Arc;
 
@@ -15,15 +15,15 @@ use crate::cluster::peers::{Receipt, Verdict, messages};
 use crate::cluster::slots::{Run, Slot};
 use crate::destination::Destination;
 use crate::errors::unconfirmed;
-use crate::pipeline::{Ends, Next};
+use crate::pipeline::{Sides, Next};
 use crate::sessions::SessionHandle;
 use crate::sessions::resends::arrival_key;
 use crate::sessions::resends::federation::Seen;
 use crate::sessions::resumable::{Lineage, Resumable};
 
-/// What a client sends again it has sent within this time before its session began.
-const AGAIN_SECONDS: u64 = 7_200;
-/// What the clocks of two members may differ by.
+/// A message that a client resends is assumed to have been first sent at most this long before its session started.
+const RESEND_WINDOW_SECONDS: u64 = 7_200;
+/// The tolerated difference between the clocks of two members.
 const SKEW_SECONDS: u64 = 60;
 
 fn lineage(doubt: &Doubt) -> Lineage {
@@ -35,11 +35,11 @@ fn lineage(doubt: &Doubt) -> Lineage {
 }
 
 impl Router {
-    /// Where its client may have sent a message before: the sender's archive has it only where the recipient's has, but not the
-    /// other way round.
+    /// Marks a message as a possible duplicate if its client may have sent it before. The recipient's home must check for
+    /// itself: the recipient's side is committed first, so it can exist although the sender's archive has nothing.
     fn doubt(&self, from: &SessionHandle, own: &Message) -> Option<Doubt> {
         let failed = self.said_before(from, own)?;
-        let began = Timestamp::from_system(from.since).minus_seconds(AGAIN_SECONDS);
+        let began = Timestamp::from_system(from.since).minus_seconds(RESEND_WINDOW_SECONDS);
         let since = failed.iter().map(|session| session.since).min();
         Some(Doubt {
             by: from.key,
@@ -48,8 +48,8 @@ impl Router {
         })
     }
 
-    /// Whether its recipient may have a message that its sender's account has not, because their homes were two when it was
-    /// sent first. Then it takes that way again, though they are one now.
+    /// Whether the recipient's side of a message may be stored without the sender's, because the two had different homes when
+    /// it was first sent. Such a message takes the cross-member path again, even if they now share a home.
     pub(super) fn may_be_half_done(
         &self,
         from: &SessionHandle,
@@ -65,8 +65,8 @@ impl Router {
         self.sessions.peers.is_member() && has_side && is_suspect()
     }
 
-    /// The account among whose rows or keys a message is found when it comes again: its recipient's, or on the way to another
-    /// server its sender's. `None`: nothing of it is kept.
+    /// The account in whose rows or resend keys a duplicate of this message would be found: the recipient's, or the sender's if
+    /// the message is for a remote server. `None` if nothing is stored for the message.
     async fn known_by(&self, message: &mut Message) -> Option<AccountId> {
         if message.outward.and_then(Outward::kept).is_none() {
             return message.rows.first().map(|row| row.owner);
@@ -76,7 +76,7 @@ impl Router {
         Some(sender.id)
     }
 
-    /// Sends a message to the home of its recipient; `own` is its sender's side.
+    /// Sends a message to its recipient's home. `own` is the sender's side, which is stored once the recipient's is accepted.
     pub(super) fn send_apart(
         &self,
         from: &Arc<SessionHandle>,
@@ -87,7 +87,7 @@ impl Router {
         if let Some(step) = self.sent_before(from, stanza, &own) {
             return step;
         }
-        let parcel = messages::Message {
+        let request = messages::Message {
             stanza: own.stanza.clone(),
             weight: from.weight(),
             is_behind: turn == Turn::AfterCommits,
@@ -101,14 +101,15 @@ impl Router {
                 answer(&from, reply);
                 let _ = done.send(Ok(0));
             }
-            // No answer tells the sender that the message may have arrived.
+            // Dropping `done` unanswered tells the sender that the message may have arrived.
             _ => drop(done),
         };
-        self.sessions.peers.send(slot, &parcel, then);
+        self.sessions.peers.send(slot, &request, then);
         Step::Committing(handled)
     }
 
-    /// The recipient's side of such a message, which that run has sent. Done once the next one may begin.
+    /// Handles the recipient's side of a message that another member sent; `run` identifies that member's process. Returns when
+    /// the next message may start.
     pub async fn receive(
         &self,
         stanza: Stanza,
@@ -121,7 +122,7 @@ impl Router {
         };
         let doubts = &self.resends.federation;
         let is_doubtful = doubts.tell(from, run, doubt.as_ref());
-        let mut message = match self.post.staged(&stanza, to, Ends::Recipient).await {
+        let mut message = match self.post.staged(&stanza, to, Sides::Recipient).await {
             Ok(Next::Deliver(message) | Next::Commit(message)) => message,
             Ok(Next::End(reply)) => return receipt.answer(Verdict::Refused(reply)),
             Ok(_) | Err(_) => return,
@@ -152,7 +153,7 @@ impl Router {
         }
     }
 
-    /// Sends a message to the home of its room.
+    /// Sends a message to its room's home.
     pub(super) fn to_room_apart(
         &self,
         from: &Arc<SessionHandle>,
@@ -162,14 +163,14 @@ impl Router {
         let is_to_all = own.stanza.message_type() == MessageType::Groupchat;
         let doubt = is_to_all.then(|| self.doubt(from, own)).flatten();
         let who = self.sessions.who(from);
-        let parcel = messages::RoomMessage {
+        let request = messages::RoomMessage {
             who,
             stanza: own.stanza.clone(),
             kept: kept(own),
             doubt,
         };
         let (done, handled) = oneshot::channel();
-        self.sessions.peers.send(slot, &parcel, move |reply| {
+        self.sessions.peers.send(slot, &request, move |reply| {
             if reply.is_some() {
                 let _ = done.send(Ok(0));
             }
@@ -177,7 +178,7 @@ impl Router {
         Step::Committing(handled)
     }
 
-    /// Gives it to the room there.
+    /// Passes a message from a session on another member to a room on this one.
     pub async fn receive_for_room(
         &self,
         from: &Arc<SessionHandle>,
@@ -203,13 +204,13 @@ impl Router {
         }
     }
 
-    /// Has any other stanza answered at the home of its addressee.
+    /// Forwards an IQ, or a message for a pubsub service, to its addressee's home, and waits until it is handled.
     pub(super) fn ask_apart(&self, from: &Arc<SessionHandle>, stanza: &Stanza, slot: Slot) -> Step {
-        let parcel = messages::SessionStanza {
+        let request = messages::SessionStanza {
             who: self.sessions.who(from),
             stanza: stanza.clone(),
         };
-        let answer = self.sessions.peers.ask(slot, &parcel);
+        let answer = self.sessions.peers.ask(slot, &request);
         let (from, stanza) = (from.clone(), stanza.clone());
         Step::Run(Box::pin(async move {
             if answer.get().await.is_none() {
@@ -228,10 +229,10 @@ impl Router {
         receipt: Receipt,
     ) {
         let (this, is_read) = (self.clone(), stanza.type_attr().as_deref() == Some("get"));
-        // What only reads may go on after its slot has gone, for as long as its client takes.
+        // A read does not hold the slot, so it may continue after the slot has moved, however slow its client is.
         let stay = Some(receipt.begun()).filter(|_| !is_read);
         let to = stanza.to().cloned().unwrap_or_else(|| from.bare.to_jid());
-        // A request to a full JID is only passed on.
+        // A request to a full JID is only forwarded, so it changes nothing on the server.
         let is_change = !is_read && to.resource().is_none();
         let ticket = is_change.then(|| self.write_order.ticket(from.bare.as_str(), to.as_str()));
         tokio::spawn(async move {
@@ -245,7 +246,7 @@ impl Router {
                 _ => this.to_pubsub(&from, &stanza),
             };
             while let Step::Run(run) = route()
-                && run.await == After::Again
+                && run.await == After::Reroute
             {}
             receipt.done();
             drop(stay);

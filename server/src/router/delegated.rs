@@ -1,4 +1,4 @@
-//! XEP-0355: requests to this server and its accounts that a component answers
+//! XEP-0355: forwards requests for a host or its accounts to the component that their namespace is delegated to.
 
 use std::sync::Arc;
 

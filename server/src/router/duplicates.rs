@@ -1,4 +1,5 @@
-//! Messages that a client sends again because it has lost its session, or a server because a stream has broken: see `sessions/resends.rs`.
+//! Filters out duplicates: messages that a client resends after losing its session, or a remote server after a broken stream.
+//! `sessions/resends.rs` recognises them.
 
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ use crate::sessions::resends::{Suspicion, Watch};
 use crate::sessions::resumable::Lineage;
 
 impl Router {
-    /// What is to be done with a message that the account has sent before, or may have.
+    /// The step for a message that the account has sent before, or that cannot be checked until its earlier messages are
+    /// loaded. `None` if the message is new.
     pub(super) fn sent_before(
         &self,
         from: &Arc<SessionHandle>,
@@ -31,18 +33,18 @@ impl Router {
                 Some(self.load_resends(from, stanza, suspicion))
             }
             Watch::Window(window) => {
-                let is_again = window.recognises(&message.stanza);
-                is_again.then(|| {
+                let is_duplicate = window.recognises(&message.stanza);
+                is_duplicate.then(|| {
                     self.metrics.resends_recognised.inc();
                     Step::Done
                 })
             }
-            // Also what has no name: the next one may have one.
+            // A message without an id leaves the suspicion in place, because the next one may have an id.
             Watch::No | Watch::Suspect(_) => None,
         }
     }
 
-    /// What a room compares a message by, where it may have been said before.
+    /// If the message may be a duplicate, the earlier sessions whose messages a room must compare it with.
     pub(super) fn said_before(&self, from: &SessionHandle, message: &Message) -> Option<Lineage> {
         if from.account.is_none() {
             return self.resends.federation.suspects(&from.full, &message.to);
@@ -52,7 +54,7 @@ impl Router {
         watch.suspects(&message.stanza)
     }
 
-    /// Submits a message of another server, unless the account has it already.
+    /// Submits a message from a remote server, unless the account already has it.
     pub(super) fn commit_once(
         &self,
         from: &Arc<SessionHandle>,
@@ -65,7 +67,7 @@ impl Router {
             Seen::New => self.submit(from, message),
             Seen::Again => {
                 self.metrics.resends_recognised.inc();
-                // The first may still be on its way into storage.
+                // The original may not be committed yet.
                 let writer = self.writer.clone();
                 Step::Run(Box::pin(async move {
                     while !writer.settled().await {}
@@ -113,10 +115,10 @@ impl Router {
     }
 }
 
-/// What was sent last before a stream broke may still be on its way into storage.
+/// Waits for pending commits, because the last messages of a broken stream may not be stored yet.
 async fn settled(writer: &Writer) -> Result<(), eider_storage::Error> {
     match writer.settled().await {
         true => Ok(()),
-        false => Err(eider_storage::Error::Unavailable("commits are late".into())),
+        false => Err(eider_storage::Error::Unavailable("pending commits did not finish in time".into())),
     }
 }

@@ -1,4 +1,5 @@
-//! What other servers send takes the way of what clients send: the same stages, the same writer, the same answers.
+//! Routes stanzas from remote servers and components. They take the same path as stanzas from clients: the same pipeline, the
+//! same writer and the same replies.
 
 use std::sync::Arc;
 
@@ -59,12 +60,12 @@ impl InboundRoute for Router {
                 }
                 Err(slot) => {
                     let doubt = self.resends.federation.to_tell(from, to);
-                    let parcel = messages::Arrived {
+                    let arrived = messages::Arrived {
                         stanza: stanza.clone(),
                         doubt,
                     };
-                    let answer = peers.ask(slot, &parcel);
-                    if parcel.route().is_lasting {
+                    let answer = peers.ask(slot, &arrived);
+                    if arrived.route().is_lasting {
                         // It can wait for its home without limit, and must not block the stream meanwhile.
                         handled([answer]).await;
                     } else if answer.get().await.is_none() {
@@ -126,8 +127,8 @@ impl InboundRoute for Router {
 impl Router {
     /// A stanza that the run with its stream has passed on to the home of its addressee. Its parcel keeps the slot here.
     pub async fn arrive_apart(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
-        let ends = stanza.from().zip(stanza.to());
-        let Some((from, to)) = ends.filter(|_| may_be_kept(&stanza)) else {
+        let sides = stanza.from().zip(stanza.to());
+        let Some((from, to)) = sides.filter(|_| may_be_kept(&stanza)) else {
             return self.arrive_here(stanza, Turn::Admitted).await;
         };
         let doubts = &self.resends.federation;

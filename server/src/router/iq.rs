@@ -1,4 +1,4 @@
-//! Requests and their answers, at the home of their addressee.
+//! Routes IQ requests and responses on the member that is their addressee's home.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Answers that this server waits for in somebody's place: they find back by ids that nobody can guess
+//! Requests that this server has sent on someone's behalf. Responses are matched to them by ids that cannot be guessed.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -17,14 +17,14 @@ const PENDING_MAX: usize = 10_000;
 /// Requests of one account, or of one component.
 const OF_ONE_MAX: usize = 100;
 /// How long an answer may take.
-const PATIENCE: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Pending {
     asker: BareJid,
     told: oneshot::Sender<Stanza>,
 }
 
-/// See the module's documentation.
+/// The unanswered requests by id, limited in total and for each requester.
 #[derive(Default)]
 pub struct PendingRequests(Mutex<HashMap<String, Pending, RandomState>>);
 
@@ -54,5 +54,5 @@ impl PendingRequests {
 
 /// The answer, if it comes in time.
 pub async fn within_time(answer: oneshot::Receiver<Stanza>) -> Option<Stanza> {
-    timeout(PATIENCE, answer).await.ok()?.ok()
+    timeout(RESPONSE_TIMEOUT, answer).await.ok()?.ok()
 }

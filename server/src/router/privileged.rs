@@ -1,4 +1,5 @@
-//! XEP-0356: what components send for accounts takes the way of what these send themselves
+//! XEP-0356: stanzas that privileged components send on behalf of accounts. They take the same path as the accounts' own
+//! stanzas.
 
 use std::sync::Arc;
 
@@ -25,9 +26,9 @@ use crate::xep::request_kind;
 
 /// What somebody for whom a component acts is told at once: the component waits for it.
 #[derive(Default)]
-struct Heard(Mutex<Option<Stanza>>);
+struct CapturedReply(Mutex<Option<Stanza>>);
 
-impl OutboundRoute for Heard {
+impl OutboundRoute for CapturedReply {
     fn send(&self, outbound: Outbound) -> Result<(), Refused> {
         self.0.lock().get_or_insert(outbound.stanza);
         Ok(())
@@ -142,7 +143,7 @@ impl Router {
     async fn acting(
         &self,
         who: &BareJid,
-        heard: &Arc<Heard>,
+        heard: &Arc<CapturedReply>,
     ) -> Result<Arc<SessionHandle>, StanzaError> {
         let account = match who.localpart() {
             None => None,
@@ -160,7 +161,7 @@ impl Router {
     async fn message_for(&self, to: &Jid, message: &Stanza) -> Result<(), StanzaError> {
         let from = message.from().and_then(Jid::to_bare);
         let from = from.filter(|from| from.domain() == to.domain());
-        let heard = Arc::<Heard>::default();
+        let heard = Arc::<CapturedReply>::default();
         let acting = self.acting(&from.ok_or_else(forbidden)?, &heard).await?;
         // Its clients get a carbon copy.
         self.pace(&acting.full, message).await;
@@ -185,7 +186,7 @@ impl Router {
         let account = account.and_then(|account| BareJid::parse(account).ok());
         let account = account.filter(|account| account.domain() == host);
         let account = account.ok_or_else(|| refused(format!("upload files on {host}")))?;
-        let heard = Arc::<Heard>::default();
+        let heard = Arc::<CapturedReply>::default();
         let acting = self.acting(&account, &heard).await;
         let acting = acting.map_err(|error| match error.condition {
             StanzaCondition::Forbidden => {
@@ -216,7 +217,7 @@ impl Router {
             .with_attr("type", asked.type_attr().unwrap_or_default())
             .with_attr("id", "roster")
             .with_child(payload);
-        let heard = Arc::<Heard>::default();
+        let heard = Arc::<CapturedReply>::default();
         let acting = self.acting(account, &heard).await?;
         self.take(&acting, &Stanza::from_element(&request), Turn::Now)
             .await;
@@ -237,7 +238,7 @@ impl Router {
         asked: &Stanza,
         request: &Stanza,
     ) -> Result<(), StanzaError> {
-        let heard = Arc::<Heard>::default();
+        let heard = Arc::<CapturedReply>::default();
         let acting = self.acting(account, &heard).await?;
         let component = asked.from().map(Jid::bare).ok_or_else(forbidden)?;
         let too_many = || StanzaError::over("privileged_requests").kind(ErrorType::Wait);

@@ -1,4 +1,5 @@
-//! Messages that services send to accounts, on the way that those of clients take: archived, owed, copied.
+//! Messages that services send to accounts. They take the same path as messages from clients, including the archive, offline
+//! delivery and carbons.
 
 use std::sync::Arc;
 
@@ -18,10 +19,10 @@ use crate::cluster::slots::Slot;
 use crate::config::ConfigWatch;
 use crate::destination::Destination;
 use crate::errors::{storage_error, unconfirmed};
-use crate::pipeline::{Ends, Next, Pipeline};
+use crate::pipeline::{Sides, Next, Pipeline};
 use crate::sessions::resends::federation::doubt_of;
 
-/// See the module's documentation.
+/// Runs a message through the pipeline and the writer on behalf of a sender that has no session on this member.
 pub struct Post {
     /// The configuration valid now.
     pub config: ConfigWatch,
@@ -61,7 +62,7 @@ impl Post {
             _ => self.enter(to, destination),
         };
         let refusal = match here {
-            Ok(_stay) => match self.staged(stanza, to, Ends::Both).await? {
+            Ok(_stay) => match self.staged(stanza, to, Sides::Both).await? {
                 Next::Deliver(message) => {
                     self.delivery.deliver(&message, &[]);
                     return Ok(());
@@ -71,13 +72,13 @@ impl Post {
                 _ => None,
             },
             Err(slot) => {
-                let parcel = messages::Message {
+                let peer_message = messages::Message {
                     stanza: stanza.rewrite().to(to.clone()).build(),
                     weight: SERVICE_WEIGHT,
                     is_behind: false,
                     doubt,
                 };
-                match self.peers.ask(slot, &parcel).get().await {
+                match self.peers.ask(slot, &peer_message).get().await {
                     Some(Verdict::Accepted) => return Ok(()),
                     Some(Verdict::Refused(reply)) => reply,
                     None => return Err(unconfirmed()),
@@ -111,12 +112,12 @@ impl Post {
     ///
     /// # Errors
     /// That could not be read.
-    pub async fn staged(&self, stanza: &Stanza, to: &Jid, ends: Ends) -> Result<Next, StanzaError> {
+    pub async fn staged(&self, stanza: &Stanza, to: &Jid, sides: Sides) -> Result<Next, StanzaError> {
         let from = stanza.from().ok_or_else(not_stored)?;
         loop {
             let config = self.config.borrow().clone();
             let destination = Destination::of(&config, to);
-            let next = (self.pipeline).message(&config, (from, to), destination, stanza, ends);
+            let next = (self.pipeline).message(&config, (from, to), destination, stanza, sides);
             let read = match next {
                 Next::Load(accounts) => self.load(&accounts).await,
                 Next::LoadOwed(account) => self.facts.load_owed(&account).await,
@@ -132,11 +133,11 @@ impl Post {
         match self.peers.enter(&own.from) {
             Ok(_stay) => drop(self.commit(own).await),
             Err(slot) => {
-                let parcel = messages::Whispered {
+                let peer_message = messages::Whispered {
                     stanza: own.stanza.clone(),
                     kept: kept(&own),
                 };
-                self.peers.ask(slot, &parcel).get().await;
+                self.peers.ask(slot, &peer_message).get().await;
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Requests that services make of others, on the way that those of clients take.
+//! IQ requests that services send to other entities. They take the same path as requests from clients.
 
 use std::sync::Arc;
 

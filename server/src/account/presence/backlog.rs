@@ -1,7 +1,8 @@
 //! Presence that has to wait for the database, because a roster or a block list is not in memory.
 //!
 //! Outgoing presence is not stored: the session's presence at the time of the retry is broadcast. Incoming presence is held in
-//! order until the recipient's block list can be read. Presence that waits for another member is in `cluster/peers/slot_queues.rs`.
+//! order until the recipient's block list can be read. Presence that waits for another member is in
+//! `cluster/peers/slot_queues.rs`.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -129,7 +130,7 @@ impl Presence {
             if dropped > 0 {
                 tracing::warn!(
                     dropped,
-                    "too much presence waits for the database; some contacts will see stale presence"
+                    "too much presence is waiting for the database; some contacts will see stale presence"
                 );
             }
             if self.retry_incoming().await.is_err() || self.retry_outgoing().await.is_err() {
@@ -150,7 +151,7 @@ impl Presence {
                 }),
                 Err(error) if error.is_transient() => return Err(error),
                 Err(error) => {
-                    tracing::warn!(%account, %error, "presence for an account is dropped");
+                    tracing::warn!(%account, %error, "cannot read an account's block list; dropping its incoming presence");
                     self.backlog.release(name, None, None);
                 }
             }
@@ -171,7 +172,7 @@ impl Presence {
             };
             match self.broadcast_current(&jid, account).await {
                 Err(error) if error.is_transient() => return self.backlog.defer_jid(jid, account),
-                Err(error) => tracing::warn!(%jid, %error, "presence is not sent to contacts"),
+                Err(error) => tracing::warn!(%jid, %error, "cannot send presence to contacts"),
                 Ok(()) => {}
             }
             self.records.change(jid, account);

@@ -1,4 +1,4 @@
-//! XEP-0191 §3.3 and §3.4: presence where a JID is blocked or is not any more.
+//! XEP-0191 §3.3 and §3.4: the presence that is sent when a JID is blocked or unblocked.
 
 use eider_xmpp::jid::{BareJid, Jid};
 

@@ -1,7 +1,7 @@
-//! RFC 6121 §4.2 to §4.5: who is told of a presence, and whose presence a new resource is told.
+//! RFC 6121 §4.2 to §4.5: broadcasts a session's presence, and sends its contacts' presence to a newly available session.
 //!
-//! No storage call per contact: contacts without sessions here are passed over at once, and for
-//! the others what is needed is in memory since they came online.
+//! There is no database query per contact. Local contacts without sessions are skipped, and the data of the others has been in
+//! memory since they came online.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::{Delivery, Missed};
 
 /// What one presence may have under way to other homes: all accounts share the room for that.
-const APART_BYTES: usize = 256 * 1024;
+const CROSS_MEMBER_BYTES: usize = 256 * 1024;
 
 /// Contacts told in one go before others get their turn on this thread.
 const CONTACTS_AT_ONCE: usize = 128;
@@ -96,7 +96,7 @@ impl Presence {
             if number % CONTACTS_AT_ONCE == CONTACTS_AT_ONCE - 1 {
                 tokio::task::yield_now().await;
             }
-            if told.len() * stanza.as_bytes().len() > APART_BYTES {
+            if told.len() * stanza.as_bytes().len() > CROSS_MEMBER_BYTES {
                 handled(told.drain(..)).await;
             }
             let to = contact.jid.to_jid();
@@ -385,7 +385,7 @@ impl Presence {
                     to.mailbox.taken().await;
                 }
             }
-            Err(error) => tracing::warn!(%error, "subscription requests are not shown"),
+            Err(error) => tracing::warn!(%error, "cannot read pending subscription requests; they are not sent to the client"),
         }
     }
 
@@ -414,12 +414,12 @@ impl Presence {
 
     fn show_account(&self, from: &BareJid, to: &BareJid, gone: bool) -> Vec<Answer> {
         let (peers, mut told) = (&self.sessions.peers, Vec::new());
-        let apart = peers.remote_slot(&to.to_jid());
+        let remote_slot = peers.remote_slot(&to.to_jid());
         // The viewers are taken first: two entries are never locked at once.
         let mut viewers: Vec<Arc<SessionHandle>> = self.sessions.of(to.as_str());
-        viewers.retain(|_| apart.is_none());
-        let is_outside = viewers.is_empty() && self.remote_domains.has(&to.to_jid());
-        if viewers.is_empty() && !is_outside && apart.is_none() {
+        viewers.retain(|_| remote_slot.is_none());
+        let is_remote = viewers.is_empty() && self.remote_domains.has(&to.to_jid());
+        if viewers.is_empty() && !is_remote && remote_slot.is_none() {
             return told;
         }
         self.sessions.with(from.as_str(), |entry| {
@@ -433,14 +433,14 @@ impl Presence {
                     presence = unavailable_of(&handle.full.clone());
                 }
                 let presence = presence.rewrite().to(to.clone()).build();
-                if is_outside {
+                if is_remote {
                     self.records.note(handle);
                     self.remote_domains.tell(presence.clone());
                 }
                 for viewer in viewers.iter().filter(|v| v.priority().is_some()) {
                     push(viewer, presence.clone());
                 }
-                if let Some(slot) = apart {
+                if let Some(slot) = remote_slot {
                     let (to, stanza) = (to.clone(), presence);
                     told.push(peers.ask(slot, &messages::Presence { to, stanza }));
                 }

@@ -1,4 +1,5 @@
-//! Presence for accounts of other homes: each step is done where its account is served, and who began it goes on with the next.
+//! Presence between accounts with different homes. Each step runs at the home of the account that it concerns, and the member
+//! that started the exchange continues with the next step.
 
 use std::sync::Arc;
 
@@ -16,21 +17,21 @@ impl Presence {
     pub(super) fn ask_apart<M: PeerMessage>(
         &self,
         to: &Jid,
-        parcel: impl FnOnce() -> M,
+        message: impl FnOnce() -> M,
     ) -> Option<Answer<M::Reply>> {
         let peers = &self.sessions.peers;
-        Some(peers.ask(peers.remote_slot(to)?, &parcel()))
+        Some(peers.ask(peers.remote_slot(to)?, &message()))
     }
 
     /// Of somebody elsewhere only the block list matters here.
-    async fn of_guest(&self, guest: &SessionHandle) -> Own {
+    async fn of_guest(&self, session: &SessionHandle) -> Own {
         Own {
-            facts: self.facts.load(&guest.bare).await.unwrap_or_default(),
+            facts: self.facts.load(&session.bare).await.unwrap_or_default(),
             ..Own::default()
         }
     }
 
-    /// See [`Presence`](crate::cluster::peers::messages::Presence).
+    /// Delivers presence that another member broadcast to a contact whose home is this member.
     pub async fn tell_here(&self, to: &BareJid, stanza: &Stanza) {
         if let Some(from) = stanza.from()
             && !self.tell(to, from, stanza, None)
@@ -39,7 +40,7 @@ impl Presence {
         }
     }
 
-    /// See [`Show`](crate::cluster::peers::messages::Show).
+    /// Sends the presence of a contact on this member to a session on another member.
     pub async fn show_guest(&self, viewer: &SessionHandle, contact: &BareJid, before: u8) {
         let before = Before::numbered(before);
         let own = match self.sessions.of(contact.as_str()).is_empty() {
@@ -60,7 +61,7 @@ impl Presence {
         self.probe(&config, from, probe, to, &own).await.ok()
     }
 
-    /// See [`Subscription`](crate::cluster::peers::messages::Subscription). The outer `None` is a failure.
+    /// Applies a subscription stanza from another member to its recipient's roster. The outer `None` means that this failed.
     pub async fn subscription_here(&self, stanza: &Stanza) -> Option<Option<Follows>> {
         let config = self.config.borrow().clone();
         let request = stanza.presence_type().ok().and_then(super::request_of);

@@ -1,4 +1,4 @@
-//! RFC 6121 §4.6 and §4.3.2: presence for one entity, and answers to probes.
+//! RFC 6121 §4.6 and §4.3.2: directed presence, and answers to presence probes.
 
 use std::sync::Arc;
 
@@ -44,12 +44,12 @@ impl Presence {
         if own.blocks(to) {
             return Err(blocked_error());
         }
-        let is_outside = matches!(destination, Destination::Remote);
+        let is_remote = matches!(destination, Destination::Remote);
         match kind {
             PresenceType::Probe if matches!(destination, Destination::Component(..)) => {
                 return Ok(());
             }
-            PresenceType::Probe if !is_outside => {
+            PresenceType::Probe if !is_remote => {
                 let probe = || messages::SessionStanza {
                     who: self.sessions.who(from),
                     stanza: stanza.clone(),
@@ -69,7 +69,7 @@ impl Presence {
                 if !told_anyway && !from.add_directed(to.clone(), max) {
                     return Err(StanzaError::over("directed_presences")
                         .kind(ErrorType::Wait)
-                        .text("directed presence to too many entities"));
+                        .text("this session has sent directed presence to too many addresses"));
                 }
             }
             PresenceType::Unavailable => from.remove_directed(to),
@@ -83,7 +83,7 @@ impl Presence {
         if self.may_outlive(to) {
             self.records.note(from);
         }
-        if is_outside {
+        if is_remote {
             return self.remote_domains.deliver(Outbound::fleeting(stamped));
         }
         self.deliver(to, &stamped).await;

@@ -1,4 +1,4 @@
-//! RFC 6121 §3, §4: presence that somebody of another server sends to ours.
+//! RFC 6121 §3, §4: presence and subscription stanzas that remote users send to this server.
 
 use std::sync::Arc;
 

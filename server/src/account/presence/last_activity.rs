@@ -1,4 +1,5 @@
-//! XEP-0012 §4: when an account was last here, written beside the way, so that no end of a session waits for it.
+//! XEP-0012 §4: records when an account was last online. The time is written in the background, so that closing a session never
+//! waits for the database.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -82,7 +83,7 @@ async fn write_all(shared: &Shared, storage: &dyn Storage) {
     let writing = stream::iter(waiting).for_each_concurrent(WRITES_AT_ONCE, async |(id, last)| {
         let written = storage.account_set_last_activity(id, &last);
         if let Err(error) = written.await {
-            tracing::warn!(%error, "the last activity of an account is not written");
+            tracing::warn!(%error, "cannot store the last activity of an account");
         }
         // It is looked up here until it can be looked up there.
         let mut waiting = shared.waiting.lock();

@@ -1,7 +1,8 @@
-//! Session records: who is shown as available elsewhere. Contacts and rooms there outlive a crash of this server, so the next run
-//! tells them of people who do not come back.
+//! Session records: the stored list of sessions that remote contacts and rooms see as available.
 //!
-//! In a cluster so do the contacts of other homes. Only sessions that such a one sees have a record, and nobody waits for it: it is written behind, as it is by then.
+//! Those contacts and rooms outlive a crash of this server, so after the restart they are sent unavailable presence for the
+//! clients that do not return. In a cluster, the same applies to contacts with another home. Only sessions that such a contact
+//! or room sees have a record. Records are written in the background, with the session's state at the time of writing.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -71,8 +72,8 @@ impl Presence {
     }
 
     /// Slots have come here, given by their last home or after its death. What is returned tells of their sessions that have
-    /// died, now or earlier; their clients need not wait for it. `takeover`: when any member last took over slots of a failed one.
-    /// Clients' time to come back counts from then, so a move does not start it again.
+    /// died, now or earlier; their clients need not wait for it. `takeover`: when any member last took over slots of a failed
+    /// one. Clients' time to come back counts from then, so a move does not start it again.
     pub fn look_for_left(
         self: &Arc<Self>,
         slots: &Slots,
@@ -171,7 +172,7 @@ impl Presence {
                     continue;
                 }
                 while let Err(error) = self.storage.session_records_set(&kept, &removed).await {
-                    tracing::warn!(%error, "session records are written later");
+                    tracing::warn!(%error, "cannot write session records; retrying");
                     sleep(RETRY).await;
                 }
             }

@@ -1,8 +1,8 @@
-//! After a gap: when another server is back that presence may have been lost with, its contacts are probed, ours are shown
-//! again, and rooms there are asked who is still inside (XEP-0410).
+//! Resynchronises presence with a remote server after a *gap*, a period in which presence may have been lost.
 //!
-//! Nobody waits for somebody to write there: people would go on looking at a room in which nothing happens. The server is pinged
-//! for as long as a session here has to do with it.
+//! When the server is reachable again, its contacts are probed, local presence is sent again, and its rooms are asked whether
+//! local users are still occupants (XEP-0410). The server is pinged for as long as a local session depends on it. Waiting until
+//! somebody writes to it would leave users looking at a room in which nothing seems to happen.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
@@ -26,7 +26,7 @@ use crate::sessions::SessionHandle;
 use crate::stream::random;
 
 /// Between two looks at all sessions.
-const LOOK_PAUSE: Duration = Duration::from_secs(2);
+const SCAN_INTERVAL: Duration = Duration::from_secs(2);
 /// Sessions that are looked at before others get their turn on this thread.
 const SESSIONS_AT_ONCE: usize = 256;
 /// Between two stanzas of all gaps together: a thousand servers may be back at once.
@@ -60,7 +60,7 @@ struct State {
     next: Option<Instant>,
 }
 
-/// See the module's documentation.
+/// The remote domains that need resynchronising, and the sessions that depend on them.
 #[derive(Default)]
 pub(super) struct Gaps {
     state: Mutex<State>,
@@ -150,7 +150,7 @@ impl Presence {
             }
             while waiting.try_join_next().is_some() {}
             if !lost.is_empty() {
-                sleep(LOOK_PAUSE).await;
+                sleep(SCAN_INTERVAL).await;
             }
             self.gaps.news.notified().await;
         }
@@ -272,7 +272,7 @@ impl Presence {
                 break;
             }
         }
-        let is_outside = match answer {
+        let is_removed = match answer {
             // The nick has just changed, or the room has gone with its server.
             Err(StanzaCondition::ItemNotFound) => {
                 let asked = self
@@ -290,14 +290,14 @@ impl Presence {
             ) => false,
             Err(_) => true,
         };
-        if is_outside && session.directed().contains(&occupant) {
+        if is_removed && session.directed().contains(&occupant) {
             session.remove_directed(&occupant);
             self.records.note(&session);
             // Where the room thinks otherwise, it does not any more.
             let left = unavailable_of(&session.full);
             self.remote_domains
                 .tell(left.rewrite().to(occupant.clone()).build());
-            push(&session, put_outside(&occupant, &session.full));
+            push(&session, removal_presence(&occupant, &session.full));
         }
     }
 }
@@ -310,7 +310,7 @@ fn is_gone(error: &StanzaError) -> bool {
 }
 
 /// XEP-0045 §7.2.18: what a room tells who is not inside.
-fn put_outside(occupant: &Jid, client: &Jid) -> Stanza {
+fn removal_presence(occupant: &Jid, client: &Jid) -> Stanza {
     let item = Element::new("item", ns::MUC_USER)
         .with_attr("affiliation", "none")
         .with_attr("role", "none");

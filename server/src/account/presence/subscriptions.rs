@@ -1,7 +1,7 @@
-//! RFC 6121 §3: subscriptions between accounts, one effect after another.
+//! RFC 6121 §3: carries out subscription changes between accounts as a sequence of effects.
 //!
-//! Each change of a roster happens under that roster's lock, and no two are held at once: what
-//! the other account is told is an effect of its own, carried out after the lock is given back.
+//! Each roster is changed under its own lock, and no two locks are held at once. Notifying the other account is therefore a
+//! separate effect, which runs after the first lock is released.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -132,9 +132,9 @@ impl Presence {
         }
         let stamped = stanza.rewrite();
         let stanza = stamped.from(from.bare.clone()).to(to.clone()).build();
-        let is_elsewhere = matches!(destination, Destination::Remote);
+        let is_remote = matches!(destination, Destination::Remote);
         let forbidden = self.remote_domains.forbids(&from.full, &to.to_jid());
-        let forbidden = forbidden.filter(|_| is_elsewhere);
+        let forbidden = forbidden.filter(|_| is_remote);
         // A subscription can always be ended here, whoever cannot be told.
         let begins = matches!(request, Request::Subscribe | Request::Subscribed);
         if begins && forbidden == Some(StanzaCondition::NotAllowed) {
@@ -304,7 +304,7 @@ impl Presence {
             self.follow_later(from.clone(), to.clone(), reply);
             return Ok(None);
         };
-        answered.ok_or_else(|| "its home has failed".to_owned())
+        answered.ok_or_else(|| "the recipient's home member failed before it answered".to_owned())
     }
 
     /// Carries out what follows from a stanza of `from` once the home of `to` has taken it. The gates limit how many wait.

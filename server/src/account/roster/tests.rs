@@ -1,4 +1,4 @@
-//! RFC 6121 §2 and §3: rosters in a real database
+//! Tests of rosters (RFC 6121 §2 and §3) against a real database.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! RFC 6121 §A: each cell of Tables 2 to 9.
+//! Checks the subscription state machine against each cell of Tables 2 to 9 in RFC 6121 §A.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Whether the archive writer lives and writes: told to readiness and to the supervisor's watchdog.
+//! Tracks whether the archive writer is running and committing, for the readiness check and the supervisor's watchdog.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ struct State {
     ended: bool,
 }
 
-/// See the module's documentation.
+/// The writer's heartbeat: when its loop last ran, and the outcome of its last commit.
 #[derive(Debug)]
 pub struct Pulse(Mutex<State>);
 
@@ -34,10 +34,10 @@ pub struct Pulse(Mutex<State>);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Trouble {
     /// Its task is gone.
-    #[error("the archive writer has ended")]
+    #[error("the archive writer has exited")]
     Ended,
     /// Its loop does not turn.
-    #[error("the archive writer has stood still for {} s", .0.as_secs())]
+    #[error("the archive writer has been stuck for {} s", .0.as_secs())]
     Stuck(Duration),
     /// The last commit failed.
     #[error("the last commit failed {} s ago", .0.as_secs())]

@@ -1,8 +1,8 @@
-//! What waits for the archive writer: the heavier traffic class is served first, the lighter shed first.
+//! The archive writer's queue. Heavier traffic classes are written first, and lighter ones are refused first.
 //!
-//! As long as all that waits fits into one commit, weights change nothing. Beyond that, the lighter
-//! wait: their sessions' inboxes fill and their sockets are not read. What waits too long, and what
-//! comes last and lightest into a full queue, is refused.
+//! Weights have no effect while the whole queue fits into one commit. Beyond that, lighter messages wait, so their sessions'
+//! inboxes fill up and their sockets are not read. A message is refused if it waits too long. If the queue is full, the newest
+//! message of the lightest class is refused.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -19,22 +19,22 @@ use crate::sessions::ledger::Acknowledged;
 
 #[derive(Default)]
 struct State {
-    /// In order of arrival within a weight.
+    /// Heaviest first, and in order of arrival within each weight.
     by_weight: BTreeMap<Reverse<u32>, VecDeque<Submission>>,
     stanzas: usize,
     bytes: u64,
     paid: Vec<(AccountId, Acknowledged)>,
-    /// Who waits until all that came before them is settled, in order of arrival.
-    looks: VecDeque<Look>,
+    /// Callers that wait until all earlier messages are settled, in order of arrival.
+    barriers: VecDeque<Barrier>,
     closed: bool,
 }
 
-struct Look {
+struct Barrier {
     since: Instant,
     settled: oneshot::Sender<()>,
 }
 
-/// See the module's documentation.
+/// The messages and acknowledgements that are waiting for a commit, limited by number of messages and by bytes.
 pub struct Queue {
     state: Mutex<State>,
     news: Notify,
@@ -58,7 +58,7 @@ impl State {
         Some(first)
     }
 
-    /// Puts messages before all others of their weight, in this order.
+    /// Puts messages at the front of their weight's queue, keeping their order.
     fn put_back(&mut self, submissions: Vec<Submission>) {
         for submission in submissions.into_iter().rev() {
             self.stanzas += 1;
@@ -68,7 +68,7 @@ impl State {
         }
     }
 
-    /// The lightest that came last and may be refused.
+    /// Removes the newest message of the lightest class whose newest message may be refused.
     fn pop_lightest(&mut self) -> Option<Submission> {
         let mut lightest = self.by_weight.values_mut().rev();
         let last = lightest.find_map(|waiting| waiting.pop_back_if(|last| !last.stays()))?;
@@ -81,19 +81,19 @@ impl State {
         self.by_weight.keys().map(|weight| weight.0).collect()
     }
 
-    /// Who waits for nothing that is still in the queue.
-    fn take_looks(&mut self) -> Vec<oneshot::Sender<()>> {
+    /// Removes the barriers that have no earlier message left in the queue.
+    fn take_barriers(&mut self) -> Vec<oneshot::Sender<()>> {
         let fronts = self.by_weight.values().filter_map(VecDeque::front);
         let oldest = fronts.map(|submission| submission.since).min();
-        let over = |look: &mut Look| oldest.is_none_or(|oldest| look.since < oldest);
+        let over = |barrier: &mut Barrier| oldest.is_none_or(|oldest| barrier.since < oldest);
         let mut settled = Vec::new();
-        while let Some(look) = self.looks.pop_front_if(over) {
-            settled.push(look.settled);
+        while let Some(barrier) = self.barriers.pop_front_if(over) {
+            settled.push(barrier.settled);
         }
         settled
     }
 
-    /// What has waited for at least `age` and may be refused.
+    /// Removes the messages that have waited for at least `age` and may be refused.
     fn take_older(&mut self, age: Duration) -> Vec<Submission> {
         let mut late = Vec::new();
         for weight in self.weights() {
@@ -112,7 +112,7 @@ impl State {
 }
 
 impl Queue {
-    /// A queue of at most so many messages and bytes of them.
+    /// Creates a queue with these limits on the number of messages and their total size.
     pub fn new(stanzas_max: usize, bytes_max: u64) -> Arc<Queue> {
         Arc::new(Queue {
             state: Mutex::default(),
@@ -122,7 +122,7 @@ impl Queue {
         })
     }
 
-    /// Adds a message; where the queue is full, the lightest that came last are refused. Answers by which limit.
+    /// Adds a message. If the queue overflows, refuses the newest of the lightest messages and returns the name of the limit.
     pub fn push(&self, submission: Submission) -> Option<&'static str> {
         let mut shed = Vec::new();
         let mut over = None;
@@ -148,56 +148,56 @@ impl Queue {
         over
     }
 
-    /// Has the messages of a failed commit written first.
+    /// Returns the messages of a failed commit to the front of the queue.
     pub fn put_back(&self, submissions: Vec<Submission>) {
         self.state.lock().put_back(submissions);
     }
 
-    /// Whether nothing more will come.
+    /// Whether the queue is closed.
     pub fn is_closed(&self) -> bool {
         self.state.lock().closed
     }
 
-    /// Adds what an account has acknowledged.
+    /// Adds an account's acknowledgements.
     pub fn push_paid(&self, account: AccountId, acknowledged: Acknowledged) {
         self.state.lock().paid.push((account, acknowledged));
         self.news.notify_one();
     }
 
-    /// Adds somebody who waits until all that was pushed before is stored and delivered, or refused.
-    pub fn push_look(&self, settled: oneshot::Sender<()>) {
+    /// Adds a barrier, which is notified when all earlier messages are stored and delivered, or refused.
+    pub fn push_barrier(&self, settled: oneshot::Sender<()>) {
         let mut state = self.state.lock();
-        // Who has given up looks again, for as long as the database is away.
+        // Callers time out and retry for as long as the database is down, so their abandoned barriers must not pile up.
         while state
-            .looks
-            .pop_front_if(|look| look.settled.is_closed())
+            .barriers
+            .pop_front_if(|barrier| barrier.settled.is_closed())
             .is_some()
         {}
         let since = Instant::now();
-        state.looks.push_back(Look { since, settled });
+        state.barriers.push_back(Barrier { since, settled });
         drop(state);
         self.news.notify_one();
     }
 
-    /// Nothing more will come.
+    /// Closes the queue. Nothing is added afterwards.
     pub fn close(&self) {
         self.state.lock().closed = true;
         self.news.notify_one();
     }
 
-    /// Messages that wait.
+    /// The number of queued messages.
     pub fn len(&self) -> usize {
         self.state.lock().stanzas
     }
 
-    /// What goes into the next commit, the heaviest first; what it leaves behind and has waited too
-    /// long is refused. `None` once the queue is closed and empty.
+    /// Takes the next batch, heaviest messages first, and refuses remaining messages that have waited too long. Returns `None`
+    /// once the queue is closed and empty.
     pub fn take(&self) -> Option<Batch> {
         let mut state = self.state.lock();
         let mut batch = Batch {
             messages: Vec::with_capacity(state.stanzas.min(BATCH_MESSAGES)),
             paid: std::mem::take(&mut state.paid),
-            looks: Vec::new(),
+            barriers: Vec::new(),
         };
         for weight in state.weights() {
             while batch.messages.len() < BATCH_MESSAGES
@@ -210,20 +210,20 @@ impl Queue {
             0 => Vec::new(),
             _ => state.take_older(WAIT_MAX),
         };
-        batch.looks = state.take_looks();
+        batch.barriers = state.take_barriers();
         let is_over = state.closed && batch.is_empty();
         drop(state);
         late.into_iter().for_each(Submission::refuse);
         (!is_over).then_some(batch)
     }
 
-    /// Refuses what has waited for at least `age`: it is surely not stored.
+    /// Refuses the messages that have waited for at least `age`. They are certainly not stored.
     pub fn refuse_older(&self, age: Duration) {
         let late = self.state.lock().take_older(age);
         late.into_iter().for_each(Submission::refuse);
     }
 
-    /// Until something was added since the last call.
+    /// Waits until something has been added since the last call, or the queue is closed.
     pub async fn news(&self) {
         self.news.notified().await;
     }
@@ -337,38 +337,38 @@ mod tests {
     }
 
     #[test]
-    fn who_looks_waits_for_what_came_before_and_for_nothing_later() {
+    fn a_barrier_waits_only_for_earlier_messages() {
         let queue = Queue::new(4 * BATCH_MESSAGES, 1024 * 1024 * 1024);
         let (light, _light) = submission("light", Duration::from_millis(1));
         push(&queue, 1, light);
-        let (look, mut looks) = oneshot::channel();
-        queue.push_look(look);
+        let (barrier, mut barriers) = oneshot::channel();
+        queue.push_barrier(barrier);
         for number in 0..BATCH_MESSAGES {
             let (heavy, _) = submission(&number.to_string(), Duration::ZERO);
             push(&queue, 10, heavy);
         }
         assert!(
-            queue.take().unwrap().looks.is_empty(),
+            queue.take().unwrap().barriers.is_empty(),
             "the light one waits"
         );
         let (later, _later) = submission("later", Duration::ZERO);
         push(&queue, 10, later);
         let batch = queue.take().unwrap();
         assert_eq!(ids(&batch), ["later", "light"]);
-        assert!(looks.try_recv().is_err(), "not written yet");
-        assert_eq!(batch.looks.len(), 1);
+        assert!(barriers.try_recv().is_err(), "not written yet");
+        assert_eq!(batch.barriers.len(), 1);
         let (alone, _alone) = oneshot::channel();
-        queue.push_look(alone);
-        assert_eq!(queue.take().unwrap().looks.len(), 1);
+        queue.push_barrier(alone);
+        assert_eq!(queue.take().unwrap().barriers.len(), 1);
     }
 
     #[test]
-    fn who_looks_again_and_again_is_kept_once() {
+    fn abandoned_barriers_do_not_pile_up() {
         let queue = Queue::new(1, 1024);
         for _ in 0..3 {
-            let (look, _) = oneshot::channel();
-            queue.push_look(look);
+            let (barrier, _) = oneshot::channel();
+            queue.push_barrier(barrier);
         }
-        assert_eq!(queue.state.lock().looks.len(), 1);
+        assert_eq!(queue.state.lock().barriers.len(), 1);
     }
 }

@@ -1,4 +1,4 @@
-//! The archive writer on a real database.
+//! Tests of the archive writer against a real database.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
