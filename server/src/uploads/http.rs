@@ -1,5 +1,6 @@
-//! XEP-0363 §7: files come by PUT and go by GET, under an address that nobody guesses. Those in a bucket do neither here: who
-//! asks for one is sent there
+//! XEP-0363 §7: receives files by PUT and serves them by GET, at URLs that cannot be guessed.
+//!
+//! Files in a bucket do not pass through these handlers: a GET is redirected to the bucket.
 
 use std::cmp::Ordering;
 use std::io;
@@ -61,15 +62,15 @@ type Refusal = (StatusCode, &'static str);
 const ABSENT: Refusal = (StatusCode::NOT_FOUND, "There is no such file.\n");
 const NOT_NOW: Refusal = (
     StatusCode::SERVICE_UNAVAILABLE,
-    "Files cannot be served now. Try again later.\n",
+    "Files are temporarily unavailable. Try again later.\n",
 );
 const TAKEN: Refusal = (
     StatusCode::CONFLICT,
-    "This address has been used. Ask for another one.\n",
+    "This upload URL has already been used. Request a new one.\n",
 );
 const SHORT: Refusal = (
     StatusCode::BAD_REQUEST,
-    "The file is shorter than was announced.\n",
+    "The file is smaller than the size in the upload request.\n",
 );
 
 impl Served {
@@ -83,7 +84,7 @@ impl Served {
             return Err(ABSENT);
         }
         let found = self.storage.upload_get(id).await.map_err(|error| {
-            tracing::warn!(%error, "a file cannot be looked up");
+            tracing::warn!(%error, "cannot look up an uploaded file in the database");
             NOT_NOW
         })?;
         let now = clock::timestamp();
@@ -132,24 +133,24 @@ async fn admit(served: &Served, id: String, headers: &HeaderMap) -> Result<Arriv
         return Err(TAKEN);
     }
     let Way::Through(folder) = served.store()?.way() else {
-        let elsewhere = "Put the file to the address that you were given for it.\n";
-        return Err((StatusCode::METHOD_NOT_ALLOWED, elsewhere));
+        let use_put_url = "Upload the file to the PUT URL that you were given.\n";
+        return Err((StatusCode::METHOD_NOT_ALLOWED, use_put_url));
     };
     if clock::timestamp().minus_seconds(UPLOAD_SLOT_SECONDS) > upload.made_at {
-        let late = "This address was there for five minutes. Ask for another one.\n";
+        let late = "This upload URL expired after five minutes. Request a new one.\n";
         return Err((StatusCode::GONE, late));
     }
     let length = headers.get(header::CONTENT_LENGTH);
     let length = length.and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
     let length = length.ok_or((
         StatusCode::LENGTH_REQUIRED,
-        "Say in Content-Length how long the file is.\n",
+        "The Content-Length header is required.\n",
     ))?;
     match length.cmp(&upload.size) {
         Ordering::Less => return Err(SHORT),
         Ordering::Equal => {}
         Ordering::Greater => {
-            let long = "The file is longer than was announced.\n";
+            let long = "The file is larger than the size in the upload request.\n";
             return Err((StatusCode::PAYLOAD_TOO_LARGE, long));
         }
     }
@@ -158,7 +159,7 @@ async fn admit(served: &Served, id: String, headers: &HeaderMap) -> Result<Arriv
     if let (Some(announced), Some(sent)) = (announced, content_type)
         && essence(sent) != announced
     {
-        let other = "The file is of another type than was announced.\n";
+        let other = "The Content-Type differs from the one in the upload request.\n";
         return Err((StatusCode::UNSUPPORTED_MEDIA_TYPE, other));
     }
     let incoming = folder.begin(&id).await;
@@ -183,11 +184,11 @@ fn essence(content_type: &str) -> String {
 }
 
 fn not_written(error: &io::Error) -> Refusal {
-    tracing::error!(%error, "a file cannot be stored");
+    tracing::error!(%error, "cannot write an uploaded file");
     match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => (
             StatusCode::INSUFFICIENT_STORAGE,
-            "The server has no room for the file.\n",
+            "The server does not have enough storage space for the file.\n",
         ),
         _ => NOT_NOW,
     }
@@ -205,7 +206,7 @@ async fn receive(
     while missing > 0 {
         let silence = Instant::now() + SILENCE;
         let next = timeout_at(deadline.min(silence), body.next()).await;
-        let chunk = next.map_err(|_| (StatusCode::REQUEST_TIMEOUT, "This takes too long.\n"))?;
+        let chunk = next.map_err(|_| (StatusCode::REQUEST_TIMEOUT, "The upload timed out.\n"))?;
         let Some(Ok(chunk)) = chunk else {
             return Err(SHORT);
         };
@@ -229,7 +230,7 @@ async fn keep(served: Arc<Served>, mut arrival: Arrival) -> Result<(), Refusal> 
         Ok(true) => {}
         Ok(false) => return Err(TAKEN),
         Err(error) => {
-            tracing::warn!(%error, "a file is not stored");
+            tracing::warn!(%error, "cannot record an uploaded file in the database");
             return Err(NOT_NOW);
         }
     }
@@ -296,7 +297,7 @@ async fn take_up(served: Arc<Served>, id: String) -> Result<(), Refusal> {
     let quota = served.config.borrow().uploads.quota_bytes;
     let taken = direct_uploads::take_up(bucket, &*served.storage, &id, quota).await;
     taken.map_err(|error| {
-        tracing::error!(%error, id, "a file in the bucket cannot be taken up");
+        tracing::error!(%error, id, "cannot finalise a file that was uploaded to the bucket");
         NOT_NOW
     })
 }
@@ -306,7 +307,7 @@ async fn send_there(bucket: &Bucket, upload: &Upload) -> Result<Response, Refusa
     let (kind, shown) = (file_type(upload), disposition(upload));
     let address = bucket.address_to_get(&upload.id, kind, &shown, CACHING);
     let (address, lifetime) = address.await.map_err(|error| {
-        tracing::error!(%error, "the address of a file cannot be signed");
+        tracing::error!(%error, "cannot sign a download URL");
         NOT_NOW
     })?;
     let cached = lifetime.saturating_sub(REDIRECT_MARGIN).as_secs();
@@ -335,7 +336,7 @@ async fn read(folder: &Folder, upload: &Upload, headers: &HeaderMap) -> Result<R
             let range = wanted.clone().unwrap_or(0..upload.size);
             let length = range.end - range.start;
             let content = folder.read(id, range).await.map_err(|error| {
-                tracing::error!(%error, id, "a file cannot be read");
+                tracing::error!(%error, id, "cannot read an uploaded file");
                 NOT_NOW
             })?;
             let body = Body::from_stream(content.ok_or(ABSENT)?);

@@ -1,4 +1,4 @@
-//! XEP-0363: HTTP File Upload. Gives addresses for files; `uploads/http.rs` serves them
+//! XEP-0363: HTTP File Upload. Answers requests for upload and download URLs, which `uploads/http.rs` serves.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::xep::{
 
 const TARGET: Target = Target::Component(Component::Upload);
 
-/// See [`Spec`].
+/// Declares support for XEP-0363.
 pub const SPEC: Spec = Spec {
     number: 363,
     name: "HTTP File Upload",
@@ -78,12 +78,12 @@ async fn answer(storage: &dyn Storage, files: Option<&Files>, request: &Request)
     let own = request.own_session()?.account;
     let own = own.filter(|_| request.from.domain() == host.name);
     let account = own.ok_or_else(|| {
-        let text = format!("Only accounts of {} upload files here", host.name);
+        let text = format!("Only accounts of {} can upload files here", host.name);
         StanzaError::new(StanzaCondition::Forbidden).text(text)
     })?;
     let bad = |text: String| StanzaError::new(StanzaCondition::BadRequest).text(text);
     if request.set {
-        return Err(bad("Ask for an address in an iq of type get".to_owned()));
+        return Err(bad("Request an upload slot with an IQ of type get".to_owned()));
     }
     let asked = SlotRequest::parse(&request.payload).map_err(|error| bad(error.to_string()))?;
     let files = files.ok_or_else(not_now)?;
@@ -93,7 +93,7 @@ async fn answer(storage: &dyn Storage, files: Option<&Files>, request: &Request)
 
 fn not_now() -> StanzaError {
     let error = StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait);
-    error.text("Files cannot be taken now. Try again later")
+    error.text("Uploads are temporarily unavailable. Try again later")
 }
 
 /// Gives an account two addresses for a file: to put it to, and to get it from.
@@ -134,7 +134,7 @@ pub async fn give(
         Way::Straight(bucket) => {
             let signed = bucket.address_to_put(&upload.id, upload.size).await;
             signed.map_err(|error| {
-                tracing::error!(%error, "the address for a file cannot be signed");
+                tracing::error!(%error, "cannot sign an upload URL");
                 not_now()
             })?
         }
@@ -206,11 +206,11 @@ async fn reserve(
     match storage.upload_reserve(upload, limits).await {
         Ok(Reserved::Yes) => Ok(()),
         Ok(Reserved::NotBefore(at)) => {
-            let text = format!("You can upload {} files in 24 hours", limits.per_day);
+            let text = format!("You can upload at most {} files in 24 hours", limits.per_day);
             Err(wait("files_per_day").text(text).application(retry(at.0)))
         }
         Err(eider_storage::Error::Full(_)) => {
-            let text = "Your files leave no room for this one, and none of them makes room";
+            let text = "This file exceeds your upload quota, and none of your older files can be deleted to make room";
             Err(wait("quota_bytes").text(text))
         }
         Err(error) => Err(storage_error(&error)),

@@ -1,4 +1,4 @@
-//! XEP-0313: Message Archive Management, with XEP-0431 full text and XEP-0441 preferences
+//! XEP-0313: Message Archive Management, with full-text search (XEP-0431) and preferences (XEP-0441).
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -27,7 +27,7 @@ use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::{Delivery, STANZA_OVERHEAD_BYTES};
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
-/// See [`Spec`].
+/// Declares support for XEP-0313.
 pub const SPEC: Spec = Spec {
     number: 313,
     name: "Message Archive Management",
@@ -350,7 +350,7 @@ impl Archives {
     fn result(&self, by: &Asked<'_>, query: &Query, row: &ArchivedRow) -> Option<Stanza> {
         let account = by.owner;
         let Ok(mut stored) = Stanza::parse_stored(row.bytes.clone()) else {
-            tracing::error!(%account, position = row.pos.0, "an archived message cannot be read");
+            tracing::error!(%account, position = row.pos.0, "cannot parse an archived message; it is left out of the results");
             return None;
         };
         let shows_sender = match by.senders {

@@ -1,4 +1,5 @@
-//! XEP-0398: User Avatar to vCard-Based Avatars Conversion, between XEP-0084 and XEP-0153
+//! XEP-0398: User Avatar to vCard-Based Avatars Conversion. Keeps an account's PEP avatar (XEP-0084) and its vCard avatar
+//! (XEP-0153) the same.
 
 use std::sync::{Arc, Weak};
 
@@ -18,7 +19,7 @@ use crate::config::Feature;
 use crate::xep::pep::Pep;
 use crate::xep::{Request, Spec, Status, Target};
 
-/// See [`Spec`].
+/// Declares support for XEP-0398.
 pub const SPEC: Spec = Spec {
     number: 398,
     name: "User Avatar to vCard-Based Avatars Conversion",
@@ -35,7 +36,7 @@ pub const AVATAR_SPEC: Spec = Spec {
     name: "User Avatar",
     version: "1.1.4",
     status: Status::Complete,
-    note: "by XEP-0163",
+    note: "through PEP (XEP-0163)",
     features: &[],
     switch: Some(Feature::Pep),
 };
@@ -46,7 +47,7 @@ pub const UPDATE_SPEC: Spec = Spec {
     name: "vCard-Based Avatars",
     version: "1.1.1",
     status: Status::Complete,
-    note: "the hash is put into presence (XEP-0398)",
+    note: "the server adds the avatar's hash to presence (XEP-0398)",
     features: &[],
     switch: Some(Feature::Vcard),
 };
@@ -56,7 +57,7 @@ pub struct Avatars {
     storage: Arc<dyn Storage>,
     pep: Arc<Pep>,
     presence: Weak<Presence>,
-    /// See [`Avatars::current`].
+    /// The hash of each account's avatar, cached for [`Avatars::current`].
     hashes: Cache<AccountId, Option<Arc<str>>>,
 }
 
@@ -154,7 +155,7 @@ impl Avatars {
         }
         let stored = match self.storage.vcard_get(id).await {
             Ok(stored) => stored,
-            Err(error) => return tracing::warn!(%account, %error, "avatar not kept in the vCard"),
+            Err(error) => return tracing::warn!(%account, %error, "cannot copy the avatar to the vCard"),
         };
         let card = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
         let card = vcard::with_photo(card.unwrap_or_else(vcard::empty), photo.as_ref());
@@ -167,7 +168,7 @@ impl Avatars {
                 self.hashes.insert(id, Some(hash.into()));
                 self.announce(request);
             }
-            Err(error) => tracing::warn!(%account, %error, "avatar not kept in the vCard"),
+            Err(error) => tracing::warn!(%account, %error, "cannot copy the avatar to the vCard"),
         }
     }
 

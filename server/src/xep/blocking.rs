@@ -20,7 +20,7 @@ use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
-/// See [`Spec`].
+/// Declares support for XEP-0191.
 pub const SPEC: Spec = Spec {
     number: 191,
     name: "Blocking Command",
@@ -37,7 +37,7 @@ pub const REPORTS_SPEC: Spec = Spec {
     name: "Blocking Command Reports",
     version: "0.4.1",
     status: Status::Complete,
-    note: "kept for administrators, sent on to nobody",
+    note: "reports are stored for administrators and are not forwarded",
     features: &[(Target::Server, ns::REPORTING)],
     switch: Some(Feature::Blocking),
 };
@@ -173,7 +173,7 @@ impl Blocking {
                 .lock()
                 .count(account.clone(), 1, REPORTS_PER_MINUTE, now);
             if !is_kept {
-                return tracing::info!(%account, "reports more than is kept");
+                return tracing::info!(%account, "too many abuse reports from one account in a minute; the rest are discarded");
             }
             let report = Report {
                 id: crate::xep::pep::token(),
@@ -188,7 +188,7 @@ impl Blocking {
             let most = request.config.limits.abuse_reports;
             match self.storage.report_add(&report, most).await {
                 Ok(()) => tracing::info!(%account, reported = report.reported, "abuse reported"),
-                Err(error) => tracing::warn!(%account, %error, "a report is lost"),
+                Err(error) => tracing::warn!(%account, %error, "cannot store an abuse report"),
             }
         }
     }
@@ -207,7 +207,7 @@ impl Blocking {
 
 fn log_presence(account: &BareJid, shown: Result<(), eider_storage::Error>) {
     if let Err(error) = shown {
-        tracing::warn!(%account, %error, "presence does not follow the block list");
+        tracing::warn!(%account, %error, "cannot update presence after a change to the block list");
     }
 }
 

@@ -32,7 +32,7 @@ pub const SPEC: Spec = Spec {
     name: "PEP Native Bookmarks",
     version: "1.2.0",
     status: Status::Complete,
-    note: "by XEP-0163",
+    note: "through PEP (XEP-0163)",
     features: &[(Target::Account, ns::BOOKMARKS_COMPAT_PEP)],
     switch: Some(Feature::Pep),
 };
@@ -95,7 +95,7 @@ impl Bookmarks {
                 _guard: guard,
             })),
             Err(error) if error.limit.is_some() => {
-                tracing::warn!(account = %request.to, limit = error.limit, "bookmarks exceed a limit and are not unified");
+                tracing::warn!(account = %request.to, limit = error.limit, "cannot synchronise native and legacy bookmarks, because they exceed a limit");
                 Ok(None)
             }
             Err(error) => Err(error),

@@ -1,9 +1,8 @@
-//! XEP-0115: Entity Capabilities: what our clients want to be notified of
+//! XEP-0115: Entity Capabilities, used to learn which PEP notifications each client wants.
 //!
-//! A client's presence names a hash of what it supports. What a hash stands for is asked
-//! once, of the client that shows it first, verified, and remembered for everyone; others
-//! who show it wait for that answer. A client that lies, or whose hash cannot be verified,
-//! is believed for itself alone.
+//! A client's presence carries a hash of its features. The first client that presents a hash is queried, and its answer is
+//! verified and cached for everyone. Other clients with that hash wait for the answer. If an answer does not match its hash or
+//! cannot be verified, it is used only for the client that gave it.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Weak};
@@ -56,7 +55,7 @@ struct Question {
     key: String,
 }
 
-/// See the module's documentation.
+/// The cache of capability hashes, and the queries that are waiting for an answer.
 pub struct Capabilities {
     known: Cache<String, Arc<Interests>>,
     questions: Mutex<Questions>,
@@ -211,8 +210,8 @@ impl Capabilities {
     fn question(&self, session: &Arc<SessionHandle>, iq: &Stanza) -> Option<Question> {
         let id: u64 = iq.id()?.strip_prefix(ID_PREFIX)?.parse().ok()?;
         let asker = asker(session);
-        let elsewhere = |to: &Jid| *to != asker;
-        if iq.to().is_some_and(elsewhere) {
+        let is_for_another = |to: &Jid| *to != asker;
+        if iq.to().is_some_and(is_for_another) {
             return None;
         }
         let mut questions = self.questions.lock();

@@ -5,13 +5,13 @@ use eider_xmpp::ns;
 use crate::config::Feature;
 use crate::xep::{Access, Handler, Route, Spec, Status, Target};
 
-/// See [`Spec`].
+/// Declares support for XEP-0280.
 pub const SPEC: Spec = Spec {
     number: 280,
     name: "Message Carbons",
     version: "1.0.1",
     status: Status::Complete,
-    note: "with the rules of urn:xmpp:carbons:rules:0",
+    note: "including urn:xmpp:carbons:rules:0",
     features: &[
         (Target::Server, ns::CARBONS),
         (Target::Server, ns::CARBONS_RULES),

@@ -1,4 +1,4 @@
-//! XEP-0352: Client State Indication: what an inactive client need not hear at once. No I/O.
+//! XEP-0352: Client State Indication. Holds back stanzas that an inactive client does not need immediately. It does no I/O.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use crate::config::Feature;
 use crate::sessions::mailbox::Delivery;
 use crate::xep::{Spec, Status};
 
-/// See [`Spec`].
+/// Declares support for XEP-0352.
 pub const SPEC: Spec = Spec {
     number: 352,
     name: "Client State Indication",

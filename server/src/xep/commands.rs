@@ -1,4 +1,4 @@
-//! XEP-0050: Ad-Hoc Commands, the frame
+//! XEP-0050: Ad-Hoc Commands. Lists and executes commands; the commands themselves are in `xep/commands/`.
 
 mod administration;
 
@@ -21,7 +21,7 @@ use crate::config::Feature;
 use crate::xep::pep::token;
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler};
 
-/// See [`Spec`].
+/// Declares support for XEP-0050.
 pub const SPEC: Spec = Spec {
     number: 50,
     name: "Ad-Hoc Commands",

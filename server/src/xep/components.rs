@@ -1,5 +1,6 @@
-//! XEP-0114: Jabber Component Protocol, with what trusted components may do. They are connected in `component/external`,
-//! and `router` gives them their way
+//! XEP-0114: Jabber Component Protocol, with namespace delegation (XEP-0355) and privileges (XEP-0356).
+//!
+//! This file has their service discovery. Components connect in `gateways/`, and `router/` routes their stanzas.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use crate::spec::{Spec, Status, Target};
 /// So long a client waits for what components add to a host's features.
 const NESTING: Duration = Duration::from_secs(5);
 
-/// See [`Spec`].
+/// Declares support for XEP-0114.
 pub const SPEC: Spec = Spec {
     number: 114,
     name: "Jabber Component Protocol",
@@ -33,7 +34,7 @@ pub const DELEGATION_SPEC: Spec = Spec {
     name: "Namespace Delegation",
     version: "0.5",
     status: Status::Partial,
-    note: "as the configuration says; users delegate nothing themselves, and discovery of nodes is not delegated",
+    note: "only delegations in the configuration; users cannot delegate, and discovery of nodes is not delegated",
     features: &[(Target::Server, ns::DELEGATION)],
     switch: None,
 };
@@ -44,7 +45,7 @@ pub const PRIVILEGE_SPEC: Spec = Spec {
     name: "Privileged Entity",
     version: "0.4.1",
     status: Status::Partial,
-    note: "no presence of contacts",
+    note: "components do not receive the presence of users' contacts",
     features: &[],
     switch: None,
 };

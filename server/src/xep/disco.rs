@@ -24,7 +24,7 @@ use crate::xep::{
 };
 use crate::xep::{result_sets, version};
 
-/// See [`Spec`].
+/// Declares support for XEP-0030.
 pub const SPEC: Spec = Spec {
     number: 30,
     name: "Service Discovery",
@@ -68,7 +68,7 @@ pub const SOFTWARE_SPEC: Spec = Spec {
     name: "Software Information",
     version: "0.3",
     status: Status::Partial,
-    note: "name and version of the server, no icon, no operating system",
+    note: "only the server's name and version; no icon or operating system",
     features: &[],
     switch: Some(Feature::Version),
 };

@@ -7,13 +7,13 @@ use eider_xmpp::stanza::Stanza;
 
 use crate::xep::{Spec, Status};
 
-/// See [`Spec`].
+/// Declares support for XEP-0086.
 pub const SPEC: Spec = Spec {
     number: 86,
     name: "Error Condition Mappings",
     version: "1.0",
     status: Status::Complete,
-    note: "a switch for old clients, off by default",
+    note: "an option for old clients, off by default",
     features: &[],
     switch: None,
 };

@@ -1,9 +1,9 @@
-//! XEP-0317: Hats. Rooms have them
+//! XEP-0317: Hats. The implementation is in `muc/`.
 
 use crate::config::Feature;
 use crate::spec::{Spec, Status};
 
-/// See [`Spec`].
+/// Declares support for XEP-0317.
 pub const SPEC: Spec = Spec {
     number: 317,
     name: "Hats",

@@ -2,7 +2,7 @@
 
 use crate::xep::{Spec, Status};
 
-/// See [`Spec`].
+/// Declares support for XEP-0334.
 pub const SPEC: Spec = Spec {
     number: 334,
     name: "Message Processing Hints",

@@ -14,7 +14,7 @@ use crate::sessions::Sessions;
 use crate::xep::pep::audience::Accounts;
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
-/// See [`Spec`].
+/// Declares support for XEP-0012.
 pub const SPEC: Spec = Spec {
     number: 12,
     name: "Last Activity",

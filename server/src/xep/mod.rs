@@ -1,7 +1,7 @@
-//! Extensions: the one list of what is supported, and the routes of iq requests.
+//! Protocol extensions: the list of supported specifications, and the routes of IQ requests.
 //!
-//! An extension is one file here. It says in `SPEC` what it supports; service discovery,
-//! the table in `docs/specifications.md` and the DOAP file are made from these.
+//! Each extension has one file in this directory, whose `SPEC` declares what it supports. Service discovery, the table in
+//! `docs/specifications.md` and the DOAP file are generated from these declarations.
 
 pub mod archive;
 pub mod avatar;

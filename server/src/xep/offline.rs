@@ -2,7 +2,7 @@
 
 use crate::xep::{Spec, Status, Target};
 
-/// See [`Spec`].
+/// Declares support for XEP-0160.
 pub const SPEC: Spec = Spec {
     number: 160,
     name: "Best Practices for Handling Offline Messages",

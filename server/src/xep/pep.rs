@@ -1,4 +1,4 @@
-//! XEP-0163: Personal Eventing Protocol, XEP-0060 on accounts
+//! XEP-0163: Personal Eventing Protocol, which gives each account its own pubsub service (XEP-0060).
 
 pub mod audience;
 mod notices;
@@ -34,7 +34,7 @@ use crate::xep::bookmarks::Bookmarks;
 use crate::xep::capabilities::{Capabilities, Learned};
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler};
 
-/// See [`Spec`].
+/// Declares support for XEP-0163.
 pub const SPEC: Spec = Spec {
     number: 163,
     name: "Personal Eventing Protocol",
@@ -52,7 +52,7 @@ const fn published(number: u16, name: &'static str, version: &'static str) -> Sp
         name,
         version,
         status: Status::Complete,
-        note: "by XEP-0163",
+        note: "through PEP (XEP-0163)",
         features: &[],
         switch: Some(Feature::Pep),
     }
@@ -79,13 +79,13 @@ const fn of<const N: usize>(
     features
 }
 
-/// XEP-0060: the service of a host, in `component/pubsub`. Accounts have what XEP-0163 asks for.
+/// XEP-0060: the service of a host, in `pubsub/service/`. Accounts have what XEP-0163 asks for.
 pub const PUBSUB_SPEC: Spec = Spec {
     number: 60,
     name: "Publish-Subscribe",
     version: "1.30.0",
     status: Status::Partial,
-    note: "no digests",
+    note: "notification digests are not supported",
     features: &of(Target::Component(Component::Pubsub), SERVICE_FEATURES),
     switch: Some(Feature::Pubsub),
 };
@@ -96,7 +96,7 @@ pub const COLLECTIONS_SPEC: Spec = Spec {
     name: "PubSub Collection Nodes",
     version: "0.5.0",
     status: Status::Partial,
-    note: "a node lies in one collection at most, put there by who owns both; items are retrieved from the nodes that have them",
+    note: "a node can be in only one collection, and only an owner of both can add it; items are retrieved from leaf nodes only",
     features: &[(
         Target::Component(Component::Pubsub),
         "http://jabber.org/protocol/pubsub#collections",
@@ -385,7 +385,7 @@ impl Pep {
                         to.mailbox.push_when_room(Delivery::copy(addressed)).await;
                     }
                 }
-                Err(error) => tracing::warn!(%service, %error, "last items not sent"),
+                Err(error) => tracing::warn!(%service, %error, "cannot send the last published PEP items"),
             }
         }
     }
@@ -403,7 +403,7 @@ impl Pep {
         let call = self.call(account, &from, true);
         match self.parts.engine.contact_changed(&call, contact).await {
             Ok(answer) => self.send(answer.notices).await,
-            Err(error) => tracing::warn!(%account, %error, "subscriptions not looked at"),
+            Err(error) => tracing::warn!(%account, %error, "cannot update PEP subscriptions after a roster change"),
         }
         let peers = &self.parts.sessions.peers;
         match peers.remote_slot(&contact.to_jid()) {

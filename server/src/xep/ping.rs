@@ -5,7 +5,7 @@ use eider_xmpp::ns;
 use crate::config::Feature;
 use crate::xep::{Access, Handler, Route, Spec, Status, Target};
 
-/// See [`Spec`].
+/// Declares support for XEP-0199.
 pub const SPEC: Spec = Spec {
     number: 199,
     name: "XMPP Ping",

@@ -12,7 +12,7 @@ use crate::config::Feature;
 use crate::xep::bookmarks::{Bookmarks, is_legacy};
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
-/// See [`Spec`].
+/// Declares support for XEP-0049.
 pub const SPEC: Spec = Spec {
     number: 49,
     name: "Private XML Storage",

@@ -1,5 +1,4 @@
-//! The supported specifications as others read them: the manual's table and the DOAP file (XEP-0453), made
-//! from every `SPEC`.
+//! Generates the table in `docs/specifications.md` and the DOAP file (XEP-0453) from every `SPEC`.
 
 use std::fmt::Write;
 
@@ -8,7 +7,7 @@ use super::{SPECS, Spec, Status};
 /// RFCs and the parts of them that are a server's for clients.
 const RFCS: &[(u16, &str)] = &[
     (4013, "SASLprep"),
-    (5802, "SCRAM, channel binding included"),
+    (5802, "SCRAM, including channel binding"),
     (5929, "tls-server-end-point"),
     (6120, "XMPP Core"),
     (6121, "XMPP Instant Messaging and Presence"),
@@ -16,41 +15,41 @@ const RFCS: &[(u16, &str)] = &[
     (7590, "Use of TLS in XMPP"),
     (7622, "XMPP Address Format"),
     (7677, "SCRAM-SHA-256"),
-    (8555, "ACME: certificates of a public authority"),
-    (8737, "ACME: proof by TLS"),
+    (8555, "ACME: automatic certificates from a public CA"),
+    (8737, "ACME: the TLS-ALPN-01 challenge"),
     (9266, "tls-exporter"),
-    (9773, "ACME: the moment to renew"),
+    (9773, "ACME: renewal information (ARI)"),
 ];
 
 /// What is part of other files: of negotiation, or of everything that pages or delays.
-const ELSEWHERE: &[Spec] = &[
-    elsewhere(4, "Data Forms", "2.13.2"),
-    elsewhere(
+const OTHER_SPECS: &[Spec] = &[
+    other_spec(4, "Data Forms", "2.13.2"),
+    other_spec(
         124,
         "Bidirectional-streams Over Synchronous HTTP (BOSH)",
         "1.11.2",
     ),
-    elsewhere(
+    other_spec(
         156,
         "Discovering Alternative XMPP Connection Methods",
         "1.4.0",
     ),
-    elsewhere(
+    other_spec(
         178,
         "Best Practices for Use of SASL EXTERNAL with Certificates",
         "1.2",
     ),
-    elsewhere(185, "Dialback Key Generation and Validation", "1.0"),
-    elsewhere(203, "Delayed Delivery", "2.0"),
-    elsewhere(206, "XMPP Over BOSH", "1.4"),
-    elsewhere(220, "Server Dialback", "1.1.1"),
-    elsewhere(288, "Bidirectional Server-to-Server Connections", "1.0.1"),
-    elsewhere(368, "SRV records for XMPP over TLS", "1.1.0"),
-    elsewhere(440, "SASL Channel-Binding Type Capability", "1.0.0"),
-    elsewhere(478, "Stream Limits Advertisement", "0.2.0"),
+    other_spec(185, "Dialback Key Generation and Validation", "1.0"),
+    other_spec(203, "Delayed Delivery", "2.0"),
+    other_spec(206, "XMPP Over BOSH", "1.4"),
+    other_spec(220, "Server Dialback", "1.1.1"),
+    other_spec(288, "Bidirectional Server-to-Server Connections", "1.0.1"),
+    other_spec(368, "SRV records for XMPP over TLS", "1.1.0"),
+    other_spec(440, "SASL Channel-Binding Type Capability", "1.0.0"),
+    other_spec(478, "Stream Limits Advertisement", "0.2.0"),
 ];
 
-const fn elsewhere(number: u16, name: &'static str, version: &'static str) -> Spec {
+const fn other_spec(number: u16, name: &'static str, version: &'static str) -> Spec {
     let status = Status::Complete;
     Spec {
         number,
@@ -65,7 +64,7 @@ const fn elsewhere(number: u16, name: &'static str, version: &'static str) -> Sp
 
 /// Every specification once, by number.
 fn specs() -> Vec<&'static Spec> {
-    let mut specs: Vec<&Spec> = SPECS.iter().copied().chain(ELSEWHERE).collect();
+    let mut specs: Vec<&Spec> = SPECS.iter().copied().chain(OTHER_SPECS).collect();
     specs.sort_by_key(|spec| spec.number);
     specs.dedup_by_key(|spec| spec.number);
     specs
@@ -143,7 +142,7 @@ mod tests {
         let page = std::fs::read_to_string(format!("{ROOT}/docs/specifications.md")).unwrap();
         let (_, rest) = page.split_once("<!-- specs:begin -->\n").unwrap();
         let (written, _) = rest.split_once("<!-- specs:end -->").unwrap();
-        let hint = "is stale; put between its marks what this prints: eider config specs";
+        let hint = "is stale; replace the text between its markers with the output of: eider config specs";
         assert!(written == table(), "docs/specifications.md {hint}");
     }
 

@@ -25,13 +25,13 @@ use crate::xep::{
     Access, Answer, Request, Route, Spec, Status, Target, handler, request_kind, storage_error,
 };
 
-/// See [`Spec`].
+/// Declares support for XEP-0077.
 pub const SPEC: Spec = Spec {
     number: 77,
     name: "In-Band Registration",
     version: "2.4",
     status: Status::Complete,
-    note: "making accounts is off unless a host allows it",
+    note: "registration of new accounts is off unless a host enables it",
     features: &[(Target::Server, ns::REGISTER)],
     switch: Some(Feature::Registration),
 };
@@ -107,7 +107,7 @@ fn failure(error: &Error) -> StanzaError {
         Error::Missing(_) => refuse(StanzaCondition::RegistrationRequired),
         Error::Storage(error) => storage_error(error),
         Error::Failed(what) => {
-            tracing::error!(error = what, "an account could not be changed");
+            tracing::error!(error = what, "cannot create or change an account through in-band registration");
             refuse(StanzaCondition::InternalServerError)
         }
     }
@@ -228,7 +228,7 @@ impl Registration {
             return Err(refuse(StanzaCondition::UnexpectedRequest));
         };
         let jid = BareJid::new(Some(&username), host)
-            .map_err(|_| refuse(StanzaCondition::NotAcceptable).text("not a user name"))?;
+            .map_err(|_| refuse(StanzaCondition::NotAcceptable).text("this is not a valid user name"))?;
         let localpart = jid.localpart().unwrap_or_default().to_owned();
         if config.registration.reserved.contains(&localpart) {
             return Err(refuse(StanzaCondition::Conflict));
@@ -236,7 +236,7 @@ impl Registration {
         check_password(config, &password)?;
         let address = counted_address(peer.ip());
         if !self.recent.lock().admit(address, config, Instant::now()) {
-            let text = "too many accounts were made, try again later";
+            let text = "too many accounts were registered recently; try again later";
             return Err(StanzaError::over("registration")
                 .kind(ErrorType::Wait)
                 .text(text));

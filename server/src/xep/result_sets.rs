@@ -1,4 +1,4 @@
-//! XEP-0059: Result Set Management, of lists that are in memory
+//! XEP-0059: Result Set Management, for paging through lists that are in memory.
 
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -7,7 +7,7 @@ use eider_xmpp::payload::rsm;
 
 use crate::xep::{Answer, Request, Spec, Status, Target};
 
-/// See [`Spec`].
+/// Declares support for XEP-0059.
 pub const SPEC: Spec = Spec {
     number: 59,
     name: "Result Set Management",

@@ -1,15 +1,15 @@
-//! XEP-0424: Message Retraction, and XEP-0425: Moderated Message Retraction. Rooms do both
+//! XEP-0424: Message Retraction, and XEP-0425: Moderated Message Retraction. Both are implemented in `muc/`.
 
 use crate::config::Feature;
 use crate::spec::{Spec, Status};
 
-/// See [`Spec`].
+/// Declares support for XEP-0424.
 pub const SPEC: Spec = Spec {
     number: 424,
     name: "Message Retraction",
     version: "0.4.2",
     status: Status::Partial,
-    note: "tombstones in the archives of rooms; accounts keep both messages",
+    note: "room archives replace the message with a tombstone; account archives keep both the message and its retraction",
     features: &[],
     switch: None,
 };

@@ -5,7 +5,7 @@ use eider_xmpp::ns;
 use crate::config::Feature;
 use crate::spec::{Component, Spec, Status, Target};
 
-/// See [`Spec`].
+/// Declares support for XEP-0486.
 pub const SPEC: Spec = Spec {
     number: 486,
     name: "MUC Avatars",

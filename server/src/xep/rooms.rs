@@ -1,4 +1,4 @@
-//! XEP-0045: Multi-User Chat, and what stands beside it. Rooms themselves are in `component/muc`
+//! Declares XEP-0045: Multi-User Chat and related specifications. The implementation is in `muc/`.
 
 use eider_xmpp::ns;
 
@@ -7,13 +7,13 @@ use crate::spec::{Component, Spec, Status, Target};
 
 const TARGET: Target = Target::Component(Component::Rooms);
 
-/// See [`Spec`].
+/// Declares support for XEP-0045.
 pub const SPEC: Spec = Spec {
     number: 45,
     name: "Multi-User Chat",
     version: "1.35.5",
     status: Status::Partial,
-    note: "changes of the subject are not archived",
+    note: "subject changes are not archived",
     features: &[
         (TARGET, ns::DISCO_INFO),
         (TARGET, ns::DISCO_ITEMS),
@@ -52,7 +52,7 @@ pub const OCCUPANT_ID_SPEC: Spec = Spec {
     name: "Occupant identifiers for semi-anonymous MUCs",
     version: "1.0.1",
     status: Status::Complete,
-    note: "a room's ids change when its anonymity changes",
+    note: "a room's occupant ids change when its anonymity setting changes",
     features: &[(TARGET, ns::OCCUPANT_ID)],
     switch: Some(Feature::Rooms),
 };

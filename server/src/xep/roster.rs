@@ -1,4 +1,4 @@
-//! RFC 6121 §2: roster requests of clients.
+//! RFC 6121 §2: handles the roster requests of clients.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! RFC 3921 §3: the session request of old clients, answered and without effect; RFC 6120 §7.6.2.2: a second bind, refused.
+//! Two requests that do nothing on a bound session. The session request of old clients (RFC 3921 §3) gets an empty result, and
+//! a second bind (RFC 6120 §7.6.2.2) is refused.
 
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::ns;

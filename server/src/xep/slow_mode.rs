@@ -3,7 +3,7 @@
 use crate::config::Feature;
 use crate::spec::{Spec, Status};
 
-/// See [`Spec`].
+/// Declares support for XEP-0500.
 pub const SPEC: Spec = Spec {
     number: 500,
     name: "MUC Slow Mode",

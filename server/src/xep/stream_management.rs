@@ -1,4 +1,4 @@
-//! XEP-0198: Stream Management: counters and the queue of unacknowledged stanzas. No I/O.
+//! XEP-0198: Stream Management. Keeps the counters and the queue of unacknowledged stanzas. It does no I/O.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::config::Feature;
 use crate::sessions::mailbox::{Delivery, Origin, STANZA_OVERHEAD_BYTES};
 use crate::xep::{Spec, Status};
 
-/// See [`Spec`].
+/// Declares support for XEP-0198.
 pub const SPEC: Spec = Spec {
     number: 198,
     name: "Stream Management",
@@ -36,9 +36,9 @@ pub struct HandledTooHigh {
 pub struct Sent {
     /// As it was written.
     pub bytes: Bytes,
-    /// See [`Delivery::debt`].
+    /// The position of the delivery debt that acknowledging this stanza clears, if any.
     pub debt: Option<i64>,
-    /// See [`Delivery::origin`].
+    /// Why the stanza was sent, which decides how it is counted and whether it bounces.
     pub origin: Origin,
 }
 

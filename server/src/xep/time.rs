@@ -7,7 +7,7 @@ use eider_xmpp::payload::time;
 use crate::config::Feature;
 use crate::xep::{Access, Handler, Route, Spec, Status, Target};
 
-/// See [`Spec`].
+/// Declares support for XEP-0202.
 pub const SPEC: Spec = Spec {
     number: 202,
     name: "Entity Time",

@@ -13,7 +13,7 @@ use crate::config::Feature;
 use crate::xep::avatar::Avatars;
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
-/// See [`Spec`].
+/// Declares support for XEP-0054.
 pub const SPEC: Spec = Spec {
     number: 54,
     name: "vcard-temp",

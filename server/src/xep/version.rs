@@ -7,13 +7,13 @@ use eider_xmpp::payload::version;
 use crate::config::Feature;
 use crate::xep::{Access, Handler, Route, Spec, Status, Target};
 
-/// See [`Spec`].
+/// Declares support for XEP-0092.
 pub const SPEC: Spec = Spec {
     number: 92,
     name: "Software Version",
     version: "1.1",
     status: Status::Complete,
-    note: "the operating system is not told",
+    note: "the operating system is not disclosed",
     features: &[(Target::Server, ns::VERSION)],
     switch: Some(Feature::Version),
 };

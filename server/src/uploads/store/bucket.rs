@@ -1,4 +1,4 @@
-//! Files in a bucket of S3, or of what speaks like it. Clients put them there and get them from there themselves
+//! Stores uploads in an S3-compatible bucket. Clients upload and download the files directly, with presigned URLs.
 
 use std::error::Error as StdError;
 use std::io;
@@ -26,9 +26,9 @@ use crate::config::{self, Addressing, Secret};
 use crate::errors::causes;
 
 /// For so long an address to get a file from is good. Players come back to it for the next part of a film.
-const GETTING: Duration = Duration::from_secs(15 * 60);
+const DOWNLOAD_URL_LIFETIME: Duration = Duration::from_secs(15 * 60);
 /// How long the bucket may take to answer.
-const PATIENCE: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// It copies at this speed at least.
 const COPIED_BYTES_PER_SECOND: u64 = 8 << 20;
 /// The same if the bytes have to pass through this server.
@@ -116,7 +116,7 @@ impl Bucket {
             .behavior_version(BehaviorVersion::latest())
             .region(Region::new(settings.region.clone()))
             // An address is good for no longer than the keys that have signed it, and those of a machine change.
-            .identity_cache(IdentityCache::lazy().buffer_time(GETTING).build())
+            .identity_cache(IdentityCache::lazy().buffer_time(DOWNLOAD_URL_LIFETIME).build())
             // Else addresses to put a file to would be signed with the checksum of an empty one.
             .request_checksum_calculation(RequestChecksumCalculation::WhenRequired)
             .response_checksum_validation(ResponseChecksumValidation::WhenRequired)
@@ -208,7 +208,7 @@ impl Bucket {
         let get = get.key(self.key(id)).response_content_type(content_type);
         let get = get.response_content_disposition(disposition);
         let get = get.response_cache_control(caching);
-        self.sign(GETTING, |valid| get.clone().presigned(valid))
+        self.sign(DOWNLOAD_URL_LIFETIME, |valid| get.clone().presigned(valid))
             .await
     }
 
@@ -218,7 +218,7 @@ impl Bucket {
     /// The bucket's.
     pub async fn arrival(&self, id: &str) -> io::Result<Option<Arrival>> {
         let head = self.client.head_object().bucket(&self.name);
-        let head = answered(PATIENCE, head.key(self.arrival_key(id)).send());
+        let head = answered(REQUEST_TIMEOUT, head.key(self.arrival_key(id)).send());
         let found = if_there(head.await)?;
         Ok(found.map(|about| Arrival {
             size: about.content_length.unwrap_or_default().unsigned_abs(),
@@ -247,8 +247,8 @@ impl Bucket {
         let from: Vec<_> = from.split('/').map(percent_encoded).collect();
         let copy = self.client.copy_object().bucket(&self.name);
         let copy = copy.key(self.key(id)).copy_source(from.join("/"));
-        let patience = PATIENCE + Duration::from_secs(size / COPIED_BYTES_PER_SECOND);
-        match answered(patience, copy.send()).await {
+        let time_limit = REQUEST_TIMEOUT + Duration::from_secs(size / COPIED_BYTES_PER_SECOND);
+        match answered(time_limit, copy.send()).await {
             Err(error)
                 if matches!(
                     error.kind(),
@@ -265,15 +265,15 @@ impl Bucket {
     /// Copies an arrival by streaming it down and up again.
     async fn relay(&self, id: &str, size: u64) -> io::Result<()> {
         let get = self.client.get_object().bucket(&self.name);
-        let file = answered(PATIENCE, get.key(self.arrival_key(id)).send()).await?;
+        let file = answered(REQUEST_TIMEOUT, get.key(self.arrival_key(id)).send()).await?;
         if file.content_length != Some(length(size)) {
             return Err(io::Error::other(
-                "the file was replaced by one of another size",
+                "the file was replaced by one of a different size",
             ));
         }
         let put = self.client.put_object().bucket(&self.name);
         let put = put.key(self.key(id)).content_length(length(size));
-        let timeout = PATIENCE + Duration::from_secs(size / RELAYED_BYTES_PER_SECOND);
+        let timeout = REQUEST_TIMEOUT + Duration::from_secs(size / RELAYED_BYTES_PER_SECOND);
         answered(timeout, put.body(file.body).send())
             .await
             .map(drop)
@@ -285,12 +285,12 @@ impl Bucket {
     /// If the bucket does not report its versioning state, for example to a key without that permission.
     pub async fn keeps_deleted_files(&self) -> io::Result<bool> {
         let versioning = self.client.get_bucket_versioning().bucket(&self.name);
-        let status = answered(PATIENCE, versioning.send()).await?.status;
+        let status = answered(REQUEST_TIMEOUT, versioning.send()).await?.status;
         if status != Some(BucketVersioningStatus::Enabled) {
             return Ok(false);
         }
         let lifecycle = self.client.get_bucket_lifecycle_configuration();
-        let lifecycle = answered(PATIENCE, lifecycle.bucket(&self.name).send()).await;
+        let lifecycle = answered(REQUEST_TIMEOUT, lifecycle.bucket(&self.name).send()).await;
         let rules = lifecycle
             .ok()
             .and_then(|found| found.rules)
@@ -311,14 +311,14 @@ impl Bucket {
 
     async fn delete(&self, key: String) -> io::Result<()> {
         let delete = self.client.delete_object().bucket(&self.name).key(key);
-        if_there(answered(PATIENCE, delete.send()).await).map(drop)
+        if_there(answered(REQUEST_TIMEOUT, delete.send()).await).map(drop)
     }
 
     /// Some of what begins so, and where the next ones begin.
     async fn page(&self, beginning: &str, next: Option<String>) -> io::Result<Page> {
         let list = self.client.list_objects_v2().bucket(&self.name);
         let list = list.prefix(beginning).set_continuation_token(next);
-        let page = answered(PATIENCE, list.send()).await?;
+        let page = answered(REQUEST_TIMEOUT, list.send()).await?;
         let next = page
             .next_continuation_token
             .filter(|token| !token.is_empty());
@@ -344,13 +344,13 @@ impl BlobStore for Bucket {
     async fn mark(&self, name: &str) -> io::Result<()> {
         let put = self.client.put_object().bucket(&self.name);
         let put = put.key(self.key(name)).send();
-        answered(PATIENCE, put).await.map(drop)
+        answered(REQUEST_TIMEOUT, put).await.map(drop)
     }
 
     async fn has(&self, id: &str) -> io::Result<bool> {
         // Unlike a question about it, a refused file comes with the reason.
         let get = self.client.get_object().bucket(&self.name);
-        let found = answered(PATIENCE, get.key(self.key(id)).send()).await;
+        let found = answered(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await;
         if_there(found).map(|file| file.is_some())
     }
 
@@ -388,16 +388,16 @@ fn length(size: u64) -> i64 {
 
 /// What the bucket says to a request, in time.
 async fn answered<T, E>(
-    patience: Duration,
+    time_limit: Duration,
     request: impl Future<Output = Result<T, SdkError<E>>>,
 ) -> io::Result<T>
 where
     E: ProvideErrorMetadata + StdError + 'static,
 {
-    match tokio::time::timeout(patience, request).await {
+    match tokio::time::timeout(time_limit, request).await {
         Ok(answer) => answer.map_err(said),
         Err(_) => {
-            let what = format!("no answer within {} s", patience.as_secs());
+            let what = format!("the bucket did not answer within {} s", time_limit.as_secs());
             Err(io::Error::new(io::ErrorKind::TimedOut, what))
         }
     }

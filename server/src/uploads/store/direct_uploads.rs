@@ -1,11 +1,13 @@
-//! Files that clients have put into a bucket themselves: the database hears of them, and they get their own names
+//! Finalises files that clients uploaded directly to a bucket: records them in the database, and moves them to their final
+//! keys.
 
 use eider_storage::Storage;
 
 use super::{BlobStore as _, Bucket, Error, is_telling};
 use crate::clock;
 
-/// Takes up a file that lies where its client was to put it, if there is one: at the first download, or when upkeep finds it.
+/// Takes up a file that lies where its client was to put it, if there is one: at the first download, or when maintenance finds
+/// it.
 ///
 /// A copy gets the file's own name, and only then its row says that it is there: whoever reads the row finds the file, one that
 /// is put to the same address later changes nothing, and whoever dies between two steps leaves them to the next look. What has

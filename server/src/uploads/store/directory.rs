@@ -1,4 +1,4 @@
-//! Files in a folder of this machine, or in one that several have mounted
+//! Stores uploads in a local directory, or in a shared one that all members have mounted.
 
 use std::fs::File;
 use std::io::{self, IoSliceMut, Write as _};
@@ -239,7 +239,7 @@ impl Drop for Part {
             && let Err(error) = std::fs::remove_file(&part)
             && error.kind() != io::ErrorKind::NotFound
         {
-            tracing::warn!(%error, "{} is left over for upkeep", part.display());
+            tracing::warn!(%error, "cannot delete the incomplete upload {}; maintenance will delete it later", part.display());
         }
     }
 }
@@ -277,7 +277,7 @@ mod tests {
             }
             file.sync().await.unwrap();
             assert_eq!(read(&folder, 0..1).await, None, "nobody sees a part");
-            assert_eq!(names(&folder).await.len(), 1, "but upkeep does");
+            assert_eq!(names(&folder).await.len(), 1, "but maintenance does");
             match is_kept {
                 true => file.keep().await.unwrap(),
                 false => drop(file),

@@ -1,4 +1,4 @@
-//! Where the bytes of uploaded files are. The database says whose they are and for how long (`storage/src/uploads.rs`).
+//! Stores the contents of uploaded files. Their owners and expiry times are in the database (`server/storage/src/uploads.rs`).
 
 mod bucket;
 pub mod direct_uploads;
@@ -23,7 +23,7 @@ pub use directory::{Folder, Part};
 const STORE: &str = "uploads_store";
 
 /// Between two looks whether the store is there.
-const LOOK: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Files by their id, of which nothing is ever seen in part.
 #[async_trait]
@@ -60,9 +60,9 @@ pub enum Way<'a> {
 pub enum Error {
     /// Another store has them.
     #[error(
-        "{place} is not where the files of this database are. Servers of a cluster need one bucket, or a folder that all of \
-         them see; a folder of another machine has to be mounted. Who moves files copies them all, names included. Where \
-         they are lost, make an empty file {mark} there"
+        "{place} is not where this database's uploaded files are stored. All members of a cluster need the same bucket or a \
+         shared directory. If the directory is on a network file system, check that it is mounted. If you moved the files, \
+         copy all of them and keep their names. If they are lost, create an empty file named {mark} there"
     )]
     OtherStore {
         /// The store that was looked at.
@@ -129,7 +129,7 @@ impl Files {
             UploadPlace::Bucket(name, settings) => Box::new(Bucket::new(name, settings)),
         };
         let trouble = Trouble {
-            why: "nobody has looked for the files yet".to_owned(),
+            why: "the upload store has not been checked yet".to_owned(),
             is_away: true,
         };
         Some(Files {
@@ -161,9 +161,9 @@ impl Files {
         self.trouble.send_if_modified(|known| {
             match (&known, &trouble) {
                 (_, Some(new)) if *known != trouble => {
-                    tracing::error!("files are not served: {}", new.why);
+                    tracing::error!("uploaded files are not served: {}", new.why);
                 }
-                (Some(_), None) => tracing::info!("files are in {}", self.store.place()),
+                (Some(_), None) => tracing::info!("uploaded files are in {}", self.store.place()),
                 _ => return false,
             }
             *known = trouble;
@@ -176,7 +176,7 @@ impl Files {
         loop {
             self.look(&*storage).await;
             tokio::select! {
-                () = tokio::time::sleep(LOOK) => {}
+                () = tokio::time::sleep(CHECK_INTERVAL) => {}
                 () = stop.cancelled() => return,
             }
         }

@@ -17,13 +17,13 @@ use crate::sessions::Sessions;
 use crate::stream::Kick;
 use crate::xep::{Request, Spec, Status, storage_error};
 
-/// See [`Spec`].
+/// Declares support for XEP-0133.
 pub const SPEC: Spec = Spec {
     number: 133,
     name: "Service Administration",
     version: "1.3.1",
     status: Status::Partial,
-    note: "users: add, delete, disable, enable, password, sessions, numbers",
+    note: "add, delete, disable and enable users, change passwords, end sessions, and count users",
     features: &[],
     switch: Some(Feature::Commands),
 };
@@ -174,7 +174,7 @@ fn named(request: &Request, text: &str) -> Result<(Jid, Account), Outcome> {
         (jid.domain() == request.to.domain()).then_some((jid, account))
     };
     jid.and_then(of_host)
-        .ok_or_else(|| Outcome::Failed(format!("{text} is no account of {}", request.to)))
+        .ok_or_else(|| Outcome::Failed(format!("{text} is not an account on {}", request.to)))
 }
 
 fn new_password<'a>(request: &Request, form: &'a Form) -> Result<&'a str, Outcome> {
@@ -185,7 +185,7 @@ fn new_password<'a>(request: &Request, form: &'a Form) -> Result<&'a str, Outcom
         return Err(Outcome::Failed(text));
     }
     if form.value(VERIFY).is_some_and(|again| again != password) {
-        return Err(Outcome::Failed("the passwords differ".to_owned()));
+        return Err(Outcome::Failed("the passwords do not match".to_owned()));
     }
     Ok(password)
 }
@@ -195,14 +195,14 @@ impl AdminCommand {
         let (_, account) = named(request, form.value(ACCOUNT).unwrap_or_default())?;
         let password = new_password(request, form)?;
         let added = self.change(request, &account, Change::Add(password.to_owned()));
-        Ok(outcome(added.await, "The account is there."))
+        Ok(outcome(added.await, "The account has been created."))
     }
 
     async fn change_password(&self, request: &Request, form: &Form) -> Result<Outcome, Outcome> {
         let (_, account) = named(request, form.value(ACCOUNT).unwrap_or_default())?;
         let password = new_password(request, form)?;
         let changed = self.change(request, &account, Change::Password(password.to_owned()));
-        Ok(outcome(changed.await, "The password is changed."))
+        Ok(outcome(changed.await, "The password has been changed."))
     }
 
     /// The asking session ends after its answer, where its own account goes.
@@ -252,7 +252,7 @@ impl AdminCommand {
         let field = form.field(ACCOUNTS);
         let texts = field.map_or(&[][..], |field| field.values.as_slice());
         if texts.is_empty() || texts.len() > MAX_USERS {
-            return Err(Outcome::Failed(format!("name 1 to {MAX_USERS} accounts")));
+            return Err(Outcome::Failed(format!("enter between 1 and {MAX_USERS} accounts")));
         }
         let mut users: Vec<(Jid, Account)> = Vec::new();
         for text in texts {
@@ -279,7 +279,7 @@ impl AdminCommand {
             }
             if jid.resource().is_some() {
                 let error = StanzaError::new(StanzaCondition::ItemNotFound);
-                let text = format!("there is no session of {}", jid.as_str());
+                let text = format!("{} has no session", jid.as_str());
                 return Err(Outcome::Refused(error.text(text)));
             }
         }
@@ -368,11 +368,11 @@ impl Command for AdminCommand {
     }
 
     fn form(&self) -> Option<Form> {
-        let password = secret(PASSWORD, "The password");
+        let password = secret(PASSWORD, "Password");
         let form = typed(self.name);
         match self.kind {
             Kind::AddUser => {
-                let verify = secret(VERIFY, "Once more");
+                let verify = secret(VERIFY, "Repeat the password");
                 Some(form.with(one_account()).with(password).with(verify))
             }
             Kind::ChangePassword => Some(form.with(one_account()).with(password)),

@@ -1,4 +1,4 @@
-//! XEP-0163 §4: who an account's notifications may reach, from rosters and sessions
+//! XEP-0163 §4: determines from rosters and sessions who may receive an account's PEP notifications.
 
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ impl Accounts {
     }
 }
 
-/// See [`Audience::resources`]; as far as this home knows them.
+/// The available resources of `entity` that this member knows, each with whether it wants notifications from `node`.
 pub fn resources_here(
     sessions: &Sessions,
     remote_domains: &RemoteDomains,

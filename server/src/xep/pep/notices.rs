@@ -1,4 +1,4 @@
-//! XEP-0163 §4.3: notices on their way to sessions, wherever those are.
+//! XEP-0163 §4.3: delivers PEP notifications to sessions on this member, other members and remote servers.
 
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
@@ -36,7 +36,7 @@ impl Pep {
         handled(told).await;
     }
 
-    /// See [`messages::Resources`].
+    /// Answers another member's [`messages::Resources`]: the account's available resources, and whether each wants `node`.
     pub fn resources(&self, account: &BareJid, node: &str) -> Vec<(Jid, bool)> {
         resources_here(
             &self.parts.sessions,
