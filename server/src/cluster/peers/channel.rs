@@ -1,7 +1,7 @@
-//! The way from this run to one other: what is sent arrives once and in order for as long as both live.
+//! A channel: the stream of frames from this run to another. Frames arrive once and in order for as long as both runs live.
 //!
-//! A channel outlives the connections that carry it. The receiver says how many bytes it has, when a connection begins and now
-//! and then; the sender keeps the rest, and goes on from there.
+//! A channel survives the connections that carry it. The receiver reports how many bytes it has received, at the start of each
+//! connection and at intervals. The sender keeps the unconfirmed bytes, and resends them on the next connection.
 
 use std::collections::VecDeque;
 use std::io;
@@ -15,13 +15,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::frame::Frame;
 
-/// What waits for one run; beyond it no stanza is taken that can be told later.
+/// The backlog for one run beyond which stanzas are refused if their session can catch up on them later.
 const BACKLOG_BYTES: usize = 32 * 1024 * 1024;
-/// And beyond this not even one that its client has asked for.
+/// The backlog beyond which even stanzas that the client has requested are refused.
 const ASKED_BYTES: usize = 8 * BACKLOG_BYTES;
-/// The receiver says how far it is after so many bytes.
+/// The receiver confirms its position after this many bytes.
 const COUNT_AFTER_BYTES: u64 = 64 * 1024;
-/// Room for one read.
+/// The buffer space reserved for one read.
 const READ_BYTES: usize = 16 * 1024;
 
 /// A connection to another run.
@@ -33,14 +33,14 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Pipe for T {}
 struct Outgoing {
     /// Not written yet.
     fresh: BytesMut,
-    /// The writer will take that.
+    /// The writer has been woken, and will take `fresh`.
     is_woken: bool,
-    /// Written, and perhaps not arrived.
+    /// Written, but not confirmed yet.
     written: VecDeque<Bytes>,
     written_bytes: usize,
-    /// Bytes that have arrived.
+    /// The total number of confirmed bytes.
     arrived: u64,
-    /// The last push, whose bytes stay where they are while they are held here.
+    /// The last push. Holding its bytes keeps their address from being reused, so a repeat can be detected by pointer.
     pushed: Option<(u8, i64, Bytes)>,
 }
 
@@ -74,7 +74,7 @@ impl Outgoing {
     }
 }
 
-/// What has come from the other run.
+/// The receiving side of a channel.
 #[derive(Default)]
 pub struct Incoming {
     buffer: BytesMut,
@@ -83,13 +83,13 @@ pub struct Incoming {
 }
 
 impl Incoming {
-    /// A new connection carries the channel.
+    /// Sends the number of bytes received so far. A new connection must start with this.
     pub async fn begin(&mut self, pipe: &mut dyn Pipe) -> io::Result<()> {
         self.told = self.count;
         pipe.write_u64(self.count).await
     }
 
-    /// The next frame.
+    /// Reads the next frame.
     pub async fn next(&mut self, pipe: &mut dyn Pipe) -> io::Result<Frame> {
         loop {
             if let Some(frame) = Frame::take(&mut self.buffer) {
@@ -107,7 +107,7 @@ impl Incoming {
     }
 }
 
-/// See the module's documentation.
+/// The sending side of the channel to one run.
 #[derive(Default)]
 pub struct Channel {
     out: Mutex<Outgoing>,
@@ -115,19 +115,19 @@ pub struct Channel {
     is_connected: AtomicBool,
     /// An answer is overdue.
     pub is_slow: AtomicBool,
-    /// The other run is dead.
+    /// Cancelled when the other run is dead.
     pub over: CancellationToken,
 }
 
 impl Channel {
-    /// Sends a frame, however much waits.
+    /// Sends a frame, regardless of the backlog.
     pub fn send(&self, frame: &Frame) {
         let mut out = self.out.lock();
         frame.encode(&mut out.fresh);
         self.wake(&mut out);
     }
 
-    /// Sends the stanzas that were put here.
+    /// Sends the stanzas queued by [`Channel::put`].
     pub fn flush(&self) {
         self.wake(&mut self.out.lock());
     }
@@ -138,22 +138,23 @@ impl Channel {
         }
     }
 
-    /// Whether all is written.
+    /// Whether the writer has taken everything that was queued.
     pub fn is_written(&self) -> bool {
         self.out.lock().fresh.is_empty()
     }
 
-    /// Whether an answer would come soon.
+    /// Whether an answer can be expected soon.
     pub fn is_prompt(&self) -> bool {
         self.is_connected.load(Ordering::Relaxed) && !self.is_slow.load(Ordering::Relaxed)
     }
 
-    /// Whether too much waits.
+    /// Whether the backlog exceeds its limit.
     pub fn is_full(&self) -> bool {
         self.out.lock().bytes() > BACKLOG_BYTES
     }
 
-    /// Takes a stanza for a session there, which goes with the next frame or [`Channel::flush`]; false where too much waits.
+    /// Queues a stanza for a session on the other run. It is sent with the next frame or [`Channel::flush`]. Returns false if the
+    /// backlog is too large.
     pub fn put(
         &self,
         key: u64,
@@ -177,7 +178,7 @@ impl Channel {
         true
     }
 
-    /// Carries the channel until the connection breaks. `count` is told of the bytes that are written.
+    /// Carries the channel until the connection breaks. `count` receives the number of new bytes in each write.
     pub async fn carry(&self, pipe: Box<dyn Pipe>, count: impl Fn(usize)) -> io::Result<()> {
         let (mut reading, mut writing) = tokio::io::split(pipe);
         let arrived = reading.read_u64().await?;
@@ -202,7 +203,7 @@ impl Channel {
                 count(fresh.len());
                 writing.write_all(&fresh).await?;
                 self.news.notified().await;
-                // Other tasks may add to it.
+                // Let other tasks add frames, so that they share one write.
                 tokio::task::yield_now().await;
             }
         };

@@ -1,40 +1,40 @@
-//! The frames of a channel between two homes: `[length 4][kind 1][number 8][rest]`.
+//! The frames of a channel between two homes. The format, with sizes in bytes, is `[length 4][kind 1][number 8][rest]`.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use crate::cluster::slots::Slot;
 
-/// Where an ask is for, and what its sender knew.
+/// The slot that a request is for, and the state in which its sender routed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Address {
     pub slot: Slot,
-    /// Of the sender's view.
+    /// The revision of the sender's view.
     pub revision: u64,
-    /// Whether it went to a home before that has died.
+    /// Whether the request was sent before, to a home that has since failed.
     pub is_repeated: bool,
 }
 
-/// One frame. Asks are numbered by their sender.
+/// One frame. The sender numbers its requests, and the frames that answer them carry that number.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Frame {
-    /// A parcel for the home of a slot.
+    /// A request: a message for the home of a slot.
     Ask(u64, Address, Bytes),
-    /// A parcel for this run; by number 0 nobody waits for an answer.
+    /// A message for the receiving run itself. The number 0 means that no answer is expected.
     Tell(u64, Bytes),
-    /// The ask is taken, and its answer takes time.
+    /// The request was accepted, and its answer will take time.
     Begun(u64),
-    /// What became of a parcel.
+    /// The reply to a message.
     Answer(u64, Bytes),
-    /// The slot is not served there.
+    /// The request was refused, because the run does not serve its slot.
     NotHere(u64),
     /// A stanza for the mailbox of a session, with its origin and its position in a room's archive.
     Push(u64, u8, i64, Bytes),
-    /// The same as the last, for another session: what a room tells travels once.
+    /// The previous push again, for another session. A room's stanza thus travels once per member.
     PushAgain(u64),
 }
 
 impl Frame {
-    /// Appends it.
+    /// Appends the encoded frame to `to`.
     pub fn encode(&self, to: &mut BytesMut) {
         let start = to.len();
         to.put_u32(0);
@@ -50,11 +50,11 @@ impl Frame {
         to.put_u8(kind);
         to.put_u64(*number);
         match self {
-            Frame::Ask(_, address, parcel) => {
+            Frame::Ask(_, address, message) => {
                 to.put_u16(address.slot.index() as u16);
                 to.put_u64(address.revision);
                 to.put_u8(address.is_repeated.into());
-                to.put_slice(parcel);
+                to.put_slice(message);
             }
             Frame::Tell(_, bytes) | Frame::Answer(_, bytes) => to.put_slice(bytes),
             Frame::Push(_, origin, position, stanza) => {
@@ -68,7 +68,7 @@ impl Frame {
         to[start..start + 4].copy_from_slice(&length.to_be_bytes());
     }
 
-    /// Takes the next one from what has come. Those of a newer version are passed over.
+    /// Takes the next complete frame from the buffer. Frames that only a newer version knows are skipped.
     pub fn take(from: &mut BytesMut) -> Option<Frame> {
         loop {
             let length = u32::from_be_bytes(*from.first_chunk()?) as usize;

@@ -1,5 +1,7 @@
-//! Parcels that have come are begun one after the other for each sender. Most need no waiting, and are done by who reads them; a
-//! sender has a lane only while one of its parcels waits.
+//! Lanes start the incoming messages of each sender in order.
+//!
+//! Most handlers finish without waiting, and run directly in the channel's reader. A lane exists only while one of its sender's
+//! messages is waiting.
 
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
@@ -17,12 +19,12 @@ use super::protocol::Route;
 
 type Work = BoxFuture<'static, ()>;
 
-/// See [`Lanes::hold`].
+/// Blocks a lane until it is dropped. Returned by [`Lanes::hold`].
 pub struct Held {
     _wakes: oneshot::Sender<()>,
 }
 
-/// See the module's documentation.
+/// The queues of all senders that have a message in progress.
 #[derive(Default)]
 pub struct Lanes {
     hasher: RandomState,
@@ -30,8 +32,8 @@ pub struct Lanes {
 }
 
 impl Lanes {
-    /// The lane of a parcel's sender. What has come by a stream has one of its own: it may wait for other members, and no
-    /// other lane waits for it.
+    /// The lane of a message's sender. Stanzas from remote servers and components have a separate lane, which may wait for other
+    /// members because no other lane waits for it.
     pub fn of(&self, route: &Route<'_>) -> Option<u64> {
         Some(self.lane(route.sender?, route.is_from_stream))
     }
@@ -40,7 +42,7 @@ impl Lanes {
         self.hasher.hash_one((sender, has_arrived))
     }
 
-    /// Waits behind what streams have brought of this sender, and holds up what they bring next while the result lives.
+    /// Waits for this sender's earlier stanzas from streams, and blocks its later ones until the result is dropped.
     pub async fn hold(self: &Arc<Self>, sender: &str) -> Option<Held> {
         let (given, taken) = oneshot::channel();
         let wait = async move {
@@ -52,7 +54,7 @@ impl Lanes {
         taken.await.ok()
     }
 
-    /// Does the work behind all that its lane has. Never waits.
+    /// Runs the work after everything that is already in its lane. Never blocks.
     pub fn run(self: &Arc<Self>, lane: Option<u64>, work: Work) {
         if let Some(lane) = lane {
             match self.waiting.lock().entry(lane) {
@@ -62,7 +64,7 @@ impl Lanes {
         }
         let mut next = Some(work);
         while let Some(work) = next {
-            // A panic costs one parcel, whose sender is told.
+            // A panic loses only this message, and its sender gets a failure.
             let mut work = AssertUnwindSafe(work).catch_unwind();
             if (&mut work).now_or_never().is_none() {
                 let lanes = self.clone();
@@ -77,7 +79,7 @@ impl Lanes {
         }
     }
 
-    /// What is next in a lane; one that has nothing is no more.
+    /// Takes the next work from a lane, or removes the lane if it is empty.
     fn next(&self, lane: Option<u64>) -> Option<Work> {
         let lane = lane?;
         let mut waiting = self.waiting.lock();

@@ -15,81 +15,82 @@ use super::protocol::{self, Route};
 use super::reply::{Json, Verdict};
 use crate::cluster::slots::{Slot, Slots};
 
-/// A session, as other homes know it: there it is a guest.
+/// Describes a session to other homes, which represent it as a remote session.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Who {
-    /// Tells it from every other session of the cluster.
+    /// Identifies the session within the cluster.
     pub key: u64,
-    /// The revision by which its slot came to its home: of two homes that speak for one client, the later one is right.
+    /// The revision at which its slot moved to its home. If two homes speak for one client, the higher epoch wins.
     pub epoch: u64,
     pub full: Jid,
     pub account: Option<i64>,
-    /// Of its traffic class.
+    /// The weight of its traffic class.
     pub weight: u32,
     pub is_awake: bool,
     pub peer: Option<IpAddr>,
 }
 
-/// Why a message may have come before: the sessions that its client could not resume, each by the digest of its JID and its
-/// beginning, and since when.
+/// Marks a message as a possible duplicate. `since` is the earliest time at which the original can have been sent. `failed` lists
+/// the sessions that its client could not resume, each as the digest of its JID and its start time.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Doubt {
-    /// The session that has it: the next one of its client has its own. No session has the keys 0 and 1.
+    /// The key of the session that raised the doubt; the client's next session raises its own. The values 0 and 1 are not the
+    /// keys of sessions.
     pub by: u64,
     pub since: i64,
     pub failed: Vec<(u64, i64)>,
 }
 
 impl Doubt {
-    /// Whether a gate or a client may be repeating it, and not just a stream.
+    /// Whether a gate or a client may be repeating the message, as opposed to only an s2s stream.
     pub fn is_repeated(&self) -> bool {
         !self.failed.is_empty()
     }
 }
 
-/// What the sender's account keeps of a private message in a room.
+/// What the sender's account does with its own copy of a private message in a room.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub struct Kept {
-    /// The account, where it archives the message.
+pub struct SenderCopy {
+    /// The account's id, if it archives the message.
     pub archive: Option<i64>,
-    /// Whether its other clients get a copy.
+    /// Whether its other clients get a carbon copy.
     pub carbons: bool,
 }
 
-/// What has become of a session since its mirror was told last.
+/// The changes to a session since the last update of its mirror.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct MirrorNews {
     pub key: u64,
-    /// All that seldom changes, where it has: slot, id, account, and the session as it is saved but for its queue.
+    /// The rarely changing state, if it has changed: slot, id, account, and the saved session without its queue.
     pub state: Option<(Slot, String, i64, String)>,
-    /// Whether what the mirror had is void.
+    /// Whether this update replaces everything that the mirror has.
     pub is_whole: bool,
-    /// XEP-0352.
+    /// Whether the client is inactive (XEP-0352).
     pub is_inactive: bool,
     pub handled: u32,
     pub acknowledged: u32,
-    /// Stanzas sent to the client since, each with its debt and whether it is a copy.
+    /// The stanzas sent to the client since the last update, each with its delivery debt and whether it is a copy.
     pub sent: Vec<(String, Option<i64>, bool)>,
-    /// How far the session has heard its rooms, by their places in `state`.
+    /// The session's read position in its rooms, each identified by its index in `state`.
     pub heard: Vec<(u32, i64)>,
-    /// What its account has acknowledged: all up to a position, and ranges above.
+    /// The delivery debts that the account has cleared: all up to a position, and ranges above it.
     pub paid: (i64, Vec<(i64, i64)>),
 }
 
-/// A session without an account whose slot is being given away.
+/// An anonymous session whose slot is moving to another member.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Moving {
     pub slot: Slot,
     /// See [`Who::epoch`].
     pub epoch: u64,
-    /// What its stream finds it by.
+    /// The id by which its stream finds it at the next home.
     pub id: String,
-    /// As it is saved.
+    /// The saved session.
     pub state: String,
 }
 
 protocol::messages! {
-    /// A message stanza that has passed its sender's stages.
+    /// A message stanza that has passed the sender's stages of the pipeline.
     0 => Message {
         stanza: Stanza,
         /// The weight of the sender's traffic class.
@@ -99,12 +100,12 @@ protocol::messages! {
         doubt: Option<Doubt>,
     } -> Verdict, route: |m| Route::by(m.stanza.from()).to(m.stanza.to());
 
-    /// A message stanza for a room that has passed its sender's stages.
-    1 => RoomMessage { who: Who, stanza: Stanza, kept: Kept, doubt: Option<Doubt> } -> (),
+    /// A message stanza for a room that has passed the sender's stages of the pipeline.
+    1 => RoomMessage { who: Who, stanza: Stanza, kept: SenderCopy, doubt: Option<Doubt> } -> (),
         route: |m| Route::by_name(m.who.full.bare_str()).to(m.stanza.to());
 
     /// A room has passed a private message on, and its sender's account stores it.
-    2 => Whispered { stanza: Stanza, kept: Kept } -> (), route: |m| Route::by(m.stanza.from());
+    2 => Whispered { stanza: Stanza, kept: SenderCopy } -> (), route: |m| Route::by(m.stanza.from());
 
     /// Any other stanza of a session that is handled at the home of its addressee.
     3 => SessionStanza { who: Who, stanza: Stanza } -> (),
@@ -134,7 +135,7 @@ protocol::messages! {
         route: |m| Route::by(m.stanza.from()).to(m.stanza.to()).lasting();
 
     /// Shows the presence of one account to another.
-    9 => Shown {
+    9 => ShowAccount {
         from: BareJid,
         to: BareJid,
         /// Its clients are shown as unavailable.
@@ -206,7 +207,7 @@ protocol::messages! {
     /// A presence was not delivered.
     24 => NotTold { from: Jid, to: Jid } -> (), route: |_m| Route::default().lasting();
 
-    /// The cached facts of an account are out of date.
+    /// The account cache's entry for an account is out of date.
     25 => FactsChanged { account: BareJid } -> ();
 
     /// The cached roster of an account is out of date.
@@ -235,10 +236,10 @@ protocol::messages! {
     /// A room has admitted the session `key` as the occupant `address`, when its archive ended at `position`.
     31 => Seated { key: u64, address: Jid, position: i64 } -> ();
 
-    /// The mailbox of a guest's session is full, or has room again.
+    /// The mailbox of the session behind a remote session is full, or has room again.
     32 => Full { account: BareJid, key: u64, is_full: bool } -> ();
 
-    /// The session of a guest is no longer at this run.
+    /// The session behind a remote session is no longer at the sending run.
     33 => Gone { account: BareJid, key: u64 } -> ();
 
     /// Updates the mirror of a session.
@@ -266,17 +267,17 @@ protocol::messages! {
     /// Lists the names that cause most of a run's traffic to other members, with their messages per second.
     41 => Talkers {} -> Json<Vec<(String, f64)>>;
 
-    /// For the heir of a room: the occupant `address` has come or gone, which may not be stored yet.
+    /// For a room's successor: the occupant `address` has joined or left, which may not be stored yet.
     42 => OccupantChanged { address: Jid } -> ();
 }
 
-/// As it travels.
+/// Encodes a message or a reply with postcard.
 pub fn encode(what: &impl Serialize) -> Vec<u8> {
     let bytes = Vec::with_capacity(256);
     postcard::to_extend(what, bytes).expect("lists know their lengths")
 }
 
-/// `None`: of a newer version.
+/// Decodes a message or a reply. `None` if the bytes do not fit the type, for example because a newer version sent them.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     postcard::from_bytes(bytes).ok()
 }

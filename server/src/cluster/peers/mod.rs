@@ -1,7 +1,8 @@
-//! The other homes of a cluster: whether a name is served here, and the way to where it is.
+//! Messages between the homes of a cluster, and the check whether a name is served locally.
 //!
-//! What is for a name elsewhere goes there as a [`parcel`], by the gate of its slot and the channel to its home. A single server
-//! has no peers, and everything is here.
+//! Work for a name on another member is sent there as a peer message (`messages.rs`). The message waits in the gate of its slot
+//! (`slot_queues.rs`), travels over the channel to the slot's home (`channel.rs`), and is started there in its sender's lane
+//! (`receiving.rs`, `lanes.rs`). A single server has no peers, and every name is local.
 
 mod channel;
 mod frame;
@@ -55,42 +56,42 @@ use open_slots::{Doors, State};
 use protocol::Route;
 use receiving::{Ask, Reading, Rejections};
 use reply::Reply;
-use slot_queues::{Gates, OutboundRouter, Waiter, Waiting};
+use slot_queues::{Gates, GateOutput, Waiter, Waiting};
 use traffic::Talkers;
 
-/// Parcels that are not answered yet; more are refused.
+/// The limit for all unanswered messages. Beyond it, new messages fail.
 const PENDING_BYTES: usize = 64 * 1024 * 1024;
-/// From here on who sends many waits for each.
+/// Beyond this many unanswered bytes, bulk senders wait for each answer.
 const BUSY_BYTES: usize = 1024 * 1024;
-/// How long somebody waits for what arrives in its order all the same.
-const COURTESY: Duration = Duration::from_secs(1);
-/// How long all runs are given to answer.
-const ALL_PATIENCE: Duration = Duration::from_secs(5);
+/// The timeout for answers that the caller can do without, because the message arrives in order anyway.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The timeout for the answers to a message that is sent to all runs.
+const ASK_ALL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Opens a connection to a run, where there is a way now.
+/// Opens a connection to a run, if it is reachable now.
 pub type Connect = Box<dyn Fn(Run) -> Option<Box<dyn Pipe>> + Send + Sync>;
 
-/// What there is between this run and another.
+/// This run's state for one other run.
 #[derive(Default)]
 struct Peer {
     channel: Arc<Channel>,
     reading: tokio::sync::Mutex<Reading>,
-    /// Its asks for slots that it has seen come here sooner than this run has.
+    /// Requests for slots that the peer already sees at this run, held until this run's view catches up.
     early: Mutex<HashMap<Slot, VecDeque<Ask>, RandomState>>,
 }
 
 struct Shared {
     own: Run,
-    /// Of the slots.
+    /// The hash key of the cluster's slots.
     key: u64,
     config: ConfigWatch,
     metrics: Arc<Metrics>,
     connect: Connect,
-    /// Changed under the lock of the gates.
+    /// Changed only while `gates` is locked.
     view: watch::Sender<Arc<View>>,
     doors: Doors,
     gates: Mutex<Gates>,
-    /// `None`: dead.
+    /// `None` marks a dead run.
     peers: RwLock<HashMap<Run, Option<Arc<Peer>>, RandomState>>,
     lanes: Arc<Lanes>,
     talkers: Mutex<Talkers>,
@@ -118,7 +119,7 @@ impl Shared {
         route.author.map(|name| Slot::of(self.key, name))
     }
 
-    /// Whether a slot is closed, and still ours.
+    /// Whether a slot is closed for a move, but still assigned to this run.
     fn is_going(&self, slot: Slot) -> bool {
         !self.doors.of(slot).is(State::Leaving) && self.view.borrow().home(slot) == self.own
     }
@@ -129,7 +130,7 @@ impl Shared {
     }
 }
 
-impl OutboundRouter for Shared {
+impl GateOutput for Shared {
     fn send(&self, run: Run, frame: &Frame) {
         if let Some(channel) = self.channel(run) {
             channel.send(frame);
@@ -147,7 +148,7 @@ pub type Outcome<M> = Option<<<M as PeerMessage>::Reply as ReplyKind>::Value>;
 /// A pending reply of kind `K`.
 pub struct Answer<K = ()> {
     reply: oneshot::Receiver<Reply>,
-    /// The slot of who asks is being given away: all its sessions wait meanwhile, and so may the answer.
+    /// The sender's slot is moving. All its sessions are paused meanwhile, and the answer may itself be waiting for the move.
     holds_move_up: bool,
     kind: PhantomData<fn() -> K>,
 }
@@ -164,8 +165,8 @@ fn reply_channel() -> (Waiter, oneshot::Receiver<Reply>) {
     (Box::new(|reply| drop(sender.send(reply))), receiver)
 }
 
-/// Waits until parcels are handled, so that what follows them elsewhere comes after them as on a single server. But not for a
-/// home that is away, nor in a slot that goes: they arrive all the same.
+/// Waits until messages are handled, so that their effects precede what follows, as on a single server. It gives up on a home
+/// that does not answer promptly, and does not wait at all if the sender's slot is moving. The messages arrive anyway.
 pub async fn handled<K>(answers: impl IntoIterator<Item = Answer<K>>) {
     let mut answers = answers
         .into_iter()
@@ -178,44 +179,45 @@ pub async fn handled<K>(answers: impl IntoIterator<Item = Answer<K>>) {
                 let _ = reply.await;
             }
         };
-        let _ = timeout(COURTESY, all).await;
+        let _ = timeout(SHORT_TIMEOUT, all).await;
     }
 }
 
-/// Who takes a slot when this run dies, and how that is reached.
+/// A slot's successor, which takes it over if this run fails, and how well it can be reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Heir {
-    /// There is none.
+    /// The slot has no successor.
     Nobody,
     /// Nothing can be sent to it now.
     Unreached,
-    /// What is sent arrives, but nobody should wait for that.
+    /// Messages will arrive, but the caller should not wait for them.
     Slow(Run),
-    /// It answers at once.
+    /// It answers promptly.
     Prompt(Run),
 }
 
-/// The way to the mailboxes of another run.
+/// A handle for pushing stanzas to the mailboxes of sessions on another run.
 pub struct Mailboxes(Arc<Channel>);
 
 impl Mailboxes {
-    /// Takes a stanza for the session of this key, with how it came and whether it has asked for it; false where too much waits.
+    /// Queues a stanza for the session `key`. `origin` is the stanza's origin, and whether the session requested it. Returns
+    /// false if the backlog is too large.
     pub fn put(&self, key: u64, origin: (u8, bool), position: i64, stanza: &Bytes) -> bool {
         self.0.put(key, origin, position, stanza)
     }
 
-    /// Sends what was put.
+    /// Sends the queued stanzas.
     pub fn flush(&self) {
         self.0.flush();
     }
 }
 
-/// See the module's documentation. Cheap to clone.
+/// The interface through which the server talks to other homes. The default is that of a single server. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Peers(Option<Arc<Shared>>);
 
 impl Peers {
-    /// Of the run `own`, which serves nothing yet. `key`: of the cluster's slots.
+    /// Creates the peers of the run `own`, which serves no slots yet. `key` is the hash key of the cluster's slots.
     pub fn new(
         own: Run,
         key: u64,
@@ -246,7 +248,7 @@ impl Peers {
         Peers(Some(shared))
     }
 
-    /// Says who takes what comes. Once, before any slot is here. It keeps nothing alive.
+    /// Sets the handler of incoming messages. Call it once, before any slot opens. Only a weak reference is kept.
     pub fn open(&self, taker: &Arc<dyn Taker>) {
         if let Some(shared) = &self.0 {
             assert!(shared.taker.set(Arc::downgrade(taker)).is_ok(), "set once");
@@ -258,12 +260,12 @@ impl Peers {
         self.0.is_some()
     }
 
-    /// Whether that run is this one.
+    /// Whether `run` is this process. Always true on a single server.
     pub fn is_own(&self, run: Run) -> bool {
         self.0.as_ref().is_none_or(|shared| shared.own == run)
     }
 
-    /// Who serves what, now and from now on.
+    /// Subscribes to the view of which run serves each slot. `None` on a single server.
     pub fn views(&self) -> Option<watch::Receiver<Arc<View>>> {
         Some(self.0.as_ref()?.view.subscribe())
     }
@@ -274,7 +276,7 @@ impl Peers {
         shared.map_or(Slot::KEEPER, |shared| Slot::of(shared.key, name))
     }
 
-    /// The slot of a domain that is elsewhere: at another server, or at a component.
+    /// The slot of a remote server's domain, or the keeper's slot for a component's domain.
     pub fn slot_of_domain(&self, domain: &str) -> Slot {
         match &self.0 {
             Some(shared) if shared.config.borrow().component(domain).is_none() => {
@@ -284,7 +286,7 @@ impl Peers {
         }
     }
 
-    /// What has a home by this address, and its slot: an account, a room, or the domain of another server.
+    /// The account, room or remote domain that an address belongs to, with its slot.
     pub fn named(&self, address: &Jid) -> Option<(String, Slot)> {
         let (name, domain) = (address.bare_str(), address.domain());
         if !is_served(&self.0.as_ref()?.config.borrow(), address) {
@@ -294,7 +296,7 @@ impl Peers {
         address.localpart().map(|_| (name.to_owned(), slot))
     }
 
-    /// The slot whose home answers for an address of ours; `None` where any member does.
+    /// The slot whose home handles stanzas for a local address. `None` if any member can handle them.
     fn slot_at(&self, to: &Jid) -> Option<Slot> {
         let shared = self.0.as_ref()?;
         match Destination::of(&shared.config.borrow(), to) {
@@ -306,19 +308,20 @@ impl Peers {
         }
     }
 
-    /// Keeps the slot of an address here while something is done for it.
+    /// Keeps the slot of an address on this member while the caller works on it.
     ///
     /// # Errors
-    /// The slot, where it has to go there as a parcel.
+    /// The slot, if the work must be sent to its home as a peer message. That includes a local slot with unanswered messages,
+    /// which must not be overtaken.
     pub fn enter(&self, to: &Jid) -> Result<Stay, Slot> {
         let slot = self.slot_at(to);
         slot.map_or(Ok(Stay::default()), |slot| self.enter_slot(slot))
     }
 
-    /// The same by its slot.
+    /// Like [`Peers::enter`], for a slot.
     ///
     /// # Errors
-    /// See [`Peers::enter`].
+    /// The slot, if the work must be sent to its home as a peer message.
     pub fn enter_slot(&self, slot: Slot) -> Result<Stay, Slot> {
         let stay = self.stay(slot);
         let is_busy = |shared: &Arc<Shared>| shared.doors.of(slot).is_busy.load(Ordering::SeqCst);
@@ -326,18 +329,18 @@ impl Peers {
         stay.filter(|_| !is_busy).ok_or(slot)
     }
 
-    /// Keeps a slot here for what passes no parcel; `None` where it is not served here.
+    /// Keeps a slot on this member, for work that cannot overtake a peer message. `None` if the slot is not served here.
     pub fn stay(&self, slot: Slot) -> Option<Stay> {
         let shared = self.0.as_ref();
         shared.map_or(Some(Stay::default()), |shared| shared.doors.enter(slot))
     }
 
-    /// The slot of an address, where what is for it has to go there as a parcel.
+    /// The slot of an address, if work for it must be sent as a peer message.
     pub fn remote_slot(&self, to: &Jid) -> Option<Slot> {
         self.enter(to).err()
     }
 
-    /// Gives a message that a stream here has brought its turn among those of its sender that come as [`messages::Arrived`].
+    /// Orders a message from a local s2s stream with those of the same sender that come in as [`messages::Arrived`].
     pub async fn lane_of_arrivals(&self, from: &Jid) -> Option<Held> {
         self.0.as_ref()?.lanes.hold(from.bare_str()).await
     }
@@ -352,50 +355,50 @@ impl Peers {
         self.is(slot, State::Leaving)
     }
 
-    /// Whether it is, or still is for who has a [`Stay`] in it.
+    /// Whether a slot is served here, or is closing and still usable by the holders of a [`Stay`].
     pub fn keeps(&self, slot: Slot) -> bool {
         self.is(slot, State::Closing)
     }
 
-    /// Whether it is served, and not about to go.
+    /// Whether a slot is served here and accepts new sessions.
     pub fn admits(&self, slot: Slot) -> bool {
         self.is(slot, State::Open)
     }
 
-    /// See [`Who::epoch`](messages::Who::epoch); of an account that is served here.
+    /// The [`epoch`](messages::Who::epoch) for the sessions of an account that is served here.
     pub fn epoch(&self, account: &str) -> u64 {
         let shared = self.0.as_ref();
         shared.map_or(0, |shared| shared.doors.of(self.slot(account)).opened())
     }
 
-    /// Waits until something holds that depends on who serves what.
+    /// Waits until the view satisfies a condition.
     pub async fn until(&self, holds: impl Fn(&View) -> bool) {
         if let Some(mut views) = self.views() {
             let _ = views.wait_for(|view| holds(view)).await;
         }
     }
 
-    /// Sends a parcel to the home of a slot, behind all that were sent there before. `then` is told what became of it, in the
-    /// order of the answers, and must not wait.
+    /// Sends a message to the home of a slot, after all earlier messages for that slot. `then` receives the outcome, in the order
+    /// of the answers, and must not block.
     pub fn send<M: PeerMessage + 'static>(
         &self,
         slot: Slot,
-        parcel: &M,
+        message: &M,
         then: impl FnOnce(Outcome<M>) + Send + 'static,
     ) {
         let then = move |reply| then(M::Reply::decode(reply));
-        self.send_raw(slot, parcel, Box::new(then));
+        self.send_raw(slot, message, Box::new(then));
     }
 
-    fn send_raw(&self, slot: Slot, parcel: &dyn Encode, then: Waiter) {
+    fn send_raw(&self, slot: Slot, message: &dyn Encode, then: Waiter) {
         let Some(shared) = &self.0 else {
             return then(Reply::Failed);
         };
-        let route = parcel.route();
+        let route = message.route();
         for name in [route.sender, route.addressee].into_iter().flatten() {
             shared.talkers.lock().count(name);
         }
-        let (from, parcel) = (shared.slot_of_author(&route), parcel.encode());
+        let (from, message) = (shared.slot_of_author(&route), message.encode());
         let mut gates = shared.gates.lock();
         if gates.is_abandoned {
             drop(gates);
@@ -410,13 +413,13 @@ impl Peers {
             true => Waiting::Lasting,
             false => Waiting::Limited,
         };
-        gates.hold((from, slot), parcel, waiting, then);
+        gates.hold((from, slot), message, waiting, then);
         gates.open(slot, &shared.view.borrow(), &**shared);
     }
 
-    /// The same for who may wait.
-    pub fn ask<M: PeerMessage>(&self, slot: Slot, parcel: &M) -> Answer<M::Reply> {
-        let (reply, holds_move_up) = self.ask_raw(slot, parcel);
+    /// Like [`Peers::send`], but returns an answer that the caller can await.
+    pub fn ask<M: PeerMessage>(&self, slot: Slot, message: &M) -> Answer<M::Reply> {
+        let (reply, holds_move_up) = self.ask_raw(slot, message);
         Answer {
             reply,
             holds_move_up,
@@ -424,24 +427,24 @@ impl Peers {
         }
     }
 
-    fn ask_raw(&self, slot: Slot, parcel: &dyn Encode) -> (oneshot::Receiver<Reply>, bool) {
+    fn ask_raw(&self, slot: Slot, message: &dyn Encode) -> (oneshot::Receiver<Reply>, bool) {
         let (waiter, reply) = reply_channel();
         let holds_move_up = self.0.as_ref().is_some_and(|shared| {
-            let own = shared.slot_of_author(&parcel.route());
-            // Who sends many waits all the same: nothing else slows it down.
+            let own = shared.slot_of_author(&message.route());
+            // Bulk senders must wait even then, because nothing else limits their rate.
             own.is_some_and(|own| shared.is_going(own)) && !self.is_busy()
         });
-        self.send_raw(slot, parcel, waiter);
+        self.send_raw(slot, message, waiter);
         (reply, holds_move_up)
     }
 
-    /// Parcels a second that this run has sent lately, by their busiest senders and addressees. A name may come twice.
+    /// The messages per second that this run has recently sent, for the busiest senders and recipients. A name can appear twice.
     pub fn talkers(&self) -> Vec<(String, f64)> {
         let rates = |shared: &Arc<Shared>| shared.talkers.lock().rates(Instant::now());
         self.0.as_ref().map(rates).unwrap_or_default()
     }
 
-    /// Whether so much is under way that who sends many should wait for each.
+    /// Whether so many messages are unanswered that bulk senders should wait for each answer.
     pub fn is_busy(&self) -> bool {
         let shared = self.0.as_ref();
         shared.is_some_and(|shared| shared.gates.lock().bytes > BUSY_BYTES)
@@ -451,33 +454,33 @@ impl Peers {
         self.0.as_ref()?.channel(run)
     }
 
-    /// Tells a run, if it lives.
-    pub fn tell_run(&self, run: Run, parcel: &dyn Encode) {
+    /// Sends a message to a run without waiting for an answer. It is dropped if the run is dead.
+    pub fn tell_run(&self, run: Run, message: &dyn Encode) {
         if let Some(channel) = self.channel(run) {
-            channel.send(&Frame::Tell(0, parcel.encode()));
+            channel.send(&Frame::Tell(0, message.encode()));
         }
     }
 
-    /// The same for who waits for an answer.
-    fn ask_run(&self, run: Run, parcel: &dyn Encode) -> oneshot::Receiver<Reply> {
+    /// Sends a message to a run, and returns the receiver of its reply.
+    fn ask_run(&self, run: Run, message: &dyn Encode) -> oneshot::Receiver<Reply> {
         let (waiter, answer) = reply_channel();
         if let Some((shared, channel)) = self.0.as_ref().zip(self.channel(run)) {
             let number = shared.gates.lock().expect(run, waiter);
-            channel.send(&Frame::Tell(number, parcel.encode()));
+            channel.send(&Frame::Tell(number, message.encode()));
         }
         answer
     }
 
-    /// The same for who waits a moment at most: after that the run is not prompt until it has answered anything. False
-    /// where it has refused.
+    /// Sends a message to a run, and waits briefly for the reply. After a timeout, the run counts as slow until it answers
+    /// anything. Returns false if the message failed, and true if it was acknowledged or timed out.
     pub fn ask_promptly(
         &self,
         run: Run,
-        parcel: &dyn PeerMessage<Reply = ()>,
+        message: &dyn PeerMessage<Reply = ()>,
     ) -> impl Future<Output = bool> + use<> {
-        let (answer, channel) = (self.ask_run(run, parcel), self.channel(run));
+        let (answer, channel) = (self.ask_run(run, message), self.channel(run));
         async move {
-            let reply = timeout(COURTESY, answer).await;
+            let reply = timeout(SHORT_TIMEOUT, answer).await;
             if let Some(channel) = channel.filter(|_| reply.is_err()) {
                 channel.is_slow.store(true, Ordering::Relaxed);
             }
@@ -485,7 +488,7 @@ impl Peers {
         }
     }
 
-    /// Who takes a slot when this run dies.
+    /// The run that takes over a slot if this run fails.
     pub fn heir(&self, slot: Slot) -> Heir {
         let Some(shared) = &self.0 else {
             return Heir::Nobody;
@@ -501,8 +504,8 @@ impl Peers {
         }
     }
 
-    /// Where slots of a dead run have come here so lately that parcels for them are still repeated: since when that run may have
-    /// done what these ask for.
+    /// If this run took over slots from a dead run so recently that messages for them may still be repeated: the earliest time at
+    /// which the dead run can have handled those messages.
     pub fn inherited(&self) -> Option<Timestamp> {
         let (at, since) = (*self.0.as_ref()?.inherited.lock())?;
         (at.elapsed() < slot_queues::SENT_MAX).then_some(since)
@@ -517,55 +520,55 @@ impl Peers {
         runs.filter(|run| *run != shared.own).collect()
     }
 
-    /// Tells all other runs.
-    pub fn tell_all<M: PeerMessage>(&self, parcel: impl FnOnce() -> Option<M>) {
+    /// Sends a message to all other runs without waiting. The message is built only if there are any.
+    pub fn tell_all<M: PeerMessage>(&self, message: impl FnOnce() -> Option<M>) {
         let others = self.others();
-        if let Some(parcel) = (!others.is_empty()).then(parcel).flatten() {
+        if let Some(message) = (!others.is_empty()).then(message).flatten() {
             for run in others {
-                self.tell_run(run, &parcel);
+                self.tell_run(run, &message);
             }
         }
     }
 
-    /// Tells all runs, this one too; whether all have taken it at once.
-    pub async fn give_all(&self, parcel: &dyn PeerMessage<Reply = ()>) -> bool {
+    /// Sends a message to all runs, including this one. Returns whether all acknowledged it promptly.
+    pub async fn give_all(&self, message: &dyn PeerMessage<Reply = ()>) -> bool {
         let mut runs = self.others();
         runs.extend(self.0.as_ref().map(|shared| shared.own));
-        let replies = self.ask_each(runs, parcel, COURTESY).await;
+        let replies = self.ask_each(runs, message, SHORT_TIMEOUT).await;
         replies.iter().all(|reply| matches!(reply, Reply::Done))
     }
 
-    /// What all other runs answer.
-    pub async fn ask_all<M: PeerMessage>(&self, parcel: &M) -> Vec<Outcome<M>> {
-        let replies = self.ask_each(self.others(), parcel, ALL_PATIENCE).await;
+    /// Sends a message to all other runs, and collects their replies.
+    pub async fn ask_all<M: PeerMessage>(&self, message: &M) -> Vec<Outcome<M>> {
+        let replies = self.ask_each(self.others(), message, ASK_ALL_TIMEOUT).await;
         replies.into_iter().map(M::Reply::decode).collect()
     }
 
-    /// The same of those that can be homes of other servers.
-    pub async fn ask_homes_of_domains<M: PeerMessage>(&self, parcel: &M) -> Vec<Outcome<M>> {
+    /// Like [`Peers::ask_all`], but only for the runs that support domain slots.
+    pub async fn ask_homes_of_domains<M: PeerMessage>(&self, message: &M) -> Vec<Outcome<M>> {
         let mut runs = self.others();
         runs.retain(|run| {
             self.views()
                 .is_some_and(|view| view.borrow().knows_domains(*run))
         });
-        let replies = self.ask_each(runs, parcel, ALL_PATIENCE).await;
+        let replies = self.ask_each(runs, message, ASK_ALL_TIMEOUT).await;
         replies.into_iter().map(M::Reply::decode).collect()
     }
 
-    /// Who does not answer in time has failed.
+    /// A run that does not answer in time yields [`Reply::Failed`].
     async fn ask_each(
         &self,
         runs: Vec<Run>,
-        parcel: &dyn Encode,
-        patience: Duration,
+        message: &dyn Encode,
+        time_limit: Duration,
     ) -> Vec<Reply> {
-        let ask = |run| timeout(patience, self.ask_run(run, parcel));
+        let ask = |run| timeout(time_limit, self.ask_run(run, message));
         let replies = join_all(runs.into_iter().map(ask)).await.into_iter();
         let received = replies.map(|one| one.ok().and_then(Result::ok));
         received.map(|one| one.unwrap_or(Reply::Failed)).collect()
     }
 
-    /// The way to the mailboxes of a run that lives.
+    /// A handle for the mailboxes of a run. `None` if the run is dead.
     pub fn mailboxes(&self, run: Run) -> Option<Mailboxes> {
         self.0.as_ref()?.channel(run).map(Mailboxes)
     }

@@ -1,62 +1,64 @@
-//! Which slots are served here, and who is at work in them: a slot goes to another home only once nobody is.
+//! Tracks which slots are served on this member, and how much work is running in each.
+//!
+//! A slot moves to another home only after all work in it has finished.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering::SeqCst};
 
 use crate::cluster::slots::Slot;
 
-/// How far a slot is served here.
+/// The local state of a slot. Each state allows more than the previous one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// Not at all.
+    /// It is not served here.
     Closed,
-    /// It takes nothing new; who is at work in it goes on.
+    /// It accepts no new work, but running work continues.
     Closing,
-    /// It is about to go: it takes no new sessions.
+    /// It is about to move, and accepts no new sessions.
     Leaving,
-    /// Wholly.
+    /// It is fully served.
     Open,
 }
 
-/// Of one slot.
+/// Controls the entry of work into one slot.
 #[derive(Default)]
 pub struct Door {
     state: AtomicU8,
-    /// The revision by which it was opened last.
+    /// The revision at which the slot was last opened.
     opened: AtomicU64,
-    /// Whether parcels of this run for it are not answered yet: nothing may pass them.
+    /// Whether this run has unanswered messages for the slot, which local work must not overtake.
     pub is_busy: AtomicBool,
     stays: AtomicU32,
 }
 
 impl Door {
-    /// Whether it is served so far at least.
+    /// Whether the slot is at least in this state.
     pub fn is(&self, state: State) -> bool {
         self.state.load(SeqCst) >= state as u8
     }
 
-    /// From now on.
+    /// Sets the slot's state.
     pub fn set(&self, state: State) {
         self.state.store(state as u8, SeqCst);
     }
 
-    /// It is about to be served from this revision on.
+    /// Records the revision at which the slot is about to open.
     pub fn begin(&self, revision: u64) {
         self.opened.store(revision, SeqCst);
     }
 
-    /// Since when it has been served without a break.
+    /// The revision since which the slot has been served without interruption.
     pub fn opened(&self) -> u64 {
         self.opened.load(SeqCst)
     }
 
-    /// Whether nobody is at work in it.
+    /// Whether no work is running in the slot.
     pub fn is_empty(&self) -> bool {
         self.stays.load(SeqCst) == 0
     }
 }
 
-/// Of all slots.
+/// The doors of all slots.
 pub struct Doors(Box<[Arc<Door>]>);
 
 impl Default for Doors {
@@ -66,27 +68,27 @@ impl Default for Doors {
 }
 
 impl Doors {
-    /// Of one.
+    /// The door of one slot.
     pub fn of(&self, slot: Slot) -> &Arc<Door> {
         &self.0[slot.index()]
     }
 
-    /// Keeps a slot here, where it is.
+    /// Keeps a slot on this member. `None` if it is not served here.
     pub fn enter(&self, slot: Slot) -> Option<Stay> {
         let door = self.of(slot);
-        // First: who closes it looks the other way round.
+        // Count first and then check the state. Closing does the reverse, so one of the two always sees the other.
         door.stays.fetch_add(1, SeqCst);
         let stay = Stay(Some(door.clone()));
         door.is(State::Leaving).then_some(stay)
     }
 }
 
-/// A slot stays here for as long as this lives.
+/// A guard that keeps a slot on this member until it is dropped.
 #[derive(Default)]
 pub struct Stay(Option<Arc<Door>>);
 
 impl Stay {
-    /// Whether there is a slot that could go.
+    /// Whether this guard holds a slot. The default guard, as used on a single server, holds none.
     pub fn matters(&self) -> bool {
         self.0.is_some()
     }

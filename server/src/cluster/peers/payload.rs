@@ -8,25 +8,25 @@ use serde::{Deserialize, Serialize};
 /// The four presence types that manage subscriptions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Request {
-    /// Asks to see the other's presence.
+    /// Asks to see the contact's presence.
     Subscribe,
-    /// Lets the other see one's own presence.
+    /// Allows the contact to see the sender's presence.
     Subscribed,
-    /// Gives up seeing the other's presence.
+    /// Cancels the sender's subscription to the contact's presence.
     Unsubscribe,
-    /// Refuses or takes back the other's view of one's own presence.
+    /// Denies or revokes the contact's subscription to the sender's presence.
     Unsubscribed,
 }
 
-/// What the contact gets to see of the account's presence because of the change.
+/// The presence of the account that the contact receives as a result of a subscription change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Presence {
     /// Nothing.
     Nothing,
     /// The current presence of each available resource, after the stanza.
     Current,
-    /// Unavailable from each available resource: before an `unsubscribed` of the
-    /// account, after an `unsubscribe` of the contact.
+    /// Unavailable presence from each available resource: before the account's `unsubscribed`, or after the contact's
+    /// `unsubscribe`.
     Unavailable,
 }
 
@@ -42,16 +42,16 @@ pub enum Order {
     Set(Vec<(String, String)>, Vec<(String, String)>),
 }
 
-/// What is done to an account.
+/// A change to an account.
 #[derive(Serialize, Deserialize)]
 pub enum Change {
-    /// It is made, with this password.
+    /// Creates it with this password.
     Add(String),
-    /// Its password becomes this.
+    /// Sets its password.
     Password(String),
-    /// It goes, with all that belongs to it.
+    /// Removes it with all its data.
     Remove,
-    /// It may log in, or not.
+    /// Enables or disables its logins.
     Enable(bool),
 }
 
@@ -71,11 +71,11 @@ pub enum Told {
 pub struct SessionInfo {
     /// The full JID.
     pub jid: String,
-    /// Address and port of the client; `None` while it is away.
+    /// The client's address and port. `None` while it is disconnected.
     pub address: Option<String>,
-    /// The listener the client came through, as `5222 starttls`.
+    /// The listener that the client connected to, for example `5222 starttls`.
     pub listener: Option<String>,
-    /// Version and cipher suite of TLS, as `TLSv1.3 TLS13_AES_256_GCM_SHA384`.
+    /// The TLS version and cipher suite, for example `TLSv1.3 TLS13_AES_256_GCM_SHA384`.
     pub tls: Option<String>,
     /// The SASL mechanism of the login.
     pub mechanism: String,
@@ -83,15 +83,15 @@ pub struct SessionInfo {
     pub age_seconds: u64,
     /// Seconds since anything was read from the client.
     pub idle_seconds: u64,
-    /// `Some(seconds left)` where the session waits for its client to return (XEP-0198).
+    /// The seconds left for the client to resume, if the session is waiting for that (XEP-0198).
     pub waiting_seconds: Option<u64>,
-    /// The presence last sent: `None` where the session is not available.
+    /// The priority of the last presence. `None` if the session is unavailable.
     pub priority: Option<i8>,
     /// Whether stream management is on.
     pub stream_management: bool,
     /// Whether carbons are on.
     pub carbons: bool,
-    /// Whether the client said that its user looks elsewhere (XEP-0352).
+    /// Whether the client has reported that it is inactive (XEP-0352).
     pub inactive: bool,
     /// Bytes waiting to be written or acknowledged.
     pub queue_bytes: u64,
@@ -101,27 +101,27 @@ pub struct SessionInfo {
     pub stanzas_out: u64,
 }
 
-/// What administrators want of streams with other servers.
+/// An administrator's request about the streams with remote servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "wanted", rename_all = "kebab-case")]
 pub enum FederationRequest {
-    /// Lists them; answered with a list of [`PairInfo`].
+    /// Lists the streams; answered with a list of [`PairInfo`].
     List,
-    /// Walks the way to a domain; answered with a list of [`Step`](crate::s2s::status::Step).
+    /// Tests each step of connecting to a domain; answered with a list of [`Step`](crate::s2s::status::Step).
     Test {
-        /// Theirs.
+        /// The remote domain.
         domain: String,
-        /// Ours; `None`: the first host.
+        /// The local domain; the first host by default.
         from: Option<String>,
     },
-    /// Tries at once what waits for a domain; answered with [`Count`](crate::admin::protocol::Count).
+    /// Retries the queued stanzas for a domain now; answered with [`Count`](crate::admin::protocol::Count).
     Retry {
-        /// Theirs.
+        /// The remote domain.
         domain: String,
     },
-    /// Ends the streams to a domain; answered with [`Count`](crate::admin::protocol::Count).
+    /// Closes the streams to a domain; answered with [`Count`](crate::admin::protocol::Count).
     Close {
-        /// Theirs.
+        /// The remote domain.
         domain: String,
     },
 }
@@ -129,28 +129,28 @@ pub enum FederationRequest {
 /// The result of a [`FederationRequest`].
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Done {
-    /// What was listed.
+    /// The listed pairs of domains.
     pub pairs: Vec<PairInfo>,
-    /// What was tried or ended.
+    /// The number of retried or closed items.
     pub count: usize,
 }
 
-/// How it is between one of our domains and one of theirs, as commands show it.
+/// The state of federation between a local and a remote domain, as commands show it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PairInfo {
-    /// Ours.
+    /// The local domain.
     pub from: String,
-    /// Theirs.
+    /// The remote domain.
     pub to: String,
-    /// How the other server knows us, while there is a stream to it: `external`, `dialback` or `their stream`.
+    /// How this server is authenticated, while there is an outgoing stream: `external`, `dialback` or `their stream`.
     pub proof: Option<String>,
-    /// How we know it, while it may send by a stream: `certificate`, `dialback` or `unproven-dialback`.
+    /// How the remote server is authenticated, while it may send on a stream: `certificate`, `dialback` or `unproven-dialback`.
     pub their_proof: Option<String>,
-    /// Stanzas that wait, or that it has not confirmed.
+    /// The number of queued or unconfirmed stanzas.
     pub waiting: u64,
-    /// For how long the oldest has waited.
+    /// How long the oldest of them has waited.
     pub oldest_seconds: u64,
-    /// Why it was not reached the last time.
+    /// Why the last connection attempt failed.
     pub failure: Option<String>,
 }
 

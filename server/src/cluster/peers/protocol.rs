@@ -1,7 +1,7 @@
 //! The macro that declares the messages between members, and the traits that it implements.
 //!
 //! On the wire a message is its number as a varint, followed by its fields in the order of their declaration, all encoded by
-//! postcard. The messages themselves are in [`parcel`](super::messages).
+//! postcard. The messages themselves are in `messages.rs`.
 
 use std::sync::Arc;
 
@@ -97,7 +97,7 @@ pub trait Handle<H>: PeerMessage {
     /// The next message in the same lane waits for the returned future: see [`Taker::take`](super::Taker::take).
     fn handle(
         self,
-        here: Arc<H>,
+        state: Arc<H>,
         source: Source,
         receipt: Receipt<Self::Reply>,
     ) -> impl Future<Output = ()> + Send + 'static;
@@ -106,11 +106,11 @@ pub trait Handle<H>: PeerMessage {
 /// Starts a handler. Each has its own allocation, so frequent messages do not pay for the largest future.
 pub(super) fn start<H: 'static, M: Handle<H> + 'static>(
     message: M,
-    here: Arc<H>,
+    state: Arc<H>,
     source: Source,
     receipt: RawReceipt,
 ) -> BoxFuture<'static, ()> {
-    Box::pin(message.handle(here, source, Receipt::new(receipt)))
+    Box::pin(message.handle(state, source, Receipt::new(receipt)))
 }
 
 /// Why received bytes are not a message.
@@ -180,11 +180,11 @@ macro_rules! messages {
             pub fn decode(bytes: &[u8]) -> Result<AnyMessage, protocol::DecodeError> {
                 let (number, fields) = postcard::take_from_bytes::<u32>(bytes)
                     .map_err(|_| protocol::DecodeError::NoNumber)?;
-                let parcel = match number {
+                let message = match number {
                     $($number => decode(fields).map(AnyMessage::$name),)*
                     _ => return Err(protocol::DecodeError::Unknown(number)),
                 };
-                parcel.ok_or(protocol::DecodeError::Invalid(number))
+                message.ok_or(protocol::DecodeError::Invalid(number))
             }
 
             /// The message, whichever it is.
@@ -197,7 +197,7 @@ macro_rules! messages {
             /// Passes the message to its handler.
             pub fn dispatch<H: 'static>(
                 self,
-                here: std::sync::Arc<H>,
+                state: std::sync::Arc<H>,
                 source: super::Source,
                 receipt: super::receiving::RawReceipt,
             ) -> futures_util::future::BoxFuture<'static, ()>
@@ -205,7 +205,7 @@ macro_rules! messages {
                 $($name: protocol::Handle<H>,)*
             {
                 match self {
-                    $(AnyMessage::$name(message) => protocol::start(message, here, source, receipt),)*
+                    $(AnyMessage::$name(message) => protocol::start(message, state, source, receipt),)*
                 }
             }
         }

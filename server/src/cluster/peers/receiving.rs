@@ -1,4 +1,6 @@
-//! What comes by a channel. Its reader waits for nothing, so that answers always get through.
+//! Reads the channels from other runs, and passes their messages to the handlers.
+//!
+//! The reader never waits for a handler, so answers always get through.
 
 use std::collections::VecDeque;
 use std::marker::PhantomData;
@@ -26,50 +28,50 @@ use crate::destination::is_served;
 /// Messages that cannot be decoded are logged at most once in this interval.
 pub(super) const REJECTION_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Takes what other homes send.
+/// Handles what other homes send, and changes of the view.
 pub trait Taker: Send + Sync {
-    /// Takes a parcel. The next one of its sender waits for what is returned, which must wait for the database alone
-    /// unless the parcel has come by a stream.
+    /// Handles a message. The sender's next message waits for the returned future, which must therefore not wait for other
+    /// members, unless the message came from a remote server or a component.
     fn take(self: Arc<Self>, arrival: Arrival) -> BoxFuture<'static, ()>;
 
-    /// A stanza for a session here, which is a guest of that run. Must not wait.
+    /// Delivers a stanza to a local session that is a remote session on `run`. Must not block.
     fn pushed(&self, run: Run, key: u64, push: &Push);
 
-    /// These slots get another home, and these runs are dead. What the new homes have to know before anything else. Must not
-    /// wait.
+    /// Reports the slots that get a new home, and the runs that have died. Returns the messages that the new homes must receive
+    /// before all others. Must not block.
     fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, messages::Back)>;
 
-    /// These slots have another heir by now. Must not wait.
+    /// Reports the slots that have a new successor. Must not block.
     fn have_heirs(&self, slots: &Slots);
 }
 
-/// What a mailbox is given.
+/// A stanza that another run has pushed to a session's mailbox.
 pub struct Push {
     pub stanza: Stanza,
     pub origin: u8,
     pub position: i64,
 }
 
-/// A parcel that has come.
+/// A received message, with its source and the reply that it is owed.
 pub struct Arrival {
     pub source: Source,
     pub parcel: AnyMessage,
     pub receipt: RawReceipt,
 }
 
-/// Where a parcel comes from.
+/// Where a message comes from.
 #[derive(Clone, Copy)]
 pub struct Source {
     /// The run that sent it.
     pub run: Run,
-    /// Where it went to a home before that has died: it was sent after this time.
+    /// Set if the message was sent before, to a home that has since failed. It was first sent after this time.
     pub repeated: Option<Timestamp>,
 }
 
 /// The untyped part of a [`Receipt`]. Dropping it without a reply sends [`Reply::Failed`].
 pub struct RawReceipt {
     channel: Arc<Channel>,
-    /// 0 once nobody waits.
+    /// The number to answer, or 0 if no answer is expected any more, and the guard that keeps the message's slot here.
     owed: Mutex<(u64, Stay)>,
 }
 
@@ -80,7 +82,7 @@ impl std::fmt::Debug for RawReceipt {
 }
 
 impl RawReceipt {
-    /// Answers; only the first counts.
+    /// Sends the reply. Only the first call has an effect.
     pub(super) fn answer(&self, reply: &Reply) {
         let number = std::mem::take(&mut self.owed.lock().0);
         if number != 0 {
@@ -118,7 +120,8 @@ impl<K: ReplyKind> Receipt<K> {
         self.0.answer(&K::encode(value));
     }
 
-    /// The answer may take long, or wait for other members: no gate waits for it. The slot stays here while the result lives.
+    /// Releases the sender's gate, for a handler that may take long or wait for other members. The slot stays on this member
+    /// until the result is dropped.
     pub fn begun(&self) -> Stay {
         self.0.begun()
     }
@@ -166,10 +169,10 @@ impl Rejections {
     }
 }
 
-/// A parcel for a slot, with its number.
+/// A request for a slot: its number, its address and the encoded message.
 pub(super) type Ask = (u64, Address, Bytes);
 
-/// What is known of one channel's frames.
+/// The reader's state for one channel, which is kept across connections.
 #[derive(Default)]
 pub(super) struct Reading {
     incoming: Incoming,
@@ -177,7 +180,7 @@ pub(super) struct Reading {
 }
 
 impl Peers {
-    /// Reads a connection that carries the channel of another run, to its end.
+    /// Reads the channel from another run until this connection closes.
     pub async fn read(&self, run: Run, pipe: Box<dyn Pipe>) {
         if let Some(shared) = &self.0 {
             shared.read(run, pipe).await;
@@ -208,11 +211,11 @@ impl Shared {
     ) {
         let channel = &peer.channel;
         let key = match frame {
-            Frame::Ask(number, address, parcel) => {
-                return self.asked(run, peer, (number, address, parcel));
+            Frame::Ask(number, address, encoded) => {
+                return self.handle_request(run, peer, (number, address, encoded));
             }
-            Frame::Tell(number, parcel) => {
-                return self.take(run, channel, (number, Stay::default()), &parcel, false);
+            Frame::Tell(number, encoded) => {
+                return self.take(run, channel, (number, Stay::default()), &encoded, false);
             }
             Frame::Begun(number) => {
                 return self.with_gates(|gates, view| gates.begun(number, view, &**self));
@@ -230,7 +233,7 @@ impl Shared {
                 return;
             }
             Frame::Push(key, origin, position, stanza) => {
-                // With bytes of its own: a queue may hold it for long, and would hold all that came with it.
+                // Copy the stanza: a queue may hold it for a long time, and a slice would keep the whole read buffer alive.
                 let stanza = Stanza::parse_stored(Bytes::copy_from_slice(&stanza)).ok();
                 *pushed = stanza.map(|stanza| Push {
                     stanza,
@@ -246,8 +249,8 @@ impl Shared {
         }
     }
 
-    /// Takes an ask, behind those of its slot that wait for this run's view.
-    fn asked(self: &Arc<Self>, run: Run, peer: &Arc<Peer>, ask: Ask) {
+    /// Handles a request, after earlier ones for its slot that are waiting for this run's view to catch up.
+    fn handle_request(self: &Arc<Self>, run: Run, peer: &Arc<Peer>, ask: Ask) {
         let (slot, mut early) = (ask.1.slot, peer.early.lock());
         if let Some(waiting) = early.get_mut(&slot) {
             waiting.push_back(ask);
@@ -258,7 +261,8 @@ impl Shared {
         }
     }
 
-    /// Opening slots may take seconds, and holds up no other.
+    /// Retries the held requests for a slot whenever the view changes. Opening a slot can take seconds, and must not delay
+    /// others.
     async fn admit_early(self: Arc<Self>, run: Run, peer: Arc<Peer>, slot: Slot) {
         let mut view = self.view.subscribe();
         loop {
@@ -276,17 +280,18 @@ impl Shared {
         }
     }
 
-    /// Takes an ask where its slot is served, and refuses it where not. Gives it back where its sender has seen more.
+    /// Accepts a request if its slot is served here, and refuses it otherwise. Returns it unhandled if the slot is not open and
+    /// the sender's view is newer than this run's.
     fn admit(&self, run: Run, peer: &Peer, ask: Ask) -> Option<Ask> {
-        let ((number, address, parcel), ends) = (&ask, self.ending.is_cancelled());
-        // First: doors open before the view shows it.
+        let ((number, address, encoded), ends) = (&ask, self.ending.is_cancelled());
+        // Read the view first, because a slot opens before the view shows it.
         let has_seen = self.view.borrow().revision >= address.revision;
         let stay = self.doors.enter(address.slot);
         if stay.is_none() && !has_seen && !ends {
             return Some(ask);
         }
         let is_open = self.doors.of(address.slot).opened() <= address.revision;
-        let stay = stay.and_then(|stay| match self.meant(run, address.slot, parcel) {
+        let stay = stay.and_then(|stay| match self.meant(run, address.slot, encoded) {
             Some(slot) => self.doors.enter(slot),
             None => Some(stay),
         });
@@ -295,7 +300,7 @@ impl Shared {
                 run,
                 &peer.channel,
                 (*number, stay),
-                parcel,
+                encoded,
                 address.is_repeated,
             ),
             None => peer.channel.send(&Frame::NotHere(*number)),
@@ -303,13 +308,14 @@ impl Shared {
         None
     }
 
-    /// The slot of the domain that a parcel is for, where its run knows none of these and has named the keeper's.
-    fn meant(&self, run: Run, named: Slot, parcel: &[u8]) -> Option<Slot> {
+    /// The domain slot that a message is really for, if its run does not support domain slots and has addressed the keeper's
+    /// slot.
+    fn meant(&self, run: Run, named: Slot, encoded: &[u8]) -> Option<Slot> {
         if named != Slot::KEEPER || self.view.borrow().knows_domains(run) {
             return None;
         }
         let (AnyMessage::Message(Message { stanza, .. })
-        | AnyMessage::Outward(Outward { stanza, .. })) = AnyMessage::decode(parcel).ok()?
+        | AnyMessage::Outward(Outward { stanza, .. })) = AnyMessage::decode(encoded).ok()?
         else {
             return None;
         };
@@ -324,7 +330,7 @@ impl Shared {
         run: Run,
         channel: &Arc<Channel>,
         owed: (u64, Stay),
-        parcel: &[u8],
+        encoded: &[u8],
         is_repeated: bool,
     ) {
         let receipt = RawReceipt {
@@ -333,15 +339,15 @@ impl Shared {
         };
         // An early return drops the receipt, which replies with a failure that every version understands.
         let Some(taker) = self.taker() else { return };
-        let parcel = match AnyMessage::decode(parcel) {
-            Ok(parcel) => parcel,
+        let decoded = match AnyMessage::decode(encoded) {
+            Ok(decoded) => decoded,
             Err(error) => return self.rejections.lock().log(run, &error),
         };
-        let lane = self.lanes.of(&parcel.message().route());
+        let lane = self.lanes.of(&decoded.message().route());
         let repeated = is_repeated.then(|| Timestamp(self.repeated.load(Ordering::Relaxed)));
         let arrival = Arrival {
             source: Source { run, repeated },
-            parcel,
+            parcel: decoded,
             receipt,
         };
         self.lanes.run(lane, taker.take(arrival));

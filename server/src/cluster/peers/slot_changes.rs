@@ -1,4 +1,4 @@
-//! Slots come and go, and runs with them.
+//! Applies changes of the view to the peers: opens and closes slots, connects to new runs, and drops dead ones.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -14,17 +14,17 @@ use super::{Peer, Peers, Shared, messages};
 use crate::cluster::slots::{NOBODY, Run, Slot, Slots, View};
 use crate::tasks::until;
 
-/// Between two looks at what waits for too long.
-const SWEEP: Duration = Duration::from_secs(1);
-/// Between two tries to reach a run.
+/// How often waiting messages are checked for timeouts.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// The delay between attempts to connect to a run.
 const RETRY: Duration = Duration::from_millis(50);
-/// No parcel that is repeated was first sent longer before its slot came here, whatever clocks differ by.
+/// A repeated message was first sent at most this long before its slot moved here, including a margin for clock skew.
 const REPEATED_SECONDS: u64 = 180;
-/// Room of the connection of a run with itself.
+/// The buffer size of a run's connection to itself.
 const LOOP_BYTES: usize = 64 * 1024;
 
 impl Peers {
-    /// Goes by this view from now on, by which the slots `opened` have come here.
+    /// Switches to a new view, in which the slots `opened` have moved to this run.
     pub fn follow(&self, view: View, opened: &Slots) {
         let Some(shared) = &self.0 else { return };
         let before = shared.view.borrow().clone();
@@ -50,9 +50,9 @@ impl Peers {
         }
         let mut gates = shared.gates.lock();
         let lost: Vec<_> = dead.iter().flat_map(|run| gates.dead(*run)).collect();
-        for (slot, parcel) in first.unwrap_or_default() {
-            let (from, parcel) = (shared.slot_of_author(&parcel.route()), parcel.encode());
-            gates.hold((from, slot), parcel, Waiting::First, Box::new(drop));
+        for (slot, message) in first.unwrap_or_default() {
+            let (from, message) = (shared.slot_of_author(&message.route()), message.encode());
+            gates.hold((from, slot), message, Waiting::First, Box::new(drop));
             shared.doors.of(slot).is_busy.store(true, Ordering::SeqCst);
         }
         self.set(opened, State::Open);
@@ -66,7 +66,7 @@ impl Peers {
         if let Some(taker) = shared.taker().filter(|_| !heirs.is_empty()) {
             taker.have_heirs(&heirs);
         }
-        // Nobody else can see that these were closed.
+        // These slots closed and reopened here, which other members cannot see from the view.
         let stayed = opened
             .iter()
             .filter(|slot| before.home(**slot) == shared.own);
@@ -74,18 +74,18 @@ impl Peers {
         self.tell_all(|| (!stayed.is_empty()).then_some(messages::Reopened { slots: stayed }));
     }
 
-    /// These slots take no new sessions.
+    /// Stops accepting new sessions in these slots.
     pub fn leave(&self, slots: &Slots) {
         self.set(slots, State::Leaving);
     }
 
-    /// They take nothing any more. Those in which nobody is at work after `patience` at most.
-    pub async fn close(&self, slots: &Slots, patience: Duration) -> Slots {
+    /// Stops accepting work in these slots. Returns those in which all work has finished within the time limit.
+    pub async fn close(&self, slots: &Slots, time_limit: Duration) -> Slots {
         let mut closed = slots.clone();
         let Some(shared) = &self.0 else { return closed };
         self.set(slots, State::Closing);
         let is_empty = |slot: &Slot| shared.doors.of(*slot).is_empty();
-        if !until(patience, || slots.iter().all(is_empty)).await {
+        if !until(time_limit, || slots.iter().all(is_empty)).await {
             closed.retain(is_empty);
         }
         self.set(&closed, State::Closed);
@@ -100,38 +100,39 @@ impl Peers {
         }
     }
 
-    /// This run ends: what others send for its slots waits for their next homes.
+    /// Refuses all further requests because this run is stopping. Their senders keep them for the next homes.
     pub fn end(&self) {
         if let Some(shared) = &self.0 {
             shared.ending.cancel();
         }
     }
 
-    /// The whole cluster is stopping: waiting parcels fail at the next sweep, and new ones at once.
+    /// The whole cluster is stopping: waiting messages fail at the next sweep, and new ones at once.
     pub fn abandon(&self) {
         if let Some(shared) = &self.0 {
             shared.gates.lock().is_abandoned = true;
         }
     }
 
-    /// Waits until others have taken all that was sent to them so far.
-    pub async fn flush(&self, patience: Duration) {
-        self.flush_from(|_| true, patience).await;
+    /// Waits until other members have accepted everything sent to them so far.
+    pub async fn flush(&self, time_limit: Duration) {
+        self.flush_from(|_| true, time_limit).await;
     }
 
-    /// The same for what names of these slots have sent, so that nothing of their next home passes it; the slots of which some
-    /// is left. What others have sent may be for slots of a member that waits here too.
-    pub async fn flush_slots(&self, slots: &Slots, patience: Duration) -> Slots {
+    /// Like [`Peers::flush`], but only for messages from names in these slots, so that their next home cannot overtake them.
+    /// Returns the slots that still have messages waiting. Messages from other names are not awaited, because they may be for the
+    /// closed slots of a member that is waiting for this one.
+    pub async fn flush_slots(&self, slots: &Slots, time_limit: Duration) -> Slots {
         let is_theirs = |from: &Option<Slot>| from.is_some_and(|from| slots.contains(&from));
-        let left = self.flush_from(is_theirs, patience).await;
+        let left = self.flush_from(is_theirs, time_limit).await;
         left.into_iter().flatten().collect()
     }
 
-    /// The slots of the authors that count, and of which something is not taken in time.
+    /// Waits for the messages whose author's slot satisfies `counts`. Returns the authors' slots of those not accepted in time.
     async fn flush_from(
         &self,
         counts: impl Fn(&Option<Slot>) -> bool,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Vec<Option<Slot>> {
         let Some(shared) = &self.0 else {
             return Vec::new();
@@ -149,13 +150,13 @@ impl Peers {
         };
         let is_written = |peer: &Arc<Peer>| peer.channel.is_written() || !peer.channel.is_prompt();
         let are_written = || shared.peers.read().values().flatten().all(is_written);
-        until(patience, || are_written() && left().is_empty()).await;
+        until(time_limit, || are_written() && left().is_empty()).await;
         left()
     }
 }
 
 impl Shared {
-    /// Slots that have a new home, and those that have a new heir.
+    /// The slots that have a new home, and those that have a new successor.
     fn changes(&self, before: &View, now: &View, opened: &Slots) -> (Slots, Slots) {
         let homes = Slot::all().filter(|slot| {
             let is_new = ![NOBODY, before.home(*slot)].contains(&now.home(*slot));
@@ -168,7 +169,7 @@ impl Shared {
         )
     }
 
-    /// What there is between this run and another, unless that is dead.
+    /// The state for a run, which is created and connected on first use. `None` if the run is dead.
     pub(super) fn peer(self: &Arc<Self>, run: Run) -> Option<Arc<Peer>> {
         let mut peers = self.peers.write();
         let peer = peers.entry(run).or_insert_with(|| {
@@ -179,7 +180,7 @@ impl Shared {
         peer.clone()
     }
 
-    /// Nothing of a dead run counts any more, and it never comes back.
+    /// Marks a run as dead permanently, and closes its channel. Nothing more is accepted from it.
     fn part(&self, run: Run) {
         if let Some(peer) = self.peers.write().insert(run, None).flatten() {
             peer.channel.over.cancel();
@@ -187,7 +188,7 @@ impl Shared {
     }
 }
 
-/// Keeps the channel to a run connected until that is dead.
+/// Keeps the channel to a run connected until that run is dead.
 async fn carry(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
     let carrying = async {
         while let Some(shared) = shared.upgrade() {
@@ -216,10 +217,10 @@ async fn carry(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
     peer.channel.over.run_until_cancelled(carrying).await;
 }
 
-/// Tells who waits in vain, for as long as there are peers.
+/// Periodically fails the messages that have timed out, until the peers are dropped.
 pub(super) async fn sweep(shared: Weak<Shared>) {
     loop {
-        sleep(SWEEP).await;
+        sleep(SWEEP_INTERVAL).await;
         let Some(shared) = shared.upgrade() else {
             return;
         };
@@ -227,7 +228,7 @@ pub(super) async fn sweep(shared: Weak<Shared>) {
         let late = shared.with_gates(|gates, view| gates.sweep(view, &*shared));
         if !late.is_empty() {
             let parcels = late.len();
-            tracing::warn!(parcels, "other homes have not answered in time");
+            tracing::warn!(parcels, "messages to other members timed out");
         }
         for waiter in late {
             waiter(Reply::Failed);

@@ -1,6 +1,8 @@
-//! Parcels on their way to the homes of slots: each is kept until it is answered, and none passes an earlier one of its slot.
+//! Gates: the sender's queues of peer messages, one per slot.
 //!
-//! A slot's gate is open to one run, or holds. It opens to another only after the first has answered all, or is dead. No I/O.
+//! Each message is kept until it is answered, and never overtakes an earlier one for the same slot. A gate either sends to one
+//! run or holds its messages. It switches to another run only after the first has answered everything or is dead. This file does
+//! no I/O.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -13,19 +15,19 @@ use super::frame::{Address, Frame};
 use super::reply::Reply;
 use crate::cluster::slots::{NOBODY, Run, Slot, View};
 
-/// For so long a parcel waits for its slot to have a home.
+/// How long a message waits for its slot to have a home.
 const HELD_MAX: Duration = Duration::from_secs(15);
-/// And for so long for its answer, once a home may have taken it.
+/// How long a message waits for its answer once a home may have received it.
 pub const SENT_MAX: Duration = Duration::from_secs(60);
-/// While the gates hold more than this, lasting parcels time out too, so that they leave room for messages.
+/// While the gates hold more than this, lasting messages time out too, so that they leave room for message stanzas.
 const LASTING_BYTES: usize = 16 * 1024 * 1024;
-/// Numbers below it go before all others of their slot.
+/// Messages with a number below this are sent before all others for their slot.
 const ORDINARY: u64 = 1 << 62;
 
-/// Who waits for an answer.
+/// The callback that receives a message's reply.
 pub type Waiter = Box<dyn FnOnce(Reply) + Send>;
 
-/// How a parcel waits at its gate.
+/// How a message waits at its gate.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Waiting {
     /// In order, until it times out.
@@ -37,12 +39,12 @@ pub enum Waiting {
 }
 
 struct Pending {
-    /// `None`: its gate does not wait for it.
+    /// The slot whose gate waits for this message, if any.
     slot: Option<Slot>,
     /// The slot of its [author](super::Route::author).
     from: Option<Slot>,
-    parcel: Bytes,
-    /// Where it is; [`NOBODY`] while it is held.
+    message: Bytes,
+    /// The run that it was sent to, or [`NOBODY`] while it is held.
     run: Run,
     is_repeated: bool,
     waiting: Waiting,
@@ -50,35 +52,35 @@ struct Pending {
     waiter: Waiter,
 }
 
-/// Of a slot that has parcels.
+/// The queue of one slot. It exists only while the slot has messages.
 #[derive(Default)]
 struct Gate {
-    /// Where the unanswered ones went, and by which view.
+    /// The run that the unanswered messages were sent to, and the revision of the view at that time.
     run: Run,
     revision: u64,
     unanswered: u32,
     held: BTreeSet<u64>,
-    /// That run does not serve the slot by that view.
+    /// That run has refused a message, because it does not serve the slot at that revision.
     has_bounced: bool,
 }
 
-/// What the owner of the gates does for them.
-pub trait OutboundRouter {
-    /// Sends a frame.
+/// The effects of the gates, which their owner carries out.
+pub trait GateOutput {
+    /// Sends a frame to a run.
     fn send(&self, run: Run, frame: &Frame);
-    /// A slot has parcels, or has none any more.
+    /// Reports whether a slot has waiting messages.
     fn is_busy(&self, slot: Slot, is_busy: bool);
 }
 
-/// See the module's documentation.
+/// The gates of all slots, and all messages that wait for an answer.
 #[derive(Default)]
 pub struct Gates {
     pending: HashMap<u64, Pending, RandomState>,
     gates: HashMap<Slot, Gate, RandomState>,
     last: u64,
-    /// Of all parcels that are kept.
+    /// The total size of the kept messages.
     pub bytes: usize,
-    /// No home will answer any more: every parcel counts as timed out.
+    /// No home will answer any more, so every message counts as timed out.
     pub is_abandoned: bool,
 }
 
@@ -87,7 +89,7 @@ impl Gates {
         &mut self,
         waiting: Waiting,
         [from, slot]: [Option<Slot>; 2],
-        parcel: Bytes,
+        message: Bytes,
         waiter: Waiter,
     ) -> u64 {
         let base = if waiting == Waiting::First {
@@ -96,11 +98,11 @@ impl Gates {
             ORDINARY
         };
         self.last += 1;
-        self.bytes += parcel.len();
+        self.bytes += message.len();
         let pending = Pending {
             slot,
             from,
-            parcel,
+            message,
             run: NOBODY,
             is_repeated: false,
             waiting,
@@ -111,27 +113,27 @@ impl Gates {
         base + self.last
     }
 
-    /// Takes a parcel from one slot for another; it goes with [`Gates::open`].
+    /// Queues a message from an author in the slot `from` for `slot`. [`Gates::open`] sends it.
     pub fn hold(
         &mut self,
         (from, slot): (Option<Slot>, Slot),
-        parcel: Bytes,
+        message: Bytes,
         waiting: Waiting,
         waiter: Waiter,
     ) {
-        let number = self.keep(waiting, [from, Some(slot)], parcel, waiter);
+        let number = self.keep(waiting, [from, Some(slot)], message, waiter);
         self.gates.entry(slot).or_default().held.insert(number);
     }
 
-    /// The number by which a run answers a parcel that is for no slot.
+    /// Registers a waiter for a message that is sent directly to a run, and returns the number for that message.
     pub fn expect(&mut self, run: Run, waiter: Waiter) -> u64 {
         let number = self.keep(Waiting::Limited, [None; 2], Bytes::new(), waiter);
         self.pending.entry(number).and_modify(|one| one.run = run);
         number
     }
 
-    /// Sends what a gate holds, where it may.
-    pub fn open(&mut self, slot: Slot, view: &View, ways: &impl OutboundRouter) {
+    /// Sends a gate's held messages, if it may send to the slot's current home.
+    pub fn open(&mut self, slot: Slot, view: &View, output: &impl GateOutput) {
         let Some(gate) = self.gates.get_mut(&slot) else {
             return;
         };
@@ -139,12 +141,12 @@ impl Gates {
         if gate.unanswered == 0 {
             if gate.held.is_empty() {
                 self.gates.remove(&slot);
-                return ways.is_busy(slot, false);
+                return output.is_busy(slot, false);
             }
             gate.has_bounced &= gate.revision == view.revision;
             (gate.run, gate.revision) = (home, view.revision);
         }
-        ways.is_busy(slot, true);
+        output.is_busy(slot, true);
         if gate.has_bounced || gate.run != home || !view.runs.contains(&home) {
             return;
         }
@@ -153,29 +155,29 @@ impl Gates {
         {
             let address = Address {
                 slot: view.slot_for(home, slot),
-                // That of those before it: a home that has refused one of them refuses this too.
+                // Use the revision of the earlier messages, so that a home that refused one of them refuses this one too.
                 revision: gate.revision,
                 is_repeated: pending.is_repeated,
             };
             pending.run = home;
             gate.unanswered += 1;
-            ways.send(home, &Frame::Ask(number, address, pending.parcel.clone()));
+            output.send(home, &Frame::Ask(number, address, pending.message.clone()));
         }
     }
 
-    /// The same for all.
-    pub fn open_all(&mut self, view: &View, ways: &impl OutboundRouter) {
+    /// Calls [`Gates::open`] for every gate.
+    pub fn open_all(&mut self, view: &View, output: &impl GateOutput) {
         for slot in self.gates.keys().copied().collect::<Vec<_>>() {
-            self.open(slot, view, ways);
+            self.open(slot, view, output);
         }
     }
 
-    /// A home has taken a parcel for good: its gate waits for it no more, and it is never sent again.
-    pub fn begun(&mut self, number: u64, view: &View, ways: &impl OutboundRouter) {
+    /// Records that a home has accepted a message. Its gate no longer waits for it, and it is never repeated.
+    pub fn begun(&mut self, number: u64, view: &View, output: &impl GateOutput) {
         let Some(pending) = self.pending.get_mut(&number) else {
             return;
         };
-        self.bytes -= std::mem::take(&mut pending.parcel).len();
+        self.bytes -= std::mem::take(&mut pending.message).len();
         let Some(slot) = pending.slot.take() else {
             return;
         };
@@ -184,20 +186,20 @@ impl Gates {
         {
             gate.unanswered -= 1;
         }
-        self.open(slot, view, ways);
+        self.open(slot, view, output);
     }
 
-    /// A parcel needs no keeping any more; who waits for it.
-    pub fn end(&mut self, number: u64, view: &View, ways: &impl OutboundRouter) -> Option<Waiter> {
-        self.begun(number, view, ways);
+    /// Removes a message that is answered or has timed out, and returns its waiter.
+    pub fn end(&mut self, number: u64, view: &View, output: &impl GateOutput) -> Option<Waiter> {
+        self.begun(number, view, output);
         Some(self.pending.remove(&number)?.waiter)
     }
 
-    /// The run that got a parcel does not serve its slot.
-    pub fn not_here(&mut self, number: u64, view: &View, ways: &impl OutboundRouter) {
+    /// Holds a message again, because the run that received it does not serve its slot.
+    pub fn not_here(&mut self, number: u64, view: &View, output: &impl GateOutput) {
         if let Some((slot, gate)) = self.hold_again(number) {
             gate.has_bounced = true;
-            self.open(slot, view, ways);
+            self.open(slot, view, output);
         }
     }
 
@@ -211,7 +213,7 @@ impl Gates {
         Some((slot, gate))
     }
 
-    /// A run is dead: what it has not answered goes to the next home. Who waits for what nobody else can answer.
+    /// Holds the unanswered messages of a dead run for the next home. Returns the waiters of those that cannot be repeated.
     pub fn dead(&mut self, run: Run) -> Vec<Waiter> {
         let there = self.pending.iter_mut().filter(|(_, one)| one.run == run);
         let repeat = |(number, one): (&u64, &mut Pending)| {
@@ -228,10 +230,10 @@ impl Gates {
         lost
     }
 
-    /// Gives up what has waited for too long, and tries again what was refused. Who waits for the former.
-    pub fn sweep(&mut self, view: &View, ways: &impl OutboundRouter) -> Vec<Waiter> {
+    /// Removes the messages that have timed out and returns their waiters. Also retries refused messages.
+    pub fn sweep(&mut self, view: &View, output: &impl GateOutput) -> Vec<Waiter> {
         let now = Instant::now();
-        // Those that go first outlast all that they stand before.
+        // Messages that go first must time out later than all the messages behind them.
         let is_late = |number: u64, one: &Pending| match one.run == NOBODY && !one.is_repeated {
             _ if self.is_abandoned => true,
             _ if one.waiting != Waiting::Limited && self.bytes <= LASTING_BYTES => false,
@@ -245,21 +247,21 @@ impl Gates {
             .filter(|(number, one)| is_late(**number, one));
         let late: Vec<u64> = late.map(|(number, _)| *number).collect();
         let late = late.into_iter();
-        let waiters = late.filter_map(|number| self.end(number, view, ways));
+        let waiters = late.filter_map(|number| self.end(number, view, output));
         let waiters = waiters.collect();
         for gate in self.gates.values_mut().filter(|gate| gate.unanswered == 0) {
             gate.has_bounced = false;
         }
-        self.open_all(view, ways);
+        self.open_all(view, output);
         waiters
     }
 
-    /// The last number that was given.
+    /// The position of the newest message, for [`Gates::untaken`].
     pub fn mark(&self) -> u64 {
         self.last
     }
 
-    /// From and to which slots the parcels up to a mark go that are not taken yet.
+    /// The source and target slots of the messages up to `mark` that no home has accepted yet.
     pub fn untaken(&self, mark: u64) -> impl Iterator<Item = (Option<Slot>, Slot)> {
         let earlier = (self.pending.iter()).filter(move |(number, _)| *number % ORDINARY <= mark);
         earlier.filter_map(|(_, one)| Some((one.from, one.slot?)))

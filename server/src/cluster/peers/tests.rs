@@ -1,8 +1,10 @@
-//! Seeded simulation of homes that come, go, freeze and part: real [`Peers`] over connections in memory, each of which learns of
-//! changes late. Who serves what is decided here, in the order of steps that `cluster/rebalancer.rs` keeps.
+//! Tests of the real [`Peers`] over in-memory connections, including a seeded simulation.
 //!
-//! `SEEDS=n cargo test -p eider --lib peers` runs n seeds. Checked: a parcel is taken only where its slot is served, in its
-//! sender's order, and once unless it says that it is repeated; each is answered.
+//! In the simulation, homes start, fail, freeze and lose their connections, and each learns of changes late. The test assigns the
+//! slots itself, with the same order of steps as `cluster/rebalancer.rs`.
+//!
+//! `SEEDS=n cargo test -p eider --lib peers` runs n seeds. It checks that a message is handled only where its slot is served, in
+//! its sender's order, and only once unless it is marked as repeated, and that every message is answered.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -179,7 +181,7 @@ impl Home {
         served.remove(&slot);
     }
 
-    /// Sends numbered parcels, as a session does: by the short way where it may.
+    /// Sends numbered messages as a session does, using the local shortcut when it may.
     async fn talk(self: Arc<Self>, stop: CancellationToken) {
         for number in (1..).take_while(|_| !stop.is_cancelled() && !self.dead.is_cancelled()) {
             let slot = slots()
@@ -247,7 +249,7 @@ impl Taker for Home {
     fn have_heirs(&self, _: &Slots) {}
 }
 
-/// One run; how many parcels were taken twice.
+/// Runs one seed, and returns how many messages were handled twice.
 async fn simulate(seed: u64) -> u32 {
     let (world, stop) = (Arc::<World>::default(), CancellationToken::new());
     world.state.lock().random = seed << 32;
@@ -288,7 +290,7 @@ async fn simulate(seed: u64) -> u32 {
 }
 
 #[test]
-fn parcels_are_taken_in_order_whatever_homes_do() {
+fn messages_are_handled_in_order_whatever_homes_do() {
     let seeds = std::env::var("SEEDS").map_or(200, |seeds| seeds.parse().expect("a number"));
     let one = |seed| {
         let mut builder = tokio::runtime::Builder::new_current_thread();
@@ -296,10 +298,10 @@ fn parcels_are_taken_in_order_whatever_homes_do() {
         runtime.expect("a runtime").block_on(simulate(seed))
     };
     let repeated: u32 = (0..seeds).map(one).sum();
-    println!("{seeds} seeds; {repeated} parcels were taken again after a death");
+    println!("{seeds} seeds; {repeated} messages were taken again after a death");
 }
 
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Two homes, with a slot each.
 async fn two_homes() -> (Arc<World>, [(Peers, Slot); 2]) {
@@ -327,7 +329,7 @@ fn presence(peers: &Peers, fits: impl Fn(Slot) -> bool) -> Stanza {
 async fn two_that_give_away_at_once_wait_only_for_what_their_slots_have_sent() {
     let (_world, [one, other]) = two_homes().await;
     for (peers, own) in [&one, &other] {
-        peers.close(&Slots::from([*own]), PATIENCE).await;
+        peers.close(&Slots::from([*own]), TIMEOUT).await;
     }
     for ((peers, own), (_, closed)) in [(&one, &other), (&other, &one)] {
         let slots = Slots::from([*own]);
@@ -337,10 +339,10 @@ async fn two_that_give_away_at_once_wait_only_for_what_their_slots_have_sent() {
         let (stanza, doubt) = (of_who_goes.clone(), None);
         peers.send(*closed, &messages::Arrived { stanza, doubt }, drop);
         let began = Instant::now();
-        assert_eq!(peers.flush_slots(&slots, PATIENCE).await, Slots::new());
-        assert!(began.elapsed() < PATIENCE);
+        assert_eq!(peers.flush_slots(&slots, TIMEOUT).await, Slots::new());
+        assert!(began.elapsed() < TIMEOUT);
         peers.send(*closed, &subscription(of_who_goes), drop);
-        assert_eq!(peers.flush_slots(&slots, PATIENCE).await, slots);
+        assert_eq!(peers.flush_slots(&slots, TIMEOUT).await, slots);
     }
 }
 
@@ -350,7 +352,7 @@ async fn work_in_one_slot_keeps_no_other() {
     world.write(|table| table.homes[idle.index()] = 1);
     peers.until(|view| view.home(idle) == 1).await;
     let _stay = peers.stay(busy).expect("it is served");
-    let closed = peers.close(&Slots::from([busy, idle]), PATIENCE).await;
+    let closed = peers.close(&Slots::from([busy, idle]), TIMEOUT).await;
     assert_eq!(closed, Slots::from([idle]));
     assert!(peers.keeps(busy) && !peers.keeps(idle));
 }
@@ -358,8 +360,8 @@ async fn work_in_one_slot_keeps_no_other() {
 #[tokio::test(start_paused = true)]
 async fn who_ends_in_a_closed_slot_does_not_wait_for_its_presence() {
     let (_world, [(peers, own), _]) = two_homes().await;
-    peers.close(&Slots::from([own]), PATIENCE).await;
-    for (is_in_it, waits) in [(true, Duration::ZERO), (false, COURTESY)] {
+    peers.close(&Slots::from([own]), TIMEOUT).await;
+    for (is_in_it, waits) in [(true, Duration::ZERO), (false, SHORT_TIMEOUT)] {
         let gone = presence(&peers, |slot| (slot == own) == is_in_it);
         let began = Instant::now();
         handled([peers.ask(own, &subscription(gone))]).await;
@@ -370,7 +372,7 @@ async fn who_ends_in_a_closed_slot_does_not_wait_for_its_presence() {
 #[tokio::test(start_paused = true)]
 async fn presence_outlasts_an_outage_in_which_requests_time_out() {
     let (_world, [(peers, _), (other, slot)]) = two_homes().await;
-    other.close(&Slots::from([slot]), PATIENCE).await;
+    other.close(&Slots::from([slot]), TIMEOUT).await;
     let stanza = presence(&peers, |_| true);
     let request = peers.ask(slot, &subscription(stanza.clone()));
     let to = stanza.from().expect("a sender").clone();
@@ -441,7 +443,7 @@ async fn an_unknown_message_fails_and_is_logged_and_the_channel_goes_on() {
         assert!(matches!(for_run.await, Ok(Reply::Failed)));
         assert!(matches!(for_slot.await, Ok(Reply::Failed)));
         assert_eq!(known.get().await, Some(()));
-        assert!(began.elapsed() < PATIENCE, "replies, not timeouts");
+        assert!(began.elapsed() < TIMEOUT, "replies, not timeouts");
         assert_eq!(*warnings.lock(), round, "one line for three messages");
         sleep(receiving::REJECTION_LOG_INTERVAL).await;
     }

@@ -1,7 +1,7 @@
-//! Who makes the traffic between homes: parcels by the names of their senders and addressees, lately.
+//! Counts recent peer messages by sender and recipient, to find the names that cause the most traffic between homes.
 //!
-//! Only so many names are counted. Where one more comes, all lose one (Misra and Gries): a name that has more than a
-//! thousandth of all is never forgotten, and lacks no more than that.
+//! The number of counters is limited by the Misra-Gries algorithm: if there is no room for a new name, all counts are
+//! decremented. A name with more than a thousandth of the total is never dropped, and its count is too low by at most that much.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -10,26 +10,26 @@ use foldhash::fast::RandomState;
 use tokio::time::Instant;
 
 const NAMES_MAX: usize = 1_000;
-/// What is counted is forgotten after one to two of these.
+/// A message is counted for between one and two periods.
 const PERIOD: Duration = Duration::from_secs(60);
 
 type Counts = HashMap<Box<str>, u32, RandomState>;
 
-/// See the module's documentation.
+/// The approximate message counts of the busiest names.
 pub struct Talkers {
-    /// In the last period and in this one, each with its beginning.
+    /// The counts of the previous and the current period, each with its start time.
     periods: [(Instant, Counts); 2],
 }
 
 impl Talkers {
-    /// Nothing is counted.
+    /// Starts with no counts.
     pub fn new(now: Instant) -> Talkers {
         Talkers {
             periods: [(now, Counts::default()), (now, Counts::default())],
         }
     }
 
-    /// One more parcel of this name, or for it.
+    /// Counts one message from or to this name.
     pub fn count(&mut self, name: &str) {
         let counts = &mut self.periods[1].1;
         if let Some(count) = counts.get_mut(name) {
@@ -42,14 +42,14 @@ impl Talkers {
         }
     }
 
-    /// Begins the next period where that is due.
+    /// Starts the next period if the current one is over.
     pub fn turn(&mut self, now: Instant) {
         if self.periods[1].0 + PERIOD <= now {
             self.periods[0] = std::mem::replace(&mut self.periods[1], (now, Counts::default()));
         }
     }
 
-    /// Parcels a second; a name may come twice.
+    /// The messages per second for each name. A name can appear twice, once per period.
     pub fn rates(&self, now: Instant) -> Vec<(String, f64)> {
         let seconds = (now - self.periods[0].0).as_secs_f64().max(1.0);
         let all = self.periods.iter().flat_map(|(_, counts)| counts);

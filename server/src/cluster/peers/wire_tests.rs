@@ -1,7 +1,7 @@
 //! Pins the bytes of every message, reply and frame between members, so that a rolling upgrade keeps working.
 //!
-//! `wire.txt` has the expected bytes and routes. Its lines were written by the encoder of release 5b4d526, or by the first
-//! release that had the message, and never change.
+//! `wire.txt` has the expected bytes and routes. They were written by the encoder of release 5b4d526, or by the first release
+//! that had the message, and never change. The name at the start of a line is only a label, and follows the name of the struct.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
 
 use super::frame::{Address, Frame};
-use super::messages::{self, AnyMessage, Doubt, Kept, MirrorNews, Moving, Who};
+use super::messages::{self, AnyMessage, Doubt, MirrorNews, Moving, SenderCopy, Who};
 use super::payload::*;
 use super::protocol::{DecodeError, PeerMessage};
 use super::reply::{Reply, ReplyKind, Verdict};
@@ -195,7 +195,7 @@ fn presence(lines: &mut Lines) {
     });
     let message = messages::Subscription { stanza: stanza() };
     lines.add(message, follows());
-    lines.acked(messages::Shown {
+    lines.acked(messages::ShowAccount {
         from: bare("a@h"),
         to: bare("b@h"),
         gone: true,
@@ -411,8 +411,8 @@ fn doubt() -> Option<Doubt> {
     })
 }
 
-fn kept() -> Kept {
-    Kept {
+fn kept() -> SenderCopy {
+    SenderCopy {
         archive: Some(10),
         carbons: true,
     }
