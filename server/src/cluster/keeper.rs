@@ -1,4 +1,8 @@
-//! Who serves the accounts: this run, another one, or whoever takes them next.
+//! Elects the keeper: the one run that serves components and pubsub services, runs maintenance, and has all unspread slots.
+//!
+//! Every member follows the keeper record in the Raft store. If there is no keeper, the live runs try to take over one after the
+//! other (`order.rs`), and the previous keeper is fenced first (`takeover.rs`). The election also keeps a link to every other run
+//! (`links.rs`), because a closed link is the first sign that a run has failed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,30 +31,30 @@ mod takeover;
 pub use order::Version;
 pub use takeover::Runs;
 
-/// A home that has none is given time to the run that is next in the order before the one after it tries.
+/// How long each candidate in a takeover gets before the next one in the order tries too.
 pub(super) const TURN: Duration = Duration::from_secs(1);
-/// What is asked of the store has to be done in.
-pub(super) const PATIENCE: Duration = Duration::from_secs(5);
-/// Between two tries at what has failed.
+/// The timeout for an operation on the Raft store.
+pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The delay before a failed operation is retried.
 pub(super) const RETRY: Duration = Duration::from_millis(200);
 
-/// What a member does as the home; the composition root builds it.
+/// The callbacks through which the election controls the member. `member/` implements them.
 #[async_trait]
 pub trait Home: Send + Sync {
-    /// Begins to serve the accounts. The one that did so before cannot write any more.
+    /// Starts to act as the keeper. The previous keeper is already fenced.
     async fn begin(self: Arc<Self>);
 
-    /// This run cannot go on, and says nothing more to anybody.
+    /// Exits the process at once, without writing to anyone.
     fn end(&self, why: &str) -> !;
 
-    /// Another member has opened a wire for what `purpose` says. Must not wait.
+    /// Handles a wire that another member has opened for `purpose`. Must not block.
     fn opened(self: Arc<Self>, purpose: Bytes, end: WireEnd);
 
-    /// The version that a member runs, as it says.
+    /// The version that a member has announced.
     fn version(&self, member: MemberId) -> Version;
 }
 
-/// See the module's documentation.
+/// One member's part in the keeper election, and its links to the other runs.
 pub struct KeeperElection {
     pub(super) store: Store,
     runs: Arc<dyn Runs>,
@@ -59,27 +63,27 @@ pub struct KeeperElection {
     pub(super) place: watch::Sender<KeeperLocation>,
     up: watch::Sender<BTreeMap<MemberId, Incarnation>>,
     links: watch::Sender<BTreeMap<MemberId, Arc<Link>>>,
-    /// Of these three, for the two tasks of `Spread` that follow them. Several waiters of one `watch` wake in a random order, and a
-    /// seed of the simulation would not give one run.
+    /// Notifies two tasks of the `Rebalancer` when one of the three fields above changes. They do not subscribe directly: the
+    /// waiters of a `watch` wake in random order, which would make the simulation nondeterministic.
     pub(super) news: [Notify; 2],
-    /// Runs that live, and that there was a link to: one that is closed says more than one that was never made.
+    /// Live runs to which there has been a link. A closed link is evidence of a failure; a link that never existed is not.
     linked: Mutex<BTreeSet<Incarnation>>,
-    /// Runs that live and have no link now, each with its member and the time since when.
+    /// Live runs without a link, each with its member and the time since which it has had none.
     unlinked: Mutex<BTreeMap<Incarnation, (MemberId, Instant)>>,
-    /// How long the database has not heard of each home.
+    /// How long each home has been silent on the database.
     unheard: Mutex<BTreeMap<Incarnation, takeover::Unheard>>,
-    /// This run has begun to serve the accounts.
+    /// This run has started to act as the keeper.
     begun: AtomicBool,
-    /// This run ends: it takes nothing any more.
+    /// This run is shutting down, and takes over neither slots nor the keeper's role.
     leaving: AtomicBool,
 }
 
-/// Starts work that a member cannot do without: one whose view stands still would mislead its clients for ever.
-pub(super) fn needed(home: &Arc<dyn Home>, work: impl Future<Output = ()> + Send + 'static) {
+/// Spawns a task whose panic exits the process. A member with a frozen view of the cluster would misroute its clients forever.
+pub(super) fn spawn_essential(home: &Arc<dyn Home>, work: impl Future<Output = ()> + Send + 'static) {
     let (home, work) = (home.clone(), Tasks::current().spawn(work));
     Tasks::current().spawn(async move {
         if work.await.is_err_and(|error| error.is_panic()) {
-            home.end("it has lost sight of the others");
+            home.end("a task that tracks the other members panicked");
         }
     });
 }
@@ -90,7 +94,7 @@ impl KeeperElection {
         &self.store
     }
 
-    /// Of the member whose run this is. To be called, and to run, where the store does.
+    /// Starts the election for this run. Must be called on the store's runtime.
     pub fn start(
         store: Store,
         runs: Arc<dyn Runs>,
@@ -112,12 +116,12 @@ impl KeeperElection {
             begun: AtomicBool::new(false),
             leaving: AtomicBool::new(false),
         });
-        needed(&home, election.clone().know_peers(home.clone()));
-        needed(&home, election.clone().follow(home.clone()));
+        spawn_essential(&home, election.clone().know_peers(home.clone()));
+        spawn_essential(&home, election.clone().follow(home.clone()));
         election
     }
 
-    /// Waits until they are served somewhere.
+    /// Waits until there is a keeper, and returns its location.
     pub async fn found(&self) -> KeeperLocation {
         let mut place = self.place.subscribe();
         loop {
@@ -131,7 +135,7 @@ impl KeeperElection {
         }
     }
 
-    /// The run that serves the accounts, as this member knows it.
+    /// The keeper's run, according to this member's copy of the record.
     pub fn serving(&self) -> Option<Incarnation> {
         let (record, _) = self.record()?;
         record
@@ -150,7 +154,7 @@ impl KeeperElection {
         links.values().find(|link| link.peer.0 == run).cloned()
     }
 
-    /// Whether this run is the keeper and saves its sessions: who comes now waits for the next home.
+    /// Whether `run` is the keeper and is saving its sessions to shut down. New logins then wait for the next keeper.
     pub fn ends(&self, run: u64) -> bool {
         let record = self.record().and_then(|(record, _)| record);
         record.is_some_and(|record| record.run.0 == run && record.state == State::Ends)
@@ -164,39 +168,39 @@ impl KeeperElection {
         self.leaving.load(Ordering::SeqCst)
     }
 
-    /// This run is about to end: it takes no accounts any more. Those that it has it keeps, and who logs in elsewhere waits
-    /// for the next home.
+    /// Announces that this run is shutting down and will not become the keeper. If it is the keeper, it remains so for now, and
+    /// logins on other members wait for the next one.
     pub async fn leave(&self) {
         self.take_nothing();
-        self.tell(State::Ends, Instant::now() + TURN).await;
+        self.write_state(State::Ends, Instant::now() + TURN).await;
     }
 
-    /// Gives the accounts away, where this run has them: all is written, and nothing more will be.
+    /// Gives up the keeper's role, if this run has it. The caller must have finished all its writes.
     pub async fn give_away(&self) {
-        self.tell(State::Over, Instant::now() + PATIENCE).await;
+        self.write_state(State::Over, Instant::now() + STORE_TIMEOUT).await;
     }
 
-    /// Says what becomes of this run, where it is the home.
-    async fn tell(&self, state: State, deadline: Instant) {
+    /// Writes a new state to the keeper record, if this run is the keeper.
+    async fn write_state(&self, state: State, deadline: Instant) {
         let mut failed = false;
         while let Some((Some(record), revision)) = self.record() {
             if record.run != self.own || record.state == state || Instant::now() > deadline {
                 return;
             }
-            let said = Record { state, ..record }.encode();
+            let encoded = Record { state, ..record }.encode();
             let expect = Expect::Revision(revision);
-            let put = self.store.put_if(KEY, said, expect, None, deadline).await;
+            let put = self.store.put_if(KEY, encoded, expect, None, deadline).await;
             if let Err(error) = put {
-                // Where all members end, the last has nobody to tell.
+                // If all members stop together, the last one has no majority and this fails.
                 if !std::mem::replace(&mut failed, true) {
-                    tracing::warn!("the others do not know yet that this home ends: {error}");
+                    tracing::warn!("cannot announce that the keeper is stopping: {error}");
                 }
                 sleep(RETRY).await;
             }
         }
     }
 
-    /// Runs that nobody has declared dead, this one among them; `None` where the store cannot say.
+    /// The runs that have not been declared dead, including this one. `None` if the store cannot answer.
     pub(super) fn live(&self) -> Option<BTreeMap<MemberId, Incarnation>> {
         let members = self.store.status().ok()?.members.into_iter();
         let live = members.filter_map(|member| match member.run {
@@ -206,7 +210,7 @@ impl KeeperElection {
         Some(live.collect())
     }
 
-    /// What the record says, and its revision; `None` where the store cannot say.
+    /// The keeper record and its revision. `None` if the store cannot answer, or if a newer version wrote the record.
     pub(super) fn record(&self) -> Option<(Option<Record>, Revision)> {
         let (found, _) = self.store.get(KEY).ok()?;
         let Some(found) = found else {
@@ -214,12 +218,12 @@ impl KeeperElection {
         };
         let record = Record::decode(found.value);
         if record.is_none() {
-            tracing::error!("a newer version says where accounts are: update this member");
+            tracing::error!("a newer version wrote the keeper record; upgrade this member");
         }
         record.map(|record| (Some(record), found.revision))
     }
 
-    /// Follows the record, and takes the accounts where nobody has them.
+    /// Follows the keeper record, and takes over if there is no keeper.
     async fn follow(self: Arc<Self>, home: Arc<dyn Home>) {
         let Ok(mut watch) = self.store.watch(KEY, None) else {
             return;
@@ -229,12 +233,12 @@ impl KeeperElection {
         loop {
             up.mark_unchanged();
             links.mark_unchanged();
-            let (place, patience) = self.look(&home, &mut free).await;
-            self.say(place);
+            let (place, recheck) = self.locate(&home, &mut free).await;
+            self.set_location(place);
             tokio::select! {
                 biased;
-                event = timeout(patience, watch.next()) => match event {
-                    // What is looked at next is newer than that.
+                event = timeout(recheck, watch.next()) => match event {
+                    // The next iteration reads the record again, so no change is missed.
                     Ok(Some(Event::Resync { at })) => watch.resume(at),
                     Ok(None) => return,
                     _ => {}
@@ -249,7 +253,7 @@ impl KeeperElection {
         self.news.iter().for_each(Notify::notify_one);
     }
 
-    fn say(&self, place: KeeperLocation) {
+    fn set_location(&self, place: KeeperLocation) {
         self.place.send_if_modified(|now| {
             let same = match (&*now, &place) {
                 (KeeperLocation::Nowhere, KeeperLocation::Nowhere)
@@ -258,6 +262,7 @@ impl KeeperElection {
                 _ => false,
             };
             if !same {
+                // The test harness parses these three lines, also in the logs of older releases.
                 match &place {
                     KeeperLocation::Nowhere => tracing::warn!("no member serves the accounts"),
                     KeeperLocation::Here => tracing::info!("this member serves the accounts"),
@@ -275,8 +280,9 @@ impl KeeperElection {
         });
     }
 
-    /// Where accounts are now, and how long that is believed without news. `free`: nobody has had them since then.
-    async fn look(
+    /// Determines the keeper's location and how long to wait before checking again, and takes over if it is this run's turn.
+    /// `free` is the time since which there has been no keeper.
+    async fn locate(
         &self,
         home: &Arc<dyn Home>,
         free: &mut Option<Instant>,
@@ -293,10 +299,10 @@ impl KeeperElection {
             if !leaving && !self.begun.swap(true, Ordering::SeqCst) {
                 home.clone().begin().await;
             }
-            return (KeeperLocation::Here, PATIENCE);
+            return (KeeperLocation::Here, STORE_TIMEOUT);
         }
         if self.begun.load(Ordering::SeqCst) && !leaving {
-            home.end("others have taken it for dead, and serve the accounts");
+            home.end("other members declared it dead and elected a new keeper");
         }
         let member = up.iter().find(|(_, run)| Some(**run) == serving);
         if let Some((member, run)) = member {
@@ -309,17 +315,17 @@ impl KeeperElection {
                     true => KeeperLocation::Nowhere,
                     false => KeeperLocation::There(link),
                 };
-                // Soon, for the database may stop hearing of it.
+                // Check again soon, because the keeper can lose the database without any event here.
                 return (place, TURN);
             }
-            // Who logs in meanwhile waits for the next one.
-            self.say(KeeperLocation::Nowhere);
+            // Meanwhile, logins wait for the next keeper.
+            self.set_location(KeeperLocation::Nowhere);
             if !self.has_ended(*run).await {
                 return (KeeperLocation::Nowhere, RETRY);
             }
         }
         if leaving {
-            return (KeeperLocation::Nowhere, PATIENCE);
+            return (KeeperLocation::Nowhere, STORE_TIMEOUT);
         }
         let since = *free.get_or_insert_with(Instant::now);
         let others = up.into_iter().filter(|(_, run)| Some(*run) != serving);

@@ -1,6 +1,7 @@
-//! The record that says which run is the home, under one key of the Raft store.
+//! The record in the Raft store that names the keeper's run and its state.
 //!
-//! `[version 1][first slot 2][run 8][state 1]…`: one range of slots for now, and later as many as there are homes.
+//! The format, with sizes in bytes, is `[version 1][first slot 2][run 8][state 1]`. The first slot is always 0; the homes of
+//! slots are in `slot_table.rs`.
 
 use std::sync::Arc;
 
@@ -9,43 +10,43 @@ use raft_store::ids::Incarnation;
 
 use super::link::Link;
 
-/// Where the record lies.
+/// The record's key in the Raft store.
 pub const KEY: &[u8] = b"h";
 const VERSION: u8 = 1;
 
-/// Where accounts are served, as this member sees it.
+/// Where the keeper is, as this member sees it.
 #[derive(Clone)]
 pub enum KeeperLocation {
-    /// Nowhere yet, or no longer.
+    /// There is no keeper, or it is stopping or unreachable.
     Nowhere,
-    /// In this process.
+    /// This process is the keeper.
     Here,
-    /// At another member.
+    /// The keeper is at the other end of this link.
     There(Arc<Link>),
 }
 
-/// What has become of a home.
+/// The keeper's state. The numbers of the variants are stored, so their order must not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// It has given its accounts away and written all.
+    /// It has finished writing and given up the role.
     Over,
-    /// It serves them.
+    /// It is running normally.
     Serves,
-    /// It saves its sessions: who comes now waits for the next home.
+    /// It is saving its sessions to shut down. New logins wait for the next keeper.
     Ends,
 }
 
-/// What the record says.
+/// The content of the keeper record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Record {
-    /// The run that is, or was, the home.
+    /// The run that is, or last was, the keeper.
     pub run: Incarnation,
-    /// What has become of it.
+    /// That run's state.
     pub state: State,
 }
 
 impl Record {
-    /// As it is stored.
+    /// Encodes the record for the Raft store.
     pub fn encode(self) -> Bytes {
         let mut bytes = BytesMut::with_capacity(12);
         bytes.put_u8(VERSION);
@@ -55,7 +56,7 @@ impl Record {
         bytes.freeze()
     }
 
-    /// Reads one; `None` where a newer version has written it.
+    /// Decodes a record. `None` if a newer version wrote it.
     pub fn decode(mut bytes: Bytes) -> Option<Record> {
         if bytes.len() != 12 || bytes.get_u8() != VERSION || bytes.get_u16() != 0 {
             return None;
@@ -81,7 +82,7 @@ mod tests {
             };
             assert_eq!(Record::decode(record.encode()), Some(record));
         }
-        // As members of the first version with a cluster wrote it.
+        // The bytes that the first version with clustering wrote.
         let first = Bytes::from_static(b"\x01\0\0\0\0\0\0\0\0\0\x4d\x01");
         assert_eq!(
             Record::decode(first),

@@ -1,14 +1,16 @@
-//! Whether this run may still speak: a process that was frozen, and wakes up after others have taken its place, must not.
+//! A cheap check that this run still holds its lease.
+//!
+//! A process that was frozen can wake up after other members have taken over its slots. It must not write to anyone then.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raft_store::clock::{Clock, SystemClock};
 use raft_store::{Lease, LeaseWatch};
 
-/// The lease of this run, for whoever asks before each write.
+/// This run's lease, cached for callers that check it before every write.
 pub struct Held {
     lease: LeaseWatch,
-    /// Microseconds of the clock until which it is surely held.
+    /// The clock time, in microseconds, until which the lease is certainly held.
     until: AtomicU64,
 }
 
@@ -17,7 +19,7 @@ fn micros(time: std::time::Duration) -> u64 {
 }
 
 impl Held {
-    /// By what the store says.
+    /// Follows the lease that the store reports.
     pub fn new(lease: LeaseWatch) -> Held {
         Held {
             lease,
@@ -25,7 +27,7 @@ impl Held {
         }
     }
 
-    /// Whether it is held at this moment, by the clock.
+    /// Whether the lease is held now, judged by the clock.
     pub fn is_held(&self) -> bool {
         if micros(SystemClock.now()) < self.until.load(Ordering::Relaxed) {
             return true;

@@ -1,7 +1,8 @@
-//! A link: all wires between this run and another one.
+//! A link: the connection between this run and another one, which carries all their wires.
 //!
-//! The reader of a link never waits: each wire has room for all that its peer may send. A link outlives its connection
-//! ([`Carrier`]); when it ends, whoever has a wire on it finds that broken, as a client whose network is gone.
+//! A link's reader never blocks, because each wire has room for everything that its peer may send. A link survives a broken TCP
+//! connection (see [`Carrier`]). When the link itself is given up, all its wires break, like the socket of a client that has lost
+//! its network.
 
 mod carrier;
 
@@ -20,12 +21,12 @@ use super::wire_frame::{Frame, Name};
 
 pub use carrier::Carrier;
 
-/// Wires that a peer may have open at once.
+/// The maximum number of open wires on a link. Beyond it, the peer's new wires are refused.
 const WIRES_MAX: usize = 200_000;
 
 type Wires = Mutex<HashMap<Name, Arc<Wire>, RandomState>>;
 
-/// The way out. What waits here is bounded by the credit of the wires.
+/// A link's send queue and its open wires. The queue is bounded by the credit of the wires.
 #[derive(Clone)]
 pub struct Outbox {
     frames: mpsc::UnboundedSender<Frame>,
@@ -33,19 +34,19 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    /// Sends a frame; where the link has ended, nobody is there to miss it.
+    /// Queues a frame. If the link is gone, the frame is dropped; its wire is broken anyway.
     pub fn send(&self, frame: Frame) {
         let _ = self.frames.send(frame);
     }
 
-    /// The end of that wire is gone here; the peer is told where it does not know.
+    /// Removes a wire whose local end was dropped. If `tell` is set, the peer is notified.
     pub fn forget(&self, name: Name, tell: bool) {
         if self.wires.lock().remove(&name).is_some() && tell {
             self.send(Frame::Break(name));
         }
     }
 
-    /// Whoever has an end of a wire finds the other one gone.
+    /// Removes a wire, and reports it as broken to its local end.
     fn lose(&self, name: Name) {
         let wire = self.wires.lock().remove(&name);
         if let Some(wire) = wire {
@@ -54,13 +55,13 @@ impl Outbox {
     }
 
     fn lose_all(&self) {
-        // Taken out first: an end that is dropped meanwhile looks here.
+        // Release the lock first, because an end that is dropped meanwhile takes it too.
         let all: Vec<_> = self.wires.lock().drain().map(|(_, wire)| wire).collect();
         all.iter().for_each(|wire| wire.ended(Ending::Broken));
     }
 }
 
-/// See the module's documentation.
+/// The handle through which wires to one other run are opened.
 pub struct Link {
     /// The run at the other end.
     pub peer: Incarnation,
@@ -69,7 +70,7 @@ pub struct Link {
 }
 
 impl Link {
-    /// A link without wires, and the frames that it has to send.
+    /// Creates a link without wires, and returns it with the receiver of its outgoing frames.
     fn new(peer: Incarnation) -> (Link, mpsc::UnboundedReceiver<Frame>) {
         let (frames, waiting) = mpsc::unbounded_channel();
         let link = Link {
@@ -83,7 +84,7 @@ impl Link {
         (link, waiting)
     }
 
-    /// Opens a wire for what `purpose` says.
+    /// Opens a wire. The peer chooses its handler by `purpose`.
     pub fn open(&self, purpose: Bytes) -> WireEnd {
         let name = Name {
             ours: true,
@@ -118,7 +119,7 @@ fn arrived(frame: Frame, outbox: &Outbox, opened: &dyn Fn(Bytes, WireEnd)) {
             if let Some(wire) = find(&name)
                 && !wire.arrived(&bytes)
             {
-                tracing::error!("a member sends more than it may: its wire is cut");
+                tracing::error!("closing a stream from a member that exceeded its window");
                 outbox.lose(name);
                 outbox.send(Frame::Break(name));
             }

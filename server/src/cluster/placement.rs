@@ -1,4 +1,6 @@
-//! Who has a slot, who should have it, and who takes it after a death: functions of what all members see alike.
+//! Computes the current home, the desired home and the successor of each slot.
+//!
+//! These are pure functions of the state in the Raft store, so all members reach the same result without coordination.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,47 +8,47 @@ use super::keeper::Version;
 use super::slot_table::{KEEPERS, Table};
 use crate::cluster::slots::{NOBODY, Run, Slot, View, mixed};
 
-/// What a member says of its part in the work.
+/// Whether a member can and wants to take slots, according to its published record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    /// Nothing yet.
+    /// It has not published a record yet.
     Unknown,
-    /// It is of a version that knows no slots.
+    /// Its version does not support slots.
     Older,
-    /// It wants all slots at the keeper.
+    /// It has `cluster.spread` off, so the keeper must have all slots.
     Together,
     /// It cannot reach another member, so it gets slots only if no connected member can take them.
     Partitioned,
-    /// It takes its share later.
+    /// It is not ready for its share yet, for example because it has just started.
     Waits,
-    /// It takes its share.
+    /// It takes its share of the slots.
     Takes,
 }
 
-/// A run that lives.
+/// What placement needs to know about a live run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Living {
     pub member: u64,
     pub standing: Standing,
     pub version: Version,
-    /// Whether it says that it can be the home of other servers' domains.
+    /// Whether it has announced support for domain slots.
     pub knows_domains: bool,
 }
 
-/// What a member sees at one moment.
+/// A snapshot of the slot table, the keeper and the live runs, as one member sees them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sight {
-    /// Of the newest change of the table or the keeper.
+    /// The revision of the newest change to the slot table or the keeper record.
     pub revision: u64,
     pub table: Table,
-    /// [`NOBODY`] while none serves.
+    /// The keeper's run, or [`NOBODY`] while there is none.
     pub keeper: Run,
-    /// Runs that nobody has declared dead.
+    /// Runs that have not been declared dead.
     pub living: BTreeMap<Run, Living>,
 }
 
 impl Sight {
-    /// Whether slots are spread: all members can, and want it.
+    /// Whether slots are spread, which requires that no member is too old for it or has it turned off.
     pub fn is_spread(&self) -> bool {
         let is_against =
             |one: &Living| matches!(one.standing, Standing::Older | Standing::Together);
@@ -58,20 +60,20 @@ impl Sight {
         keeper.is_some_and(|keeper| keeper.standing == Standing::Older)
     }
 
-    /// Whether a run lives and does not say what it can.
+    /// Whether a run is alive but has not published its record.
     pub fn is_silent(&self, run: Run) -> bool {
         let living = self.living.get(&run);
         living.is_some_and(|one| one.standing == Standing::Unknown)
     }
 
-    /// Runs that have said what they can, and know no slots of domains.
+    /// Runs that have published their record and do not support domain slots.
     fn before_domains(&self) -> impl Iterator<Item = Run> {
         let is_before = |one: &Living| one.standing != Standing::Unknown && !one.knows_domains;
         let before = self.living.iter().filter(move |(_, one)| is_before(one));
         before.map(|(run, _)| *run)
     }
 
-    /// Who serves a slot. A keeper that knows no slots serves those of the dead too.
+    /// The run that serves a slot. A keeper from before slots also serves the slots of dead runs.
     pub fn home(&self, slot: Slot) -> Run {
         match self.table.entry(slot) {
             run if self.living.contains_key(&run) => run,
@@ -80,7 +82,7 @@ impl Sight {
         }
     }
 
-    /// Runs that may have slots.
+    /// Collects the runs that are candidates for slots.
     pub fn choice(&self) -> Choice<'_> {
         let may = |(run, one): &(&Run, &Living)| {
             let is_willing = matches!(
@@ -100,10 +102,10 @@ impl Sight {
         }
     }
 
-    /// As the rest of the server needs it.
+    /// The view that the rest of the server routes by.
     pub fn view(&self, own: Run) -> View {
         let others = self.living.iter().filter(|(run, _)| **run != self.keeper);
-        // As `homes/order.rs` has it.
+        // The next keeper, in the same order as in `keeper/order.rs`.
         let next = others.max_by_key(|(run, one)| (&one.version, **run));
         let next = next.map_or(NOBODY, |(run, _)| *run);
         let knows = |one: &Living| !matches!(one.standing, Standing::Unknown | Standing::Older);
@@ -119,18 +121,18 @@ impl Sight {
     }
 }
 
-/// Whom each slot is given to, by one sight.
+/// Assigns slots to the candidates of one [`Sight`].
 pub struct Choice<'a> {
     sight: &'a Sight,
     is_spread: bool,
     are_domains_known: bool,
     is_any_before_domains: bool,
-    /// Each with its member and its standing.
+    /// The candidate runs, each with its member and its standing.
     willing: Vec<(Run, u64, Standing)>,
 }
 
-/// A run for a slot; the highest is the first choice. Who takes its share comes before who waits, and then the highest hash of
-/// slot and member: a new member takes its part from all, and nothing else moves.
+/// A run's rank for one slot; the highest wins, and the fields are compared in order. The hash of slot and member (rendezvous
+/// hashing) makes a new member take slots evenly from all others, while nothing else moves.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     /// It reaches all other members. Clients of any member can be passed to it, which matters more than a pin.
@@ -142,8 +144,8 @@ struct Rank {
 }
 
 impl Choice<'_> {
-    /// Whether a slot has a home of its own, and is not the keeper's. Domains leave that once all members say that they know
-    /// their slots, and go back once one says otherwise.
+    /// Whether a slot gets its own home instead of following the keeper. Domain slots leave the keeper once all members announce
+    /// support for them, and return once a member announces that it has none.
     pub fn spreads(&self, slot: Slot) -> bool {
         let has_left = self.sight.table.entry(slot) != KEEPERS;
         let may_domains = self.are_domains_known || (has_left && !self.is_any_before_domains);
@@ -163,13 +165,13 @@ impl Choice<'_> {
         })
     }
 
-    /// Runs that may have a slot, the first choice first; `but` is none of them.
+    /// The candidates for a slot, best first, excluding `but`.
     pub fn order(&self, slot: Slot, but: Run) -> Vec<Run> {
         let ranks: BTreeSet<Rank> = self.ranks(slot, but).collect();
         ranks.into_iter().rev().map(|rank| rank.run).collect()
     }
 
-    /// What the table should say of a slot whose home lives.
+    /// The desired table entry for a slot whose home is alive.
     pub fn wanted(&self, slot: Slot) -> Run {
         if !self.spreads(slot) {
             return KEEPERS;
@@ -189,7 +191,7 @@ impl Choice<'_> {
         first.map_or(table.entry(slot), |first| first.run)
     }
 
-    /// Who takes a slot when its home dies.
+    /// The run that takes over a slot if its home fails.
     fn heir(&self, slot: Slot, next_keeper: Run) -> Run {
         let home = self.sight.table.entry(slot);
         match (home == KEEPERS, self.spreads(slot)) {

@@ -1,5 +1,8 @@
-//! Keeps the slots where they belong: opens those that have come here, takes those of the dead, and gives away what another
-//! member should have.
+//! Keeps the slots where placement wants them.
+//!
+//! Each member runs three tasks. One opens the slots that the slot table assigns to this run, one takes over the slots of failed
+//! runs, and one gives away slots that another member should have. Every change is a compare-and-set on the slot table.
+//! `docs/cluster-failover.md` lists the steps of a move and of a failover.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,89 +16,90 @@ use raft_store::{Expect, WriteOutcome};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::keeper::{Home, KeeperElection, PATIENCE, RETRY, TURN, needed};
+use super::keeper::{Home, KeeperElection, STORE_TIMEOUT, RETRY, TURN, spawn_essential};
 use super::keeper_record::{KeeperLocation, State};
 use super::placement::{Living, Sight, Standing};
 use super::slot_table::{KEEPERS, KEY, Table};
 use crate::cluster::slots::{NOBODY, Run, Slot, Slots, View};
 
-/// Slots that are given away together: their clients wait while all of them are saved and taken up.
-const AT_ONCE: usize = 256;
-/// How long clients whose slots go wait for the busiest among them: at first, and after tries in which none could go.
-const REST: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(8)];
-/// Turns that an heir has before others take its part.
+/// The number of slots that move together. Their clients pause until the sessions of the whole batch are saved and restored.
+const BATCH_SLOTS: usize = 256;
+/// How long a batch waits for its busiest slot to become idle: the initial time, and the maximum after attempts that moved
+/// nothing.
+const CLOSE_TIMEOUTS: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(8)];
+/// The number of turns for which only a slot's successor may take it over.
 const HEIRS_TURNS: usize = 3;
 
-/// What a member does as the home of some slots; the composition root builds it.
+/// The callbacks through which the rebalancer opens and closes a member's slots. `member/` implements them.
 #[async_trait]
 pub trait Serving: Home {
-    /// What a member says of its part in the work.
+    /// The standing that a member has published.
     fn standing(&self, member: MemberId) -> Standing;
 
-    /// Whether it says that it can be the home of other servers' domains.
+    /// Whether a member has announced support for domain slots.
     fn knows_domains(&self, member: MemberId) -> bool;
 
-    /// Gets ready to serve these slots, whose last homes cannot write any more. `runs`: those that live. False where it
-    /// ends instead.
+    /// Prepares to serve these slots, whose previous homes can no longer write. `runs` are the live runs. Returns false if this
+    /// member is shutting down instead.
     async fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> bool;
 
-    /// Goes by this view from now on, and serves the slots that it got ready for.
+    /// Switches to this view, and starts serving the slots that [`Serving::open`] has prepared.
     async fn follow(self: Arc<Self>, view: View, opened: Slots);
 
-    /// Ends serving these slots: all is written, and nothing more will be. Which that is done for: those that did not come
-    /// to rest with `patience` are opened again. They are all of names, or all of domains.
-    async fn close(self: Arc<Self>, slots: Slots, patience: Duration) -> Slots;
+    /// Stops serving these slots, which are either all for names or all for domains. Returns those whose writes have all
+    /// finished. The others did not become idle within `time_limit`, and are opened again later.
+    async fn close(self: Arc<Self>, slots: Slots, time_limit: Duration) -> Slots;
 }
 
-/// What only one looks at and changes at a time.
+/// The slots and the view of this run. One lock protects them, so that opening and giving away do not interleave.
 #[derive(Default)]
 struct Own {
-    /// Served here, or being given away.
+    /// Slots that are served here or are being given away.
     served: Slots,
     view: View,
-    /// What that view was made of.
+    /// The snapshot from which the view was computed.
     seen: Option<Sight>,
 }
 
-/// What only one has who gives slots away.
+/// The state of the task that gives slots away.
 struct Giving {
-    /// How long the next ones may take to come to rest.
-    patience: Duration,
-    /// By this sight there is nothing to give.
+    /// How long the next batch may take to become idle.
+    time_limit: Duration,
+    /// The last snapshot in which there was nothing to give away.
     settled: Option<Sight>,
-    /// These have stayed when others went. They come last, or the sessions of each batch would wait for them again.
+    /// Slots that were too busy to move with their batch. They are tried last, or every batch would wait for them again.
     busy: Slots,
 }
 
-/// See the module's documentation.
+/// Opens, takes over and gives away the slots of one run.
 pub struct Rebalancer {
     election: Arc<KeeperElection>,
     serving: Arc<dyn Serving>,
     run: Run,
     own: tokio::sync::Mutex<Own>,
     giving: tokio::sync::Mutex<Giving>,
-    /// The table as it was read last.
+    /// The slot table as last read, so that it is decoded once per revision.
     table: Mutex<(Table, Revision)>,
-    /// The last that was seen. Every keeper before it is fenced.
+    /// The keepers seen so far, in order. All but the last are fenced.
     keepers: Mutex<Vec<Run>>,
-    /// Since when each dead run has been seen to have slots.
+    /// The time since which each dead run has been seen to have slots.
     free: Mutex<BTreeMap<Run, Instant>>,
-    /// The heir of each slot when its home was last heard: that has the mirrors.
+    /// Each slot's successor as of the last contact with its home. That run has the mirrors.
     heirs: Mutex<Vec<Run>>,
-    /// For who follows the table, and for who gives away.
+    /// Wakes the task that follows the table (0), and the task that gives slots away (1).
     news: [Notify; 2],
 }
 
 impl Rebalancer {
-    /// To be called, and to run, where the store does.
+    /// Starts the rebalancer's tasks. Must be called on the store's runtime.
     pub fn start(election: Arc<KeeperElection>, serving: Arc<dyn Serving>) -> Arc<Rebalancer> {
-        let spread = Arc::new(Rebalancer {
+        let rebalancer = Arc::new(Rebalancer {
             run: election.own.0,
             election,
             serving: serving.clone(),
             own: tokio::sync::Mutex::default(),
             giving: tokio::sync::Mutex::new(Giving {
-                patience: REST[0],
+                time_limit: CLOSE_TIMEOUTS[0],
                 settled: None,
                 busy: Slots::new(),
             }),
@@ -106,13 +110,13 @@ impl Rebalancer {
             news: Default::default(),
         });
         let home: Arc<dyn Home> = serving;
-        needed(&home, spread.clone().follow());
-        needed(&home, spread.clone().inherit());
-        needed(&home, spread.clone().balance());
-        spread
+        spawn_essential(&home, rebalancer.clone().follow());
+        spawn_essential(&home, rebalancer.clone().inherit());
+        spawn_essential(&home, rebalancer.clone().balance());
+        rebalancer
     }
 
-    /// What this member sees now, and the revision of the table in it; `None` where the store cannot say.
+    /// A consistent snapshot, with the revision of its slot table. `None` if the store cannot answer.
     fn see(&self) -> Option<(Sight, Revision)> {
         let store = &self.election.store;
         let (found, record, up) = loop {
@@ -158,12 +162,12 @@ impl Rebalancer {
         (run.0, living)
     }
 
-    /// What this member sees now.
+    /// The current snapshot. `None` if the store cannot answer.
     pub fn sight(&self) -> Option<Sight> {
         self.see().map(|(sight, _)| sight)
     }
 
-    /// Writes a table in the place of the one at this revision; false where that is not sure.
+    /// Replaces the table if it is still at this revision. Returns false if the write failed or its outcome is unknown.
     async fn write(&self, mut sight: Sight, revision: Revision) -> bool {
         if let Some(up) = self.election.live() {
             let is_up = |run: &Run| up.values().any(|up| up.0 == *run);
@@ -174,10 +178,10 @@ impl Rebalancer {
             Revision(0) => Expect::Absent,
             revision => Expect::Revision(revision),
         };
-        let (store, deadline) = (&self.election.store, Instant::now() + PATIENCE);
+        let (store, deadline) = (&self.election.store, Instant::now() + STORE_TIMEOUT);
         let put = store.put_if(KEY, sight.table.encode(), expect, None, deadline);
         let outcome = put.await;
-        // What is seen next is at least as new.
+        // The barrier makes the next snapshot at least as new as this write.
         let _ = store.read_barrier(deadline).await;
         if outcome.is_err() {
             sleep(RETRY).await;
@@ -185,8 +189,8 @@ impl Rebalancer {
         matches!(outcome, Ok(WriteOutcome::Written(_)))
     }
 
-    /// Changes the table; false where that is not done in time.
-    pub async fn change(&self, patience: Duration, change: impl Fn(&mut Table)) -> bool {
+    /// Changes the table, retrying on conflicts. Returns false if that does not succeed within the time limit.
+    pub async fn change(&self, time_limit: Duration, change: impl Fn(&mut Table)) -> bool {
         let changing = async {
             while let Some((mut sight, revision)) = self.see() {
                 change(&mut sight.table);
@@ -196,10 +200,10 @@ impl Rebalancer {
             }
             false
         };
-        timeout(patience, changing).await.unwrap_or(false)
+        timeout(time_limit, changing).await.unwrap_or(false)
     }
 
-    /// Follows the table, the keeper and who lives.
+    /// Follows changes of the slot table, the keeper and the membership.
     async fn follow(self: Arc<Self>) {
         let Ok(mut table) = self.election.store.watch(KEY, None) else {
             return;
@@ -208,7 +212,7 @@ impl Rebalancer {
             return;
         };
         loop {
-            self.look().await;
+            self.refresh().await;
             self.news[1].notify_one();
             let (event, watch) = tokio::select! {
                 biased;
@@ -226,17 +230,17 @@ impl Rebalancer {
         }
     }
 
-    async fn look(&self) {
+    async fn refresh(&self) {
         let mut own = self.own.lock().await;
         let Some(sight) = self.sight() else { return };
         if !sight.living.contains_key(&self.run) {
             if !own.served.is_empty() && !self.election.is_leaving() {
-                let why = "others have taken it for dead, and serve its accounts";
+                let why = "other members declared it dead and took over its slots";
                 self.serving.end(why);
             }
             return;
         }
-        // A keeper has more to begin than its slots.
+        // A new keeper must finish starting its other duties before it opens slots.
         if sight.keeper == self.run
             && !matches!(*self.election.place.borrow(), KeeperLocation::Here)
         {
@@ -246,7 +250,7 @@ impl Rebalancer {
             return self.note_heirs(&own.view);
         }
         let mut view = sight.view(self.run);
-        // What a member says of itself may be missing for a moment: only death ends a channel.
+        // A member's record can be missing for a moment. Only the death of its run may close its channel.
         let lives = |run: &&Run| sight.living.contains_key(run);
         view.runs.extend(own.view.runs.iter().filter(lives));
         let is_silent = |run: &&Run| sight.is_silent(**run);
@@ -268,8 +272,8 @@ impl Rebalancer {
         own.seen = self.close_lost(&mut own).await.then_some(sight);
     }
 
-    /// A member that knows no slots of domains gives them all to the keeper when it writes the table, without asking their
-    /// homes. Whether none of these is left here.
+    /// Closes the domain slots that the table no longer assigns to this run, and returns whether all of them are closed. A member
+    /// without domain slots hands them all to the keeper when it writes the table, without asking their homes.
     async fn close_lost(&self, own: &mut Own) -> bool {
         let is_lost = |slot: &Slot| ![self.run, NOBODY].contains(&own.view.home(*slot));
         let served = Slot::of_domains().filter(|slot| own.served.contains(slot));
@@ -286,36 +290,38 @@ impl Rebalancer {
         closed == lost
     }
 
-    /// Only of homes that are heard: one that has just died counts as living for a while, and moves no mirror any more.
+    /// Records the successors, but only for homes with a link. A home that has just failed still counts as alive for a while, but
+    /// no longer moves its mirrors.
     fn note_heirs(&self, view: &View) {
         let links = self.election.links();
         let heard: Vec<Run> = links.iter().map(|link| link.peer.0).collect();
         let mut known = self.heirs.lock();
-        for ((known, home), heir) in known.iter_mut().zip(&view.election).zip(&view.heirs) {
+        for ((known, home), heir) in known.iter_mut().zip(&view.homes).zip(&view.heirs) {
             if *home == self.run || heard.contains(home) {
                 *known = *heir;
             }
         }
     }
 
-    /// Takes the slots of runs that have ended.
+    /// Takes over the slots of failed runs.
     async fn inherit(self: Arc<Self>) {
         loop {
             let mut pause = TURN;
             if let Some(sight) = self.sight().filter(|_| !self.election.is_leaving()) {
-                let election = sight.table.runs();
-                self.free.lock().retain(|run, _| election.contains(run));
-                for run in election {
-                    let is_doubtful =
-                        ![KEEPERS, self.run].contains(&run) && self.doubt(&sight, run).await;
-                    pause = if is_doubtful { RETRY / 2 } else { pause };
+                let homes = sight.table.runs();
+                self.free.lock().retain(|run, _| homes.contains(run));
+                for run in homes {
+                    let is_suspect =
+                        ![KEEPERS, self.run].contains(&run) && self.check_home(&sight, run).await;
+                    pause = if is_suspect { RETRY / 2 } else { pause };
                 }
             }
             let _ = timeout(pause, self.election.news[1].notified()).await;
         }
     }
 
-    /// Whether a run has ended, or serves nobody. `None`: it is well.
+    /// `Some(true)` if a run has failed, `Some(false)` if it is unreachable or cut off but may be alive, and `None` if it is
+    /// healthy.
     async fn has_ended(&self, sight: &Sight, run: Run) -> Option<bool> {
         if !sight.living.contains_key(&run) {
             return Some(true);
@@ -327,8 +333,8 @@ impl Rebalancer {
         Some(self.election.has_ended(run).await)
     }
 
-    /// Takes what is due of a home that has ended; false where it is well.
-    async fn doubt(&self, sight: &Sight, run: Run) -> bool {
+    /// If a home has failed, fences it and takes the slots that are due to this run. Returns false if the home is healthy.
+    async fn check_home(&self, sight: &Sight, run: Run) -> bool {
         let has_ended = self.has_ended(sight, run).await;
         if has_ended != Some(true) {
             self.free.lock().remove(&run);
@@ -339,8 +345,8 @@ impl Rebalancer {
         if self.due(sight, run, turns).is_empty() {
             return true;
         }
-        // What is known here may be old: nobody is taken for dead who is not.
-        let barrier = self.election.store.read_barrier(Instant::now() + PATIENCE);
+        // The local state may be stale, and a live run must not be fenced.
+        let barrier = self.election.store.read_barrier(Instant::now() + STORE_TIMEOUT);
         let fenced = match barrier.await {
             Ok(_) => self
                 .election
@@ -350,8 +356,8 @@ impl Rebalancer {
             Err(error) => Err(error.to_string()),
         };
         if let Err(error) = fenced {
-            tracing::warn!("the slots of a member that has ended cannot be taken yet: {error}");
-            // Nor could their heirs, whose turn is still to come.
+            tracing::warn!("cannot take over the slots of a failed member yet; retrying: {error}");
+            // The successors cannot have fenced it either, so restart their turns.
             self.free.lock().remove(&run);
             return true;
         }
@@ -367,20 +373,20 @@ impl Rebalancer {
             };
             let entries: Vec<_> = slots.iter().map(|slot| (*slot, entry(*slot))).collect();
             for (slot, entry) in entries {
-                sight.table.election[slot.index()] = entry;
+                sight.table.homes[slot.index()] = entry;
             }
             sight.table.fenced.insert(run);
             if slots.is_empty() || self.write(sight, revision).await {
                 let slots = slots.len();
-                tracing::info!(slots, run, "this member takes slots of one that has ended");
+                tracing::info!(slots, run, "took over slots from a failed member");
                 break;
             }
         }
         true
     }
 
-    /// The slots of a dead run that this one may take after so many turns. Their heirs are first, also before the next run of
-    /// the same member, which may be back at once.
+    /// The slots of a dead run that this run may take after `turns` turns. Successors come first, even before the next run of the
+    /// same member, which can be back at once.
     fn due(&self, sight: &Sight, run: Run, turns: usize) -> Slots {
         let heirs = self.heirs.lock();
         let has_survivors = (sight.table.runs().iter()).any(|home| sight.living.contains_key(home));
@@ -402,7 +408,7 @@ impl Rebalancer {
         slots.filter(is_due).collect()
     }
 
-    /// Gives away what others should have, whenever there is something.
+    /// Gives away misplaced slots whenever there are any.
     async fn balance(self: Arc<Self>) {
         while !self.election.is_leaving() {
             if self.give().await != Some(true) {
@@ -411,29 +417,30 @@ impl Rebalancer {
         }
     }
 
-    /// This run is about to end: it takes no slots any more, and gives away those that others can take.
-    pub async fn leave(&self, patience: Duration) {
-        let deadline = Instant::now() + patience;
+    /// Prepares for shutdown: this run takes no more slots, and gives away those that other members can take.
+    pub async fn leave(&self, time_limit: Duration) {
+        let deadline = Instant::now() + time_limit;
         self.election.take_nothing();
         let giving = async {
             let sight = self.sight().filter(Sight::is_spread);
             let leaves = |table: &mut Table| _ = table.leaving.insert(self.run);
             if sight.is_some_and(|sight| sight.living.len() > 1)
-                && self.change(PATIENCE, leaves).await
+                && self.change(STORE_TIMEOUT, leaves).await
             {
                 while Instant::now() < deadline && self.give().await.is_some() {}
             }
             drop(self.giving.lock().await);
         };
-        // Without a majority no write ends. Slots that are closed stay closed, so it is safe whether or not it lands.
-        if timeout(patience + TURN, giving).await.is_err() {
+        // Without a majority the write never completes. Closed slots stay closed, so giving up is safe whether or not it is
+        // applied.
+        if timeout(time_limit + TURN, giving).await.is_err() {
             tracing::warn!(
-                "slots are not given away in time: others take them once this member has ended"
+                "timed out moving slots; other members will take them over after this one exits"
             );
         }
     }
 
-    /// The ids of the other members that live and are not about to stop.
+    /// The ids of the other live members that are not shutting down.
     pub fn staying(&self) -> Vec<MemberId> {
         let Some(sight) = self.sight() else {
             return Vec::new();
@@ -443,7 +450,8 @@ impl Rebalancer {
         staying.map(|(_, one)| MemberId(one.member)).collect()
     }
 
-    /// This run has left, and answers nothing more: what others have sent it meanwhile need not wait until its lease is over.
+    /// Marks this run as gone in the table, so that peer messages sent to it are repeated without waiting for its lease to
+    /// expire.
     pub async fn end(&self) {
         let has_left = |sight: Sight| sight.table.leaving.contains(&self.run);
         if self.sight().is_some_and(has_left) {
@@ -452,10 +460,10 @@ impl Rebalancer {
         }
     }
 
-    /// Gives some slots to who should have them; whether that went well. `None`: there are none.
+    /// Gives away one batch of slots, and returns whether that made progress. `None` if there is nothing to give away.
     async fn give(&self) -> Option<bool> {
         let Giving {
-            patience,
+            time_limit,
             settled,
             busy,
         } = &mut *self.giving.lock().await;
@@ -467,16 +475,16 @@ impl Rebalancer {
         *settled = misplaced.is_empty().then(|| sight.clone());
         let (stay, go) = self.movable(&sight, misplaced, &self.own.lock().await.served);
         if !stay.is_empty() {
-            // The keeper has them by name from now on, or no longer: nobody notices.
+            // Only the entry changes, between `KEEPERS` and the keeper's own run, so the slots need not close.
             return Some(self.hand(&stay, &Slots::new()).await);
         }
         if go.is_empty() {
             return None;
         }
         let began = Instant::now();
-        let closed = self.serving.clone().close(go.clone(), *patience).await;
+        let closed = self.serving.clone().close(go.clone(), *time_limit).await;
         let mut own = self.own.lock().await;
-        // Also where they stay: by the new revision their gates open again.
+        // Write even if no slot moves, because the new revision reopens the gates.
         while !self.hand(&go, &closed).await {}
         own.served.retain(|slot| !go.contains(slot));
         own.seen = None;
@@ -486,17 +494,17 @@ impl Rebalancer {
         let (slots, busy) = (closed.len(), go.len() - closed.len());
         let ms = began.elapsed().as_millis() as u64;
         if closed.is_empty() {
-            tracing::warn!(busy, ms, "slots are too busy to be given away now");
-            *patience = REST[1].min(*patience * 2);
+            tracing::warn!(busy, ms, "slots are too busy to move; retrying later");
+            *time_limit = CLOSE_TIMEOUTS[1].min(*time_limit * 2);
             sleep(TURN).await;
         } else {
-            tracing::info!(slots, busy, ms, "slots are given away");
-            *patience = REST[0];
+            tracing::info!(slots, busy, ms, "moved slots to other members");
+            *time_limit = CLOSE_TIMEOUTS[0];
         }
         Some(!closed.is_empty())
     }
 
-    /// Who serves a slot of which the table says this, where that can be reached.
+    /// The run that a table entry stands for, if it is reachable and supports slots.
     fn target(&self, sight: &Sight, entry: Run) -> Option<Run> {
         let target = match entry {
             KEEPERS => sight.keeper,
@@ -507,7 +515,7 @@ impl Rebalancer {
         (is_reached && !is_older).then_some(target)
     }
 
-    /// Slots of this run of which the table should say something else, with that.
+    /// This run's slots whose table entry should change, each with the desired entry.
     fn misplaced(&self, sight: &Sight) -> Vec<(Slot, Run)> {
         let choice = sight.choice();
         let own = Slot::movable().filter(|slot| sight.home(*slot) == self.run);
@@ -516,14 +524,14 @@ impl Rebalancer {
         wrong.collect()
     }
 
-    /// Of these, the ones for which that can be done now: those that stay all the same, and those that go.
+    /// Selects the changes that are possible now: the slots that stay here under a new entry, and one batch of slots that move.
     fn movable(&self, sight: &Sight, wanted: Vec<(Slot, Run)>, served: &Slots) -> (Slots, Slots) {
         let (mut stay, mut go) = (Slots::new(), Slots::new());
         for (slot, entry) in wanted.into_iter().filter(|(slot, _)| served.contains(slot)) {
             let is_alike = |other: &Slot| other.is_of_domains() == slot.is_of_domains();
             match self.target(sight, entry) {
                 Some(target) if target == self.run => _ = stay.insert(slot),
-                Some(_) if go.len() < AT_ONCE && go.first().is_none_or(is_alike) => {
+                Some(_) if go.len() < BATCH_SLOTS && go.first().is_none_or(is_alike) => {
                     go.insert(slot);
                 }
                 _ => {}
@@ -532,7 +540,8 @@ impl Rebalancer {
         (stay, go)
     }
 
-    /// Writes where slots of this run should be; false where that is not sure. Only those that are closed get another home.
+    /// Writes the desired entries for these slots. Only closed slots get another home. Returns false if the write may have
+    /// failed.
     async fn hand(&self, slots: &Slots, closed: &Slots) -> bool {
         let Some((mut sight, revision)) = self.see() else {
             sleep(RETRY).await;
@@ -548,7 +557,7 @@ impl Rebalancer {
         let wanted = slots.iter().map(|slot| (*slot, choice.wanted(*slot)));
         let wanted: Vec<_> = wanted.filter(may_go).collect();
         for (slot, entry) in wanted {
-            sight.table.election[slot.index()] = entry;
+            sight.table.homes[slot.index()] = entry;
         }
         self.write(sight, revision).await
     }

@@ -1,4 +1,4 @@
-//! The socket's side of a wire: bytes go between a client here and its session at another member.
+//! Relays bytes between a client's socket on this member and the wire to its session on another member.
 
 use std::cell::RefCell;
 use std::io;
@@ -11,14 +11,15 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use super::wire::{Ending, Taken, WINDOW_BYTES, WireEnd};
 
 thread_local! {
-    /// Reads land here, so that an idle client has no buffer.
+    /// A shared read buffer, so that an idle client needs none of its own.
     static SCRATCH: RefCell<Box<[u8; WINDOW_BYTES]>> = RefCell::new(Box::new([0; WINDOW_BYTES]));
 }
 
-/// Passes everything on, both ways, until both are done or either breaks. What the home has not finished is cut off as it
-/// is: a client takes that for a lost connection and comes back. Where the home gives the client back: what it says of that.
+/// Relays in both directions until both are closed or either breaks. If the wire breaks, the socket is closed without a closing
+/// tag, so the client sees a lost connection and reconnects. If the home gives the client back, returns the data that the home
+/// sent after that.
 pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: WireEnd) -> Option<Bytes> {
-    // What a client sends is acknowledged by its session.
+    // The session acknowledges the client's data, so flushes towards the home need not wait.
     home.relax();
     let mut relay = Relay {
         client,
@@ -29,12 +30,12 @@ pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: WireEnd) 
         home_ended: false,
         is_back: false,
     };
-    // Whoever is cut finds out by the end of its connection.
+    // Errors need no report: the other side notices that its connection has closed.
     std::future::poll_fn(|cx| relay.poll(cx)).await.ok()?;
     if !relay.is_back {
         return None;
     }
-    // The home gives up on a client that takes nothing.
+    // If the client does not read, the home eventually breaks the wire, which ends this wait.
     let flushed = |cx: &mut Context<'_>| match relay.poll_flush(cx) {
         Poll::Pending => relay.home.poll_broken(cx).map(|()| None),
         Poll::Ready(flushed) => Poll::Ready(flushed.ok()),
@@ -49,9 +50,9 @@ pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: WireEnd) 
 struct Relay<T> {
     client: T,
     home: WireEnd,
-    /// For the client, and not taken by its connection yet.
+    /// Bytes for the client that the socket has not accepted yet.
     waiting: BytesMut,
-    /// Taken by the connection, and perhaps still in it.
+    /// Bytes that the socket has accepted but may not have flushed.
     unflushed: usize,
     client_ended: bool,
     home_ended: bool,
@@ -68,7 +69,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
         if to_client.is_ready() && to_home.is_ready() {
             return Poll::Ready(Ok(()));
         }
-        // The home gives a client that still talks, or takes nothing, some time to end.
+        // If the client keeps sending or does not read, the home breaks the wire after a timeout.
         self.home.poll_broken(cx).map(Ok)
     }
 

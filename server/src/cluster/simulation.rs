@@ -1,11 +1,13 @@
-//! Seeded simulation of who serves the accounts: several members with the real [`super::KeeperElection`], [`super::Rebalancer`] and store, on a
-//! simulated network, with simulated disks and clocks, and a database that knows their runs. `raft-store/tests/README.md`
-//! says what these are and how one seed gives one run.
+//! A seeded simulation of the keeper election and of slot moves.
+//!
+//! Several members run the real [`super::KeeperElection`], [`super::Rebalancer`] and Raft store, with a simulated network, disks,
+//! clocks and database. `raft-store/tests/README.md` describes the simulated parts, and why a seed is reproducible. In the names
+//! and comments of the simulation, "the home" without a slot means the keeper.
 //!
 //! `SEEDS=n FIRST=k SCENARIO=name cargo test -p eider --lib simulation` runs n seeds of each scenario, or of one.
 //!
-//! Checked whenever it happens: one run alone can write to a slot, and one alone is the keeper, which is the one in the
-//! record; nobody is declared dead who lives and hears everybody. Once nothing is wrong, all is served soon, and stays where it is.
+//! These invariants are checked continuously: only one run can write to a slot; there is only one keeper, the one in the record;
+//! and no healthy, connected run is declared dead. After the faults stop, every slot must soon have a home and stay there.
 
 mod database;
 mod faults;
@@ -37,21 +39,21 @@ const STAYS: Duration = Duration::from_secs(15);
 /// Between two members that are told to end in a rolling restart.
 const ROLLING: Duration = Duration::from_secs(5);
 
-/// What happens in a scenario, and which guards of `homes.rs` and `homes/takeover.rs` it holds: without them it fails.
+/// A scenario, and the guards in `keeper.rs` and `keeper/takeover.rs` that it tests: it fails without them.
 #[derive(Debug, Clone, Copy)]
 enum Plan {
     /// The home ends, again and again, while all else is well: another serves within a time of its own. Holds the mark in
     /// the database, and that a home which has lost that alone is given up.
     Deaths,
-    /// The home fails as another begins: that ends, and does not stand still with the accounts. Holds `needed`.
+    /// The new keeper panics as it starts. Its process must exit instead of keeping the role. Tests `spawn_essential`.
     Bug,
-    /// Every member is told to end, one after the other: the accounts move twice at most. Holds the order of the tries.
+    /// A rolling restart of all members. The keeper changes at most twice. Tests the order of the candidates.
     Rolling,
     /// One member is updated, an older one starts again, and the home ends: the newest version serves. Holds the order of the
     /// tries too.
     Update,
-    /// The database alone has trouble, for everybody: the accounts stay where they are. Holds that a home is given up only
-    /// once it was unheard for long.
+    /// Only the database fails, for all members, and the keeper must not change. Tests that a keeper is replaced only after a
+    /// long silence.
     Database,
     /// One member after the other is killed while all else is well: its slots go to who has their mirrors. Holds that
     /// the heirs of a home that is not heard stay who they were.
@@ -90,7 +92,7 @@ scenarios! {
     update 4 Plan::Update;
     database 4 Plan::Database;
     freezes 6 Plan::Trouble(&[Fault::Freeze, Fault::Kill, Fault::NoDatabase]);
-    cuts 5 Plan::Trouble(&[Fault::Isolate, Fault::CutOff, Fault::Apart, Fault::OneWay, Fault::Reset]);
+    cuts 5 Plan::Trouble(&[Fault::Isolate, Fault::CutOff, Fault::Partition, Fault::OneWay, Fault::Reset]);
     random 8 Plan::Trouble(faults::ALL);
 }
 
@@ -100,7 +102,7 @@ scenarios! {
     spread_in_turn 8 Plan::InTurn;
     spread_coming_and_going 8 Plan::Trouble(&[Fault::Stop, Fault::Kill, Fault::PowerCut]);
     spread_freezes 8 Plan::Trouble(&[Fault::Freeze, Fault::Kill, Fault::NoDatabase]);
-    spread_cuts 8 Plan::Trouble(&[Fault::Isolate, Fault::CutOff, Fault::Apart, Fault::OneWay, Fault::Reset]);
+    spread_cuts 8 Plan::Trouble(&[Fault::Isolate, Fault::CutOff, Fault::Partition, Fault::OneWay, Fault::Reset]);
     spread_random 8 Plan::Trouble(faults::ALL);
 }
 
@@ -177,7 +179,7 @@ async fn run(seed: u64, plan: Plan, spreads: bool) -> Result<Report, Failure> {
 }
 
 impl World {
-    /// Complains where the accounts have moved more often than that.
+    /// Reports a violation if the keeper has changed more than `most` times.
     fn moved(&self, before: &[u64], most: usize) {
         let now = self.database.homes();
         if now.len() > before.len() + most {

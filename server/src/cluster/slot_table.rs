@@ -1,7 +1,7 @@
-//! The record that says which run is the home of each slot, under one key of the Raft store.
+//! The slot table: the record in the Raft store that names the home of each slot.
 //!
-//! What it says of the slots of domains stands behind the rest: members of an older version read up to there, and leave it out
-//! when they write.
+//! The entries for domain slots are encoded after everything else. Members of an older version stop reading before them, and omit
+//! them when they write the table.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,24 +10,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::slots::{ALL_SLOTS, DOMAIN_SLOTS, Run, SLOTS, Slot};
 
-/// Where the record lies.
+/// The table's key in the Raft store.
 pub const KEY: &[u8] = b"slots";
-/// Stands for whoever is the keeper: until slots are spread, and for members that know no slots, that has all.
+/// The entry for a slot that belongs to the current keeper. The keeper has all slots until they are spread, and while any member
+/// does not support slots.
 pub const KEEPERS: Run = 0;
 const VERSION: u8 = 1;
 
-/// Members that an administrator wants as the homes of some slots, each with the name that it was asked for by.
+/// Slots that an administrator has pinned, each with the member's id and the name that was given in the command.
 type Pins = BTreeMap<Slot, (u64, String)>;
 
-/// See the module's documentation.
+/// The homes of all slots, the pins, and the runs that must not get slots.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Table {
-    /// By slot.
+    /// The home of each slot, indexed by slot.
     pub homes: Vec<Run>,
     pub pins: Pins,
-    /// Runs that are about to end, and take nothing.
+    /// Runs that are shutting down and take no slots.
     pub leaving: BTreeSet<Run>,
-    /// Runs that the database refuses, or that have ended in order, while the store still takes them for alive.
+    /// Runs that are fenced or have shut down cleanly, but whose leases have not expired yet.
     pub fenced: BTreeSet<Run>,
 }
 
@@ -43,7 +44,7 @@ impl Default for Table {
 }
 
 impl Table {
-    /// As it is stored.
+    /// Encodes the table for the Raft store.
     pub fn encode(&self) -> Bytes {
         let mut names = self.clone();
         let homes = names.homes.split_off(SLOTS + 1);
@@ -53,7 +54,7 @@ impl Table {
         bytes.expect("lists know their lengths").into()
     }
 
-    /// Reads one; `None` where a newer version has written it.
+    /// Decodes a table. `None` if a newer version wrote it.
     pub fn decode(bytes: &[u8]) -> Option<Table> {
         let bytes = bytes.strip_prefix(&[VERSION])?;
         let (mut table, rest): (Table, _) = postcard::take_from_bytes(bytes).ok()?;
@@ -67,7 +68,7 @@ impl Table {
         is_whole.then_some(table)
     }
 
-    /// All that it names as homes.
+    /// The distinct entries that appear as homes.
     pub fn runs(&self) -> Vec<Run> {
         let mut runs = Vec::new();
         for run in &self.homes {
@@ -78,7 +79,7 @@ impl Table {
         runs
     }
 
-    /// What it says of a slot.
+    /// The entry for a slot: a run, or [`KEEPERS`].
     pub fn entry(&self, slot: Slot) -> Run {
         self.homes[slot.index()]
     }

@@ -1,83 +1,87 @@
-//! Slots: every name belongs to one, and every slot has one home. Names move between members only with their slot.
+//! Slots, and a member's view of their homes.
+//!
+//! Every account, room and remote domain is hashed to one slot, and every slot has one home. A name moves between members only
+//! together with its slot.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-/// How many slots names are spread over.
+/// The number of slots for names (accounts and rooms).
 pub const SLOTS: usize = 4_096;
-/// How many the domains of other servers are. They have their own, so that no client waits for a stream to end.
+/// The number of slots for remote domains. Domains have their own slots so that no client waits for an s2s stream to close.
 pub const DOMAIN_SLOTS: usize = 256;
-/// Those of names, the keeper's, and those of domains.
+/// The slots for names, the keeper's slot, and the slots for domains.
 pub const ALL_SLOTS: usize = SLOTS + 1 + DOMAIN_SLOTS;
 
-/// One process of a member, from its start to its end.
+/// One process of a member, from start to exit.
 pub type Run = u64;
-/// Stands for a run where there is none.
+/// The absence of a run.
 pub const NOBODY: Run = 0;
 
-/// See the module's documentation.
+/// A group of names or remote domains that have the same home and move together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Slot(u16);
 
-/// Some of them.
+/// A set of slots.
 pub type Slots = BTreeSet<Slot>;
 
 impl Slot {
-    /// One beyond those of names, for what the service has once: components and publish-subscribe services. Its home is
+    /// The slot for what a cluster has only once: components and pubsub services. It follows the slots for names, and its home is
     /// the keeper.
     pub const KEEPER: Slot = Slot(SLOTS as u16);
 
-    /// The slot of a bare JID. `key` is the cluster's, so that nobody outside can choose names that meet in one slot.
+    /// The slot of a bare JID. `key` is specific to the cluster, so that outsiders cannot choose names that collide in one slot.
     pub fn of(key: u64, name: &str) -> Slot {
         Slot((hashed(key, name) % SLOTS as u64) as u16)
     }
 
-    /// The slot of another server's domain, by its last two labels: the services of a server lie below its domain, and may
-    /// share its stream.
+    /// The slot of a remote domain. Only the last two labels count, because a server's services are subdomains and may share its
+    /// stream.
     pub fn of_domain(key: u64, domain: &str) -> Slot {
         let root = domain.rmatch_indices('.').nth(1);
         let root = root.map_or(domain, |(dot, _)| &domain[dot + 1..]);
         Slot(Slot::KEEPER.0 + 1 + (hashed(key, root) % DOMAIN_SLOTS as u64) as u16)
     }
 
-    /// The slot of this number, where there is one.
+    /// The slot with this number, if the number is in range.
     pub fn numbered(number: u16) -> Option<Slot> {
         (usize::from(number) < ALL_SLOTS).then_some(Slot(number))
     }
 
-    /// Those of names.
+    /// All slots for names.
     pub fn of_names() -> impl Iterator<Item = Slot> {
         (0..SLOTS as u16).map(Slot)
     }
 
-    /// Those of domains.
+    /// All slots for remote domains.
     pub fn of_domains() -> impl Iterator<Item = Slot> {
         Slot::all().skip(SLOTS + 1)
     }
 
-    /// Those of names and of domains.
+    /// All slots that the rebalancer can move: those for names and for domains.
     pub fn movable() -> impl Iterator<Item = Slot> {
         Slot::of_names().chain(Slot::of_domains())
     }
 
-    /// Those and the keeper's.
+    /// All slots, including the keeper's.
     pub fn all() -> impl Iterator<Item = Slot> {
         (0..ALL_SLOTS as u16).map(Slot)
     }
 
-    /// Whether it is one of domains.
+    /// Whether this is a slot for remote domains.
     pub fn is_of_domains(self) -> bool {
         self > Slot::KEEPER
     }
 
-    /// The first number of the outbox above `last` that no other slot gives: their homes write side by side.
+    /// The first outbox row number above `last` that belongs to this slot. Slots use disjoint numbers because their homes write
+    /// to the outbox concurrently.
     pub fn number_after(self, last: i64) -> i64 {
         let (next, turns) = (last + 1, DOMAIN_SLOTS as i64 + 1);
         next + (i64::from(self.0) - next).rem_euclid(turns)
     }
 
-    /// Its number.
+    /// The slot's number.
     pub fn index(self) -> usize {
         self.0.into()
     }
@@ -88,31 +92,31 @@ fn hashed(key: u64, name: &str) -> u64 {
     mixed(name.bytes().fold(key, step) ^ key)
 }
 
-/// The key of a cluster's slots, from its UUID.
+/// Derives the hash key for a cluster's slots from its UUID.
 pub fn key(cluster: [u8; 16]) -> u64 {
     let whole = u128::from_be_bytes(cluster);
     mixed(whole as u64) ^ (whole >> 64) as u64
 }
 
-/// Every bit of the result depends on every bit of the number. All versions have to compute the same.
+/// Mixes a number so that every output bit depends on every input bit. All versions must compute the same result.
 pub fn mixed(mut number: u64) -> u64 {
     number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     number ^ (number >> 31)
 }
 
-/// Who serves what, as one member sees it.
+/// One member's view of which run serves each slot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct View {
-    /// Of the newest change of a home that it has.
+    /// The revision of the newest change of home in this view.
     pub revision: u64,
     /// The home of each slot.
     pub homes: Vec<Run>,
-    /// Who takes each slot when its home dies.
+    /// The successor of each slot: the run that takes it over if its home fails.
     pub heirs: Vec<Run>,
-    /// Runs that live and are of a version that knows slots.
+    /// The live runs whose version supports slots.
     pub runs: BTreeSet<Run>,
-    /// Those of them that know no slots of domains: as the keeper they have all other servers in its slot.
+    /// The runs whose version has no slots for domains. As the keeper, such a run serves all remote domains in the keeper's slot.
     pub before_domains: BTreeSet<Run>,
 }
 
@@ -129,22 +133,22 @@ impl Default for View {
 }
 
 impl View {
-    /// Who serves a slot; [`NOBODY`] while it is free.
+    /// The run that serves a slot, or [`NOBODY`] while it has no home.
     pub fn home(&self, slot: Slot) -> Run {
         self.homes[slot.index()]
     }
 
-    /// Who takes it when that one dies.
+    /// The run that takes over a slot if its home fails.
     pub fn heir(&self, slot: Slot) -> Run {
         self.heirs[slot.index()]
     }
 
-    /// Whether a run is known to have slots of domains.
+    /// Whether a run is known to support slots for domains.
     pub fn knows_domains(&self, run: Run) -> bool {
         self.runs.contains(&run) && !self.before_domains.contains(&run)
     }
 
-    /// What a run calls a slot.
+    /// The slot to name in a message to `run`. An older run knows the slots for domains only as the keeper's slot.
     pub fn slot_for(&self, run: Run, slot: Slot) -> Slot {
         match slot.is_of_domains() && self.before_domains.contains(&run) {
             true => Slot::KEEPER,

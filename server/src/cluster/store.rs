@@ -1,4 +1,7 @@
-//! The Raft store of a member: its directory, its port, and who it finds the others by.
+//! Opens a member's Raft store and joins the cluster.
+//!
+//! This file provides what the store needs from Eider: its directory, its port, the discovery of other members, and the founding
+//! record in the database.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::Deref;
@@ -25,46 +28,46 @@ use tokio::time::{Instant, timeout};
 use super::copies;
 use crate::config::{Cluster, Config};
 
-/// Below the data directory.
+/// The store's directory, inside the data directory.
 const DIRECTORY: &str = "cluster";
-/// Below that, the member.
+/// The subdirectory with this member's identity and log.
 pub const MEMBER: &str = "member";
-/// The store holds a few small records. Two such files are written before a new member takes part, on the disk and the cores
-/// that its machine serves with.
+/// Small, because the store holds only a few records. A new member writes two files of this size before it takes part, using the
+/// same disk and cores that serve clients.
 const SEGMENT_BYTES: u64 = 4 << 20;
-/// Between two looks whether this member belongs to a cluster yet.
-const READY_LOOK: Duration = Duration::from_secs(5);
-/// How long a member's port may take to accept a connection.
-const ANSWER: Duration = Duration::from_secs(1);
-/// How often a member says in the database where it is.
-const ANNOUNCE: Duration = Duration::from_secs(10);
+/// How often a starting member reports why it has not joined a cluster yet.
+const READY_POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// The timeout for connecting to a member's port.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How often a member writes its address to the database.
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Why a member cannot begin.
+/// Why a member cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The join secret, or another setting.
+    /// The join secret or another option is invalid.
     #[error("cluster.{key}: {what}")]
     Setting {
         /// The option.
         key: &'static str,
-        /// What is wrong with it.
+        /// What is wrong with its value.
         what: String,
     },
-    /// The member's port.
-    #[error("the port of the cluster: {0}")]
+    /// The cluster port cannot be opened.
+    #[error("cannot open the cluster port (cluster.port): {0}")]
     Port(#[from] raft_store::transport::tcp::Error),
-    /// The store.
-    #[error("the cluster's store: {0}")]
+    /// The Raft store failed.
+    #[error("the cluster's Raft store failed: {0}")]
     Store(#[from] raft_store::Error),
-    /// Its files.
-    #[error("the cluster's store: {0}")]
+    /// The Raft store's files cannot be read or written.
+    #[error("cannot access the cluster's Raft store: {0}")]
     Files(#[from] std::io::Error),
-    /// The database, when it was asked whose it is.
+    /// A database query failed.
     #[error(transparent)]
     Database(#[from] eider_storage::Error),
-    /// A new cluster was made of another member, and this one is of the old.
+    /// A new cluster was created from another member, and this member still belongs to the old one.
     #[error(
-        "the database belongs to another cluster, {0}, than this member: to join that, put {1} aside and start again"
+        "the database belongs to another cluster ({0}). To join that cluster, move {1} out of the way and restart this member"
     )]
     Left(ClusterId, String),
     /// The running members, at these addresses, are not connected to this member's database.
@@ -75,30 +78,31 @@ pub enum Error {
     OtherDatabase(String),
     /// A member with this member's identity runs at this address.
     #[error(
-        "the data directory is a copy of that of the member running at {0}: remove the directory `cluster` from the copy, \
-         and it joins as a new member"
+        "the data directory is a copy from the member running at {0}. Remove the directory `cluster` from the copy to \
+         join as a new member"
     )]
     CopiedDirectory(String),
-    /// The others have taken this member out for ever.
+    /// The other members have removed this member permanently.
     #[error(
-        "it was removed from the cluster: what it kept of that is in {0} now, and it joins as a new member when it starts again"
+        "it was removed from the cluster. Its old cluster state was moved to {0}, and it will join as a new \
+         member when restarted"
     )]
     Removed(String),
 }
 
-/// A member that is registered.
+/// A member whose run is registered in the Raft store and in the database.
 pub struct Joined {
-    /// The store.
+    /// The Raft store.
     pub store: Store,
-    /// Tells of its failure.
+    /// Reports a fatal failure of the store.
     pub fatal: FatalWatch,
-    /// On whose behalf this process writes to the database.
+    /// The identity under which this process writes to the database.
     pub run: Run,
-    /// Consensus has a runtime of its own: whatever clients ask for holds up no heartbeat.
+    /// Raft has its own runtime, so that load from clients cannot delay heartbeats.
     pub runtime: Background,
 }
 
-/// A runtime that ends without being waited for: where a start fails, nothing may wait.
+/// A runtime that shuts down without blocking when it is dropped, because a failed start drops it in an async context.
 pub struct Background(Option<Runtime>);
 
 impl Deref for Background {
@@ -117,23 +121,23 @@ impl Drop for Background {
     }
 }
 
-/// A member whose store is open, and that may not know yet to which cluster it belongs.
+/// A member whose store is open, but which may not have joined a cluster yet.
 pub struct Opened {
-    /// The store.
+    /// The Raft store.
     pub store: Store,
-    /// Its id.
+    /// This member's id.
     pub member: MemberId,
     fatal: FatalWatch,
     members: Arc<Members>,
     runtime: Background,
 }
 
-/// Opens the store: from then on it looks for its cluster.
+/// Opens the store, which then starts to search for its cluster.
 ///
 /// # Errors
-/// What waiting does not mend.
+/// If the store cannot be opened, for example because of an invalid option or a port that is in use.
 pub async fn open(config: &Config, members: Arc<Members>) -> Result<Opened, Error> {
-    // One thread: a second one is woken for each frame between members, finds nothing to do and sleeps again.
+    // One thread is enough. A second one would wake for every frame between members and find nothing to do.
     let runtime = Builder::new_multi_thread()
         .worker_threads(1)
         .thread_name("members")
@@ -155,10 +159,10 @@ pub async fn open(config: &Config, members: Arc<Members>) -> Result<Opened, Erro
 }
 
 impl Opened {
-    /// Waits until this run is registered, there and in the database. `waits` is told what it waits for.
+    /// Waits until this run is registered in the store and in the database. `waits` receives progress reports.
     ///
     /// # Errors
-    /// What waiting does not mend.
+    /// If joining fails for a reason that waiting cannot fix.
     pub async fn join(self, config: &Config, waits: impl Fn(String)) -> Result<Joined, Error> {
         let incarnation = self.registered(config, &waits).await?;
         let belonging = self.store.belonging();
@@ -166,15 +170,15 @@ impl Opened {
             cluster: belonging.cluster.map_or([0; 16], |cluster| cluster.0),
             incarnation: incarnation.0,
         };
-        waits("checks that the other members use the same database".to_owned());
+        waits("checking that the other members use the same database".to_owned());
         if let Err(error) = copies::check_database(&self.store, &self.members, run).await {
-            // If it has become the leader, the others need not wait for an election.
-            let _ = self.store.drain(Instant::now() + ANSWER).await;
+            // If this member has become the leader, hand that over so that the others need not wait for an election.
+            let _ = self.store.drain(Instant::now() + CONNECT_TIMEOUT).await;
             return Err(error);
         }
         self.members.register(run).await?;
-        // Behind that: whoever puts another cluster into the row declares dead afterwards what has registered. The store
-        // itself looks too, and not before each start.
+        // Check after registering: a recovery first replaces the founding row, and then fences all registered runs. The store
+        // checks the row too, but not before every start.
         if let Some((other, _)) = self.members.founding().await?
             && other != run.cluster
         {
@@ -196,7 +200,7 @@ impl Opened {
         let (store, members) = (&self.store, &self.members);
         let mut known = Vec::new();
         loop {
-            match store.ready(Instant::now() + READY_LOOK).await {
+            match store.ready(Instant::now() + READY_POLL_INTERVAL).await {
                 Ok(incarnation) => return Ok(incarnation),
                 Err(raft_store::Error::NoQuorum) => {
                     let belonging = store.belonging();
@@ -207,13 +211,17 @@ impl Opened {
                     let what = waiting.map_or("other members".to_owned(), |waiting| waiting.what);
                     let unreached = unreached(members).await;
                     if !unreached.is_empty() && unreached != known {
-                        tracing::warn!("this member cannot reach {}", unreached.join(", "));
+                        tracing::warn!(
+                            "this member cannot reach {}; check that those members are running and that the firewall \
+                             allows the cluster port",
+                            unreached.join(", ")
+                        );
                     }
                     known.clone_from(&unreached);
                     waits(match unreached.is_empty() {
-                        true => format!("waits for {what}"),
+                        true => format!("waiting for {what}"),
                         false => format!(
-                            "waits for {what}, and cannot reach {}",
+                            "waiting for {what}; cannot reach {}",
                             unreached.join(", ")
                         ),
                     });
@@ -232,7 +240,7 @@ fn left(config: &Config, other: ClusterId) -> Error {
     Error::Left(other, files)
 }
 
-/// Its id never comes back: the machine needs an empty directory.
+/// Moves the store's directory away. A removed member's id is never accepted again, so the next start needs an empty directory.
 fn removed(config: &Config, member: MemberId) -> std::io::Result<Error> {
     let files = directory(&config.data_directory);
     let aside = files.with_file_name(format!("{DIRECTORY}-removed-{member}"));
@@ -240,15 +248,15 @@ fn removed(config: &Config, member: MemberId) -> std::io::Result<Error> {
     Ok(Error::Removed(aside.display().to_string()))
 }
 
-/// Where a member keeps its store.
+/// The directory of a member's Raft store.
 pub fn directory(data_directory: &Path) -> PathBuf {
     data_directory.join(DIRECTORY)
 }
 
-/// Where the other members reach this one.
+/// The address at which other members connect to this one.
 ///
 /// # Errors
-/// Where that is configured wrongly, or unknown because the database is away.
+/// If the configured address is invalid, or if none is configured and there is no route to the database.
 pub fn address(config: &Config) -> Result<SocketAddr, Error> {
     Ok(SocketAddr::new(own_address(config)?, config.cluster.port))
 }
@@ -310,7 +318,7 @@ fn secret(cluster: &Cluster) -> Result<JoinSecret, Error> {
     })
 }
 
-/// As configured; else the address from which this machine reaches its database, where the others are too.
+/// The configured address, or else the local address of the route to the database, whose network the other members share.
 fn own_address(config: &Config) -> Result<IpAddr, Error> {
     let wrong = |what: String| Error::Setting {
         key: "address",
@@ -319,17 +327,17 @@ fn own_address(config: &Config) -> Result<IpAddr, Error> {
     if let Some(address) = &config.cluster.address {
         return address
             .parse()
-            .map_err(|_| wrong(format!("{address} is no address: write it as 10.0.0.5")));
+            .map_err(|_| wrong(format!("{address} is not an IP address such as 10.0.0.5")));
     }
     if let Some(address) = config.cluster.listen_ip().filter(|ip| !ip.is_unspecified()) {
         return Ok(address);
     }
     let databases = config.storage.hosts();
-    let is_here = |database: &String| database.is_empty() || database.starts_with('/');
-    if databases.iter().all(is_here) {
+    let is_local = |database: &String| database.is_empty() || database.starts_with('/');
+    if databases.iter().all(is_local) {
         return Ok(IpAddr::V4(Ipv4Addr::LOCALHOST));
     }
-    // Nothing is sent: the system says by which address it would be.
+    // Connecting a UDP socket sends nothing; it only makes the kernel choose the source address.
     let socket = |any: IpAddr| std::net::UdpSocket::bind(SocketAddr::new(any, 0));
     let towards = |database: &String| {
         [
@@ -345,12 +353,13 @@ fn own_address(config: &Config) -> Result<IpAddr, Error> {
     };
     let found = databases
         .iter()
-        .filter(|database| !is_here(database))
+        .filter(|database| !is_local(database))
         .find_map(towards);
     found.ok_or_else(|| {
         let databases = databases.join(", ");
         wrong(format!(
-            "is missing: {databases} cannot be reached from here"
+            "is not set and cannot be detected, because there is no route to the database at {databases}. Set it to this \
+             machine's IP address"
         ))
     })
 }
@@ -377,31 +386,31 @@ fn discoveries(cluster: &Cluster, members: Arc<Members>) -> Result<Vec<Box<dyn D
     Ok(all)
 }
 
-/// Where members were a moment ago, and accept no connection from here.
+/// The recently announced addresses of members that do not accept a connection from this one.
 async fn unreached(members: &Members) -> Vec<String> {
-    let reach = async |address: String| {
-        let reached = timeout(ANSWER, TcpStream::connect(&address)).await;
+    let probe = async |address: String| {
+        let reached = timeout(CONNECT_TIMEOUT, TcpStream::connect(&address)).await;
         (!matches!(reached, Ok(Ok(_)))).then_some(address)
     };
     let addresses = members.addresses().await.unwrap_or_default();
-    let mut unreached: Vec<_> = join_all(addresses.into_iter().map(reach)).await;
-    // In one order: what has changed is told.
+    let mut unreached: Vec<_> = join_all(addresses.into_iter().map(probe)).await;
+    // Sorted, because the caller logs the list only when it changes.
     unreached.sort_unstable();
     unreached.into_iter().flatten().collect()
 }
 
-/// Says again and again where this member is.
+/// Writes this member's address to the database periodically.
 async fn announce(members: Arc<Members>, store: Store, member: MemberId, address: String) {
     loop {
         let cluster = store.belonging().cluster.map(|cluster| cluster.0);
         if let Err(error) = members.announce(member.0, &address, cluster).await {
             tracing::debug!("the database does not know where this member is: {error}");
         }
-        tokio::time::sleep(ANNOUNCE).await;
+        tokio::time::sleep(ANNOUNCE_INTERVAL).await;
     }
 }
 
-/// Addresses that the others have written into the database.
+/// Discovers members by the addresses that they have written to the database.
 struct Table(Arc<Members>);
 
 impl Discovery for Table {
@@ -413,7 +422,7 @@ impl Discovery for Table {
         Box::pin(async {
             let found = self.0.addresses().await;
             let mut found = found.map_err(|error| DiscoveryError(error.to_string()))?;
-            // In one order: what has changed is told.
+            // Sorted, because changes of the list are reported.
             found.sort_unstable();
             Ok(found)
         })
@@ -424,7 +433,7 @@ impl Discovery for Table {
     }
 }
 
-/// The founding row in the database that all members share.
+/// The cluster's founding record, stored as a row in the shared database.
 pub struct Record(pub Arc<Members>);
 
 fn failed(error: eider_storage::Error) -> RecordError {

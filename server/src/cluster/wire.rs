@@ -1,7 +1,7 @@
-//! One end of a wire: the way between a client's socket at one member and its session at another.
+//! A wire: one byte stream on a link, for example between a client's socket on one member and its session on another.
 //!
-//! Both ends are the same. What is sent takes credit, which the other end gives back once it has passed the bytes on;
-//! so a wire that nobody reads holds a bounded amount, and a flush means that all has been taken.
+//! The two ends are symmetric. Sending consumes credit, which the other end returns once it has passed the bytes on. A wire that
+//! nobody reads therefore buffers a bounded amount, and a completed flush means that everything has been passed on.
 
 use std::io;
 use std::pin::Pin;
@@ -15,44 +15,44 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use super::link::Outbox;
 use super::wire_frame::{Frame, Name};
 
-/// Bytes of one direction that are sent and not passed on yet.
+/// The flow control window: the bytes per direction that may be sent but not passed on yet.
 pub const WINDOW_BYTES: usize = 32 * 1024;
-/// Credit is given back in such parts where nobody waits for it.
+/// Credit is returned in portions of this size if the peer does not wait for flushes.
 const PART_BYTES: usize = WINDOW_BYTES / 2;
 
-/// How the other end has ended.
+/// How the other end has finished.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ending {
-    /// It sends nothing more.
+    /// It has closed its direction in an orderly way.
     Closed,
-    /// It is gone, and whatever was under way with it.
+    /// It is gone, and data in transit may be lost.
     Broken,
 }
 
 #[derive(Default)]
 struct State {
-    /// Copied: a frame as it came keeps alive what came beside it, however small it is.
+    /// Received bytes. They are copied, because even a small slice of a frame would keep the whole receive buffer alive.
     arrived: BytesMut,
-    /// So many of these bytes came before the peer gave the client back.
+    /// Set if the peer has given the client back: the number of bytes in `arrived` that precede that.
     back: Option<usize>,
-    /// The peer sends nothing behind what has arrived.
+    /// The peer sends nothing after what has arrived.
     closed: bool,
-    /// The peer's end is gone: nobody takes what is sent.
+    /// The peer's end is gone, so nothing more can be sent.
     gone: bool,
     /// Bytes that may still be sent.
     credit: usize,
-    /// Passed on, and not given back yet.
+    /// Bytes that were passed on, and whose credit has not been returned yet.
     owed: usize,
-    /// The peer does not wait for a flush: what it sends is acknowledged by other means.
+    /// The peer does not wait for flushes, because its data is acknowledged by other means.
     peer_relaxed: bool,
-    /// Nor does this end.
+    /// This end does not wait for flushes.
     relaxed: bool,
     shut: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
 }
 
-/// What the link knows of a wire.
+/// The state of a wire that is shared between its link and its [`WireEnd`].
 pub struct Wire {
     name: Name,
     outbox: Outbox,
@@ -60,7 +60,7 @@ pub struct Wire {
 }
 
 impl State {
-    /// How the other end has ended, once nothing of it is left to be read; waits while it has not.
+    /// Polls for the other end to finish. Call it only when no received bytes are left.
     fn poll_ending(&mut self, cx: &mut Context<'_>) -> Poll<Ending> {
         if self.closed {
             return Poll::Ready(Ending::Closed);
@@ -87,7 +87,7 @@ impl Wire {
         })
     }
 
-    /// Bytes have come; false where they are more than the peer may send.
+    /// Buffers received bytes. Returns false if the peer has exceeded its window.
     pub fn arrived(&self, bytes: &[u8]) -> bool {
         let mut state = self.state.lock();
         if state.arrived.len() + state.owed + bytes.len() > WINDOW_BYTES {
@@ -98,21 +98,21 @@ impl Wire {
         true
     }
 
-    /// The peer has passed bytes on.
+    /// Adds the credit for bytes that the peer has passed on.
     pub fn credited(&self, bytes: usize) {
         let mut state = self.state.lock();
         state.credit = (state.credit + bytes).min(WINDOW_BYTES);
         wake(&mut state.writer);
     }
 
-    /// The peer waits for flushes, or does not any more.
+    /// Records whether the peer has stopped waiting for flushes.
     pub fn relaxed(&self, relaxed: bool) {
         let mut state = self.state.lock();
         state.peer_relaxed = relaxed;
         self.return_credit(&mut state);
     }
 
-    /// Gives credit back: at once, or where the peer does not wait for it, half a window in one frame.
+    /// Returns credit at once, or half a window per frame if the peer does not wait for flushes.
     fn return_credit(&self, state: &mut State) {
         let least = if state.peer_relaxed { PART_BYTES } else { 1 };
         if state.owed >= least {
@@ -121,14 +121,14 @@ impl Wire {
         }
     }
 
-    /// The peer gives the client back.
+    /// Records that the peer has given the client back.
     pub fn given_back(&self) {
         let mut state = self.state.lock();
         state.back = Some(state.arrived.len());
         wake(&mut state.reader);
     }
 
-    /// The other end has ended.
+    /// Records that the other end has finished.
     pub fn ended(&self, how: Ending) {
         let mut state = self.state.lock();
         match how {
@@ -146,32 +146,32 @@ fn wake(waker: &mut Option<Waker>) {
     }
 }
 
-/// What is read of a wire.
+/// The result of [`WireEnd::poll_take`].
 pub enum Taken {
-    /// Bytes; to be given back by [`WireEnd::passed_on`].
+    /// Received bytes. The caller returns their credit with [`WireEnd::passed_on`].
     Bytes(BytesMut),
     /// What follows is not for the client: see [`WireEnd::give_back`].
     Back,
-    /// The end, behind all bytes.
+    /// The other end has finished, and all its bytes have been taken.
     End(Ending),
 }
 
-/// See the module's documentation. Dropped, it breaks the wire.
+/// One end of a wire, usable as an async byte stream. Dropping it breaks the wire.
 pub struct WireEnd(Arc<Wire>);
 
 impl std::fmt::Debug for WireEnd {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "End({:?})", self.0.name)
+        write!(f, "WireEnd({:?})", self.0.name)
     }
 }
 
 impl WireEnd {
-    /// The end of a wire that the link has noted.
+    /// The end of a wire that is registered with its link.
     pub fn of(wire: Arc<Wire>) -> WireEnd {
         WireEnd(wire)
     }
 
-    /// All bytes that have come.
+    /// Takes the received bytes without returning their credit.
     pub fn poll_take(&self, cx: &mut Context<'_>) -> Poll<Taken> {
         let mut state = self.0.state.lock();
         match state.back.take() {
@@ -198,14 +198,14 @@ impl WireEnd {
         Poll::Pending
     }
 
-    /// What was taken has gone on: the peer may send as much again.
+    /// Reports that taken bytes have been passed on, so that the peer may send as many again.
     pub fn passed_on(&self, bytes: usize) {
         let mut state = self.0.state.lock();
         state.owed += bytes;
         self.0.return_credit(&mut state);
     }
 
-    /// Flushes need not wait any more until all is passed on: the client acknowledges what it has taken.
+    /// Makes flushes complete at once, for streams whose data is acknowledged by other means, such as stream management.
     pub fn relax(&self) {
         let mut state = self.0.state.lock();
         if !std::mem::replace(&mut state.relaxed, true) {
@@ -213,13 +213,13 @@ impl WireEnd {
         }
     }
 
-    /// Gives the client back to the member that has its socket: that closes its direction, and what is sent from now on is for
-    /// that member.
+    /// Gives the client back to the member that has its socket. That member closes its direction, and reads everything that is
+    /// sent from now on itself instead of forwarding it.
     pub fn give_back(&self) {
         self.0.outbox.send(Frame::Back(self.0.name));
     }
 
-    /// How many bytes may be sent now; waits while there are none.
+    /// The number of bytes that may be sent now. Pending while there is no credit.
     pub fn poll_credit(&self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         let mut state = self.0.state.lock();
         if state.gone || state.shut {
@@ -232,7 +232,7 @@ impl WireEnd {
         Poll::Ready(Ok(state.credit))
     }
 
-    /// Sends bytes, no more than there is credit for.
+    /// Sends bytes. The caller must not exceed the credit.
     pub fn send(&self, bytes: &[u8]) {
         let mut state = self.0.state.lock();
         state.credit = state.credit.saturating_sub(bytes.len());
@@ -241,7 +241,7 @@ impl WireEnd {
             .send(Frame::Bytes(self.0.name, Bytes::copy_from_slice(bytes)));
     }
 
-    /// Nothing more is sent.
+    /// Closes the sending direction.
     pub fn close(&self) {
         let mut state = self.0.state.lock();
         if !std::mem::replace(&mut state.shut, true) {
@@ -274,7 +274,7 @@ impl AsyncRead for WireEnd {
         buf.put_slice(&state.arrived[..taken]);
         state.arrived.advance(taken);
         if state.arrived.is_empty() {
-            // One that is idle has no buffer.
+            // Free the buffer, so that an idle wire uses no memory for it.
             state.arrived = BytesMut::new();
         }
         state.owed += taken;
@@ -295,8 +295,8 @@ impl AsyncWrite for WireEnd {
         Poll::Ready(Ok(sent))
     }
 
-    /// Ready once the other end has passed everything on: what counts as paid when it is written is with its client. One
-    /// that is relaxed is ready at once.
+    /// Ready once the other end has passed everything on, so a delivery debt that is cleared by writing has reached the client's
+    /// socket. On a relaxed wire it is ready at once.
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut state = self.0.state.lock();
         if state.gone {
@@ -309,7 +309,7 @@ impl AsyncWrite for WireEnd {
         Poll::Ready(Ok(()))
     }
 
-    /// Waits for the last words to be passed on: what is dropped then cuts nothing off.
+    /// Waits until the last bytes are passed on, even on a relaxed wire, so that dropping the end afterwards loses nothing.
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let relaxed = std::mem::take(&mut self.0.state.lock().relaxed);
         if relaxed {

@@ -1,44 +1,44 @@
-//! What members say to each other about wires: `[kind 1][number 4][rest]`.
+//! The frames on a link. The format of a frame for a wire, with sizes in bytes, is `[kind 1][number 4][rest]`.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-/// A wire of a link: who opened it numbers it.
+/// Identifies a wire within its link. Each side numbers the wires that it opens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Name {
-    /// Whether this member has opened it.
+    /// Whether this member opened the wire.
     pub ours: bool,
-    /// Counted by who has opened it.
+    /// The number that the opener assigned.
     pub number: u32,
 }
 
-/// One frame.
+/// A frame that concerns one wire.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Frame {
-    /// A new wire, and what it is for.
+    /// Opens a wire, with its purpose.
     Open(Name, Bytes),
-    /// Bytes on it.
+    /// Data.
     Bytes(Name, Bytes),
-    /// So many have been passed on.
+    /// Returns the credit for this many bytes.
     Credit(Name, u32),
-    /// Its sender sends nothing more.
+    /// The sender closes its direction.
     Close(Name),
-    /// Its sender is gone.
+    /// The sender's end is gone.
     Break(Name),
-    /// Its sender need not hear of each flush: credit may come in large parts. Older members go on telling.
+    /// The sender does not wait for flushes, so credit may be returned in large portions. Older members ignore this.
     Relax(Name),
-    /// From now on it has to hear of each.
+    /// Cancels [`Frame::Relax`]: credit must be returned at once again.
     Hurry(Name),
-    /// Its sender gives the client back: what follows says where that goes on.
+    /// The sender gives the client back. The data that follows says where the stream continues.
     Back(Name),
 }
 
-/// What members say about the link itself. Older ones leave it out.
+/// A control frame that concerns the link itself. Older members neither send nor understand these.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Word {
-    /// The first on each connection: the sender's number for its end of the link, the number of the other end or 0 where
-    /// the link is new, and how many frames the sender has had.
+    /// The first frame on each connection. `own` is the sender's number for its end of the link, `peer` is the number of the
+    /// other end (0 for a new link), and `had` is the number of frames that the sender has received.
     Hello { own: u64, peer: u64, had: u64 },
-    /// Its sender has had so many frames.
+    /// Confirms that the sender has received this many frames.
     Had(u64),
 }
 
@@ -52,11 +52,11 @@ const HURRY: u8 = 6;
 const BACK: u8 = 7;
 const HELLO: u8 = 8;
 const HAD: u8 = 9;
-/// Set where the sender of the frame has opened the wire.
+/// Set in the kind if the sender of the frame opened the wire.
 const OPENER: u8 = 0x80;
 
 impl Frame {
-    /// The wire that it is about.
+    /// The wire that the frame belongs to.
     pub fn name(&self) -> Name {
         match self {
             Frame::Open(name, _)
@@ -70,7 +70,7 @@ impl Frame {
         }
     }
 
-    /// Writes it, in the place of what is there.
+    /// Encodes the frame, replacing the content of `to`.
     pub fn encode(&self, to: &mut BytesMut) {
         to.clear();
         let kind = match self {
@@ -93,7 +93,7 @@ impl Frame {
         }
     }
 
-    /// Reads one; `None`: a newer version's.
+    /// Decodes a frame. `None` if it is malformed or of a kind that only a newer version knows.
     pub fn decode(mut from: Bytes) -> Option<Frame> {
         if from.len() < 5 {
             return None;
@@ -118,7 +118,7 @@ impl Frame {
 }
 
 impl Word {
-    /// As it is sent.
+    /// Encodes the control frame.
     pub fn encode(self) -> Vec<u8> {
         let (kind, numbers) = match self {
             Word::Hello { own, peer, had } => (HELLO, vec![own, peer, had]),
@@ -128,7 +128,7 @@ impl Word {
         [kind].into_iter().chain(numbers).collect()
     }
 
-    /// Reads one; `None`: it is a frame.
+    /// Decodes a control frame. `None` if the bytes are anything else.
     pub fn decode(mut from: &[u8]) -> Option<Word> {
         let kind = from.try_get_u8().ok()?;
         let mut number = || from.try_get_u64().ok();
@@ -148,8 +148,8 @@ impl Word {
 mod tests {
     use super::*;
 
-    /// In a rolling upgrade members of two versions talk to each other: what this one writes stays as it is, and a newer
-    /// one adds kinds that this one leaves out.
+    /// Members of two versions talk to each other during a rolling upgrade. Existing frames must therefore keep their bytes; a
+    /// newer version may only add kinds, which this one ignores.
     #[test]
     fn frames_stay_what_they_are() {
         let number = 0x0102_0304;

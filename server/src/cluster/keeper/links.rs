@@ -1,4 +1,4 @@
-//! A link to every other run, for as long as that lives.
+//! Keeps a link to every other live run, and reconnects it when its connection breaks.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -10,12 +10,12 @@ use raft_store::{Channel, Peer, Role};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::super::link::{Carrier, Link};
-use super::{Home, KeeperElection, PATIENCE, RETRY, needed};
+use super::{Home, KeeperElection, STORE_TIMEOUT, RETRY, spawn_essential};
 
-/// The channel of a link.
+/// The name of the Raft store's channel that carries links.
 const CHANNEL: &str = "wires";
-/// Wires wait so long for the next connection to a run that lives; then their clients are cut, and try another member.
-const HEAL: Duration = Duration::from_secs(5);
+/// How long wires wait for a new connection to a live run. After that their clients are disconnected, and try another member.
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl KeeperElection {
     /// The members that are up, but to whose runs there has been no link for at least `time`.
@@ -29,13 +29,13 @@ impl KeeperElection {
 
     /// The link to the leader, if the link to `run` has been given up. The leader reaches every run that holds a lease.
     pub fn detour(&self, run: u64) -> Option<Arc<Link>> {
-        let given_up = self.unlinked(HEAL);
+        let given_up = self.unlinked(RECONNECT_TIMEOUT);
         given_up.iter().find(|(_, other)| other.0 == run)?;
         let leader = self.store.status().ok()?.leader?;
         self.links.borrow().get(&leader).cloned()
     }
 
-    /// Keeps a link to every other run.
+    /// Follows the membership, and starts a task that keeps a link to each other run.
     pub(super) async fn know_peers(self: Arc<Self>, home: Arc<dyn Home>) {
         let mut peers = self.store.peers();
         while let Some(peer) = peers.next().await {
@@ -50,7 +50,7 @@ impl KeeperElection {
                         up.insert(member, incarnation);
                     });
                     let linked = self.clone().keep_linked(member, incarnation, home.clone());
-                    needed(&home, linked);
+                    spawn_essential(&home, linked);
                 }
                 Peer::Gone {
                     member,
@@ -69,16 +69,16 @@ impl KeeperElection {
         }
     }
 
-    /// What a person can look for.
+    /// The likely cause, for the log.
     fn why_gone(&self, member: MemberId, run: Incarnation) -> &'static str {
         let members = self.store.status().map(|status| status.members);
         let mut members = members.into_iter().flatten();
         match members.find(|known| known.member == member) {
             None => "it was removed",
             Some(known) if known.role == Role::Removed => "it was removed",
-            Some(known) if known.run.is_some_and(|(now, _)| now != run) => "it was started again",
-            _ if self.links.borrow().contains_key(&member) => "its lease is over, and it hangs",
-            _ => "its lease is over, and it has ended or cannot be reached",
+            Some(known) if known.run.is_some_and(|(now, _)| now != run) => "it was restarted",
+            _ if self.links.borrow().contains_key(&member) => "its lease expired; it seems to be frozen",
+            _ => "its lease expired; it has exited or is unreachable",
         }
     }
 
@@ -97,7 +97,7 @@ impl KeeperElection {
         self.unheard.lock().remove(&run);
     }
 
-    /// Carries links to a run over one connection after another. Only one that has a connection is shown.
+    /// Carries the link to a run over successive connections. The link is listed in `links` only while it is connected.
     async fn carry(&self, member: MemberId, run: Incarnation, home: Arc<dyn Home>) {
         let opened = Arc::new(move |purpose, end| home.clone().opened(purpose, end));
         let mut kept: Option<Carrier> = None;
@@ -130,10 +130,10 @@ impl KeeperElection {
 
     async fn connect(&self, member: MemberId, run: Incarnation) -> Channel {
         loop {
-            let deadline = Instant::now() + PATIENCE;
+            let deadline = Instant::now() + STORE_TIMEOUT;
             match self.store.channel(CHANNEL, member, deadline).await {
                 Ok(channel) if channel.sender.run().await == Ok(run) => return channel,
-                // Its next run may be there before that is known here: what that sends is for the next link.
+                // The member's next run can answer before this member knows of it. Its frames belong to the next link.
                 Ok(_) => {}
                 Err(error) => tracing::debug!(%member, "no link yet: {error}"),
             }
@@ -141,14 +141,14 @@ impl KeeperElection {
         }
     }
 
-    /// Done once nobody should wait for a connection to this run any more.
+    /// Completes when wires should stop waiting for a new connection to this run.
     async fn is_given_up(&self, run: Incarnation) {
         let ended = async {
             while !self.has_ended(run).await {
                 sleep(RETRY / 2).await;
             }
         };
-        let _ = timeout(HEAL, ended).await;
+        let _ = timeout(RECONNECT_TIMEOUT, ended).await;
     }
 
     fn unlink(&self, member: MemberId, run: Incarnation) {

@@ -1,21 +1,21 @@
-//! Who takes the accounts first, where nobody has them.
+//! The order in which runs try to become the keeper.
 
 use raft_store::ids::Incarnation;
 
-/// The version of a program, `0` as long as its member has not said it. What follows the numbers does not count.
+/// A member's version, ignoring any suffix after the numbers. The default, the lowest, stands for one not announced yet.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Version(Vec<u64>);
 
 impl Version {
-    /// Of a text as `1.20.3`.
+    /// Parses a version such as `1.20.3`.
     pub fn parse(text: &str) -> Version {
         let numbers = text.split(|sign: char| !sign.is_ascii_digit());
         Version(numbers.map_while(|number| number.parse().ok()).collect())
     }
 }
 
-/// How many of the runs that live try before `own`. The newest version is the first, so that accounts do not go back to an
-/// older one while members are updated; of that the run that began last: in a rolling restart it stays the longest.
+/// How many live runs try before `own`. The newest version comes first, so that the role does not return to an older version
+/// during an upgrade. Within a version the most recently started run comes first, because it lives longest in a rolling restart.
 pub fn before(own: Incarnation, live: &[(Version, Incarnation)]) -> u32 {
     let own = live.iter().find(|(_, run)| *run == own);
     live.iter().filter(|other| Some(*other) > own).count() as u32

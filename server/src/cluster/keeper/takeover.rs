@@ -1,4 +1,4 @@
-//! Whether the home has ended, and taking the accounts in its place.
+//! Detects that a run has failed, fences it in the database, and takes over as the keeper.
 
 use std::time::Duration;
 
@@ -8,24 +8,24 @@ use raft_store::ids::{Incarnation, Revision};
 use raft_store::{Expect, WriteOutcome};
 use tokio::time::{Instant, timeout};
 
-use super::{KEY, KeeperElection, PATIENCE, Record, State};
+use super::{KEY, KeeperElection, STORE_TIMEOUT, Record, State};
 
-/// A home that the database has not heard of for so long, though others have, serves nobody: another one takes its place.
-const CUT_OFF: Duration = Duration::from_secs(10);
+/// A home that has been silent on the database for this long, while others can reach the database, cannot serve and is replaced.
+const CUT_OFF_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// For asking the database about a run, which takes up to three round trips.
 const SILENCE_TIMEOUT: Duration = Duration::from_millis(2_500);
 
-/// One that is connected again within this time has not ended.
-const SURE: Duration = Duration::from_millis(400);
+/// A run that reconnects to the database within this time has not exited.
+const RECONNECT_GRACE: Duration = Duration::from_millis(400);
 
-/// What the database knows of runs.
+/// The database's knowledge of runs. It is a trait so that the simulation can replace it.
 #[async_trait]
 pub trait Runs: Send + Sync {
-    /// For how long a run has said nothing on the connections on which it may write; `None`: it has none.
+    /// How long a run has been silent on its write connections. `None` if it has no such connection.
     async fn silence(&self, run: Run) -> Result<Option<Duration>, Error>;
 
-    /// Declares a run dead. Behind it nothing that the run began can be stored any more.
+    /// Fences a run. After this returns, nothing that the run has started can be committed.
     async fn kill(&self, run: Run) -> Result<(), Error>;
 }
 
@@ -40,42 +40,42 @@ impl Runs for Members {
     }
 }
 
-/// What the last looks at a run have shown.
+/// The combined result of the recent queries about one run.
 #[derive(Clone, Copy)]
 pub(super) struct Unheard {
-    /// The database has heard nothing of it since then. A home asks it each second how it is.
+    /// The start of the run's silence on the database. A healthy home pings the database every second.
     since: Instant,
-    /// It has had no connection since then.
+    /// The time since which the run has had no database connection.
     gone: Option<Instant>,
 }
 
 impl KeeperElection {
-    /// Whether the home has lost the database for good, though its link is up: others reach that, and it does not.
+    /// Whether a home has lost the database for too long while this member can reach it. The home's link may still be up.
     pub(in crate::cluster) async fn is_cut_off(&self, run: Incarnation) -> bool {
         let unheard = self.unheard(run).await;
-        unheard.is_some_and(|unheard| unheard.since.elapsed() >= CUT_OFF)
+        unheard.is_some_and(|unheard| unheard.since.elapsed() >= CUT_OFF_TIMEOUT)
     }
 
-    /// Whether a run that nobody has declared dead has surely ended: its link is closed, and the database has no
-    /// connection of it any more, which a process cannot keep from ending. One that is only cut off from both cannot
-    /// serve either. A machine that is gone without a word is found by its lease.
+    /// Whether a run has certainly exited, although its lease has not expired. The caller has found its link closed; this checks
+    /// that its database connections are gone too. A run that is merely cut off from both cannot serve either. A machine that
+    /// vanishes without closing its connections is detected by its lease.
     pub(in crate::cluster) async fn has_ended(&self, run: Incarnation) -> bool {
         if !self.linked.lock().contains(&run) {
             return false;
         }
         let gone = self.unheard(run).await.and_then(|unheard| unheard.gone);
-        gone.is_some_and(|gone| gone.elapsed() >= SURE)
+        gone.is_some_and(|gone| gone.elapsed() >= RECONNECT_GRACE)
     }
 
-    /// What every look at that run together shows. `None`: the database does not answer.
+    /// Queries the database about a run, and combines the result with earlier ones. `None` if the database does not answer.
     async fn unheard(&self, run: Incarnation) -> Option<Unheard> {
-        let asked = timeout(SILENCE_TIMEOUT, self.runs.silence(self.run(run))).await;
+        let queried = timeout(SILENCE_TIMEOUT, self.runs.silence(self.run(run))).await;
         let now = Instant::now();
         let mut unheard = self.unheard.lock();
         let before = unheard.get(&run).copied();
-        let (since, gone) = match asked {
+        let (since, gone) = match queried {
             Ok(Ok(Some(silence))) => (now.checked_sub(silence).unwrap_or(now), None),
-            // One that is cut off keeps its connections until the system gives them up.
+            // A run that is cut off keeps its connections until they time out, so its silence began earlier.
             Ok(Ok(None)) => (
                 before.map_or(now, |before| before.since),
                 before.and_then(|before| before.gone).or(Some(now)),
@@ -89,7 +89,7 @@ impl KeeperElection {
         Some(Unheard { since, gone })
     }
 
-    /// Has the database refuse a run for good.
+    /// Makes the database refuse a run permanently.
     pub(in crate::cluster) async fn fence(&self, run: u64) -> Result<(), Error> {
         self.runs.kill(self.run(Incarnation(run))).await
     }
@@ -101,10 +101,10 @@ impl KeeperElection {
         }
     }
 
-    /// Takes the accounts of a run that has ended, once it surely writes nothing more; true where they are ours now.
+    /// Fences the previous keeper and takes its place. Returns whether this run is now the keeper.
     pub(super) async fn take(&self, record: Option<Record>, revision: Revision) -> bool {
-        let deadline = Instant::now() + PATIENCE;
-        // What is known here may be old: nobody is taken for dead who is not.
+        let deadline = Instant::now() + STORE_TIMEOUT;
+        // The local copy of the record may be stale, and a live keeper must not be fenced.
         if self.store.read_barrier(deadline).await.is_err()
             || self.record() != Some((record, revision))
         {
@@ -118,12 +118,12 @@ impl KeeperElection {
                 return false;
             }
             if let Err(error) = self.runs.kill(self.run(record.run)).await {
-                tracing::warn!("the accounts cannot be taken over yet: {error}");
+                tracing::warn!("cannot fence the previous keeper yet; retrying: {error}");
                 return false;
             }
         }
-        // Fencing may have taken long.
-        let deadline = Instant::now() + PATIENCE;
+        // Fencing can take a long time, so the write gets a new deadline.
+        let deadline = Instant::now() + STORE_TIMEOUT;
         let expect = match record {
             Some(_) => Expect::Revision(revision),
             None => Expect::Absent,
@@ -140,8 +140,8 @@ impl KeeperElection {
             Ok(WriteOutcome::Written(_)) => true,
             Ok(WriteOutcome::Conflict(_)) => false,
             Err(error) => {
-                tracing::warn!("the accounts are not taken over yet: {error}");
-                // It may have been written all the same: what follows reads that.
+                tracing::warn!("cannot take over as the keeper yet; retrying: {error}");
+                // The write may have succeeded anyway. The barrier lets the next read see it.
                 let _ = self.store.read_barrier(deadline).await;
                 false
             }

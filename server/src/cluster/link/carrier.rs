@@ -1,5 +1,7 @@
-//! What carries a link over one connection after another. Each end keeps the frames that the other has not confirmed, and a
-//! new connection begins with how many each has had: so frames go on where they stopped.
+//! Carries a link over successive connections.
+//!
+//! Each end keeps the frames that the other has not confirmed. A new connection starts with the number of frames that each end
+//! has received, so the link resumes without loss or duplicates.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,22 +16,22 @@ use super::{Link, arrived};
 use crate::cluster::wire::WireEnd;
 use crate::cluster::wire_frame::{Frame, Word};
 
-/// Frames are confirmed when so many bytes have come; each counts [`FRAME_BYTES`] more.
+/// Received frames are confirmed after this many bytes. Each frame counts as its length plus [`FRAME_BYTES`].
 const CONFIRM_BYTES: usize = 64 * 1024;
-/// What keeping a frame takes beside its bytes.
+/// The memory overhead of keeping one frame.
 const FRAME_BYTES: usize = 256;
 
-/// Is told of each wire that the peer opens, with what it is for. It must not wait.
+/// Called for each wire that the peer opens, with its purpose. Must not block.
 pub type Opened = Arc<dyn Fn(Bytes, WireEnd) + Send + Sync>;
 
-/// What has passed on a link.
+/// The state that a link needs to resume on a new connection.
 #[derive(Default)]
 struct Passed {
-    /// The peer's number for its end, once it has said that.
+    /// The peer's number for its end, once its hello has arrived.
     peer: Option<u64>,
-    /// The peer is of a version whose links end with their connections.
+    /// The peer's version cannot resume links.
     is_older: bool,
-    /// Sent, and not confirmed.
+    /// Frames that were sent but not confirmed yet.
     kept: VecDeque<Frame>,
     confirmed: u64,
     had: u64,
@@ -43,20 +45,20 @@ impl Passed {
     }
 }
 
-/// See the module's documentation. Dropped, it ends the link.
+/// Owns a link, and moves its frames over one connection at a time. Dropping it closes the link and breaks all wires.
 pub struct Carrier {
     link: Arc<Link>,
     waiting: mpsc::UnboundedReceiver<Frame>,
     opened: Opened,
-    /// Tells this link from earlier ones to the same run; from 1.
+    /// Distinguishes this link from earlier ones to the same run. Starts at 1.
     number: u64,
     passed: Mutex<Passed>,
-    /// It has said its hello on the connection that it is about to run on.
+    /// The hello has already been sent on the next connection.
     has_greeted: bool,
 }
 
 impl Carrier {
-    /// Of a new link to this run.
+    /// Creates a new link to the run `peer`.
     pub fn new(peer: Incarnation, number: u64, opened: Opened) -> Carrier {
         let (link, waiting) = Link::new(peer);
         Carrier {
@@ -69,18 +71,18 @@ impl Carrier {
         }
     }
 
-    /// Where wires are opened.
+    /// The link that this carrier serves.
     pub fn link(&self) -> &Arc<Link> {
         &self.link
     }
 
-    /// Whether the link can go on over another connection.
+    /// Whether the link can resume on another connection.
     pub fn may_go_on(&self) -> bool {
         self.passed.lock().peer.is_some()
     }
 
-    /// The link for a new connection: this one where the peer has kept its end too, else a new one with this number.
-    /// Where the connection ends meanwhile, it stays this one.
+    /// Exchanges hellos on a new connection. Returns this carrier if the peer has kept its end too, or if the connection breaks
+    /// meanwhile. Otherwise returns the carrier of a new link with this number.
     pub async fn meet(mut self, channel: &mut Channel, number: u64) -> Carrier {
         let (peer, had) = {
             let passed = self.passed.lock();
@@ -100,11 +102,11 @@ impl Carrier {
                 had,
             }) if (its, ours) == (peer, own) => {
                 self.passed.lock().confirm(had);
-                tracing::info!(run = %self.link.peer, "a link that broke goes on where it stopped");
+                tracing::info!(run = %self.link.peer, "resumed the link to a member after a disconnect");
                 return self;
             }
             Some(Word::Hello { own, peer: 0, .. }) => Some(own),
-            // It finds the same, and says the hello of a new link next.
+            // The peer sees the same mismatch, and sends the hello of a new link next.
             _ => None,
         };
         let new = Carrier::new(self.link.peer, number, self.opened.clone());
@@ -112,42 +114,42 @@ impl Carrier {
         new
     }
 
-    /// Carries frames until the connection ends.
+    /// Carries frames until the connection closes.
     pub async fn run(&mut self, channel: Channel) {
         let Channel { sender, receiver } = channel;
         if !std::mem::take(&mut self.has_greeted) {
             let (own, peer, had) = (self.number, 0, 0);
             let _ = sender.send(&Word::Hello { own, peer, had }.encode()).await;
         }
-        let ends = Ends {
+        let connection = Connection {
             link: &self.link,
             passed: &self.passed,
             to: &sender,
         };
         tokio::select! {
-            _ = ends.write(&mut self.waiting) => {}
-            () = ends.read(receiver, &self.opened) => {}
+            _ = connection.write(&mut self.waiting) => {}
+            () = connection.read(receiver, &self.opened) => {}
         }
     }
 }
 
 impl Drop for Carrier {
     fn drop(&mut self) {
-        // First: who opens a wire from now on finds the link ended.
+        // Close the queue first, so that a wire opened from now on sees that the link is gone.
         self.waiting.close();
         self.link.outbox.lose_all();
     }
 }
 
-/// What writing and reading on one connection share.
-struct Ends<'a> {
+/// The state that the writer and the reader of one connection share.
+struct Connection<'a> {
     link: &'a Link,
     passed: &'a Mutex<Passed>,
     to: &'a ChannelSender,
 }
 
-impl Ends<'_> {
-    /// Sends what the peer lacks, then what gathers. Before it waits for more, other tasks run, which may add to it.
+impl Connection<'_> {
+    /// Resends the unconfirmed frames, and then sends new ones as they are queued.
     async fn write(&self, waiting: &mut mpsc::UnboundedReceiver<Frame>) -> Result<(), SendError> {
         let mut bytes = BytesMut::new();
         let lacking = self.passed.lock().kept.clone();
@@ -160,9 +162,9 @@ impl Ends<'_> {
             let name = frame.name();
             self.keep(frame);
             match self.to.send(&bytes).await {
-                // What one client has caused ends its wire, and no other.
+                // A problem caused by one client must break only that client's wire.
                 Err(SendError::TooLarge { .. }) => {
-                    tracing::error!("a frame to a member is too large: its wire is cut");
+                    tracing::error!("closing a stream to a member: a frame is too large");
                     self.passed.lock().kept.pop_back();
                     self.link.outbox.lose(name);
                 }
@@ -183,11 +185,11 @@ impl Ends<'_> {
         let mut unconfirmed = 0;
         while let Ok(bytes) = from.receive().await {
             if let Some(word) = Word::decode(&bytes) {
-                self.hear(word);
+                self.handle_control(word);
                 continue;
             }
             unconfirmed += FRAME_BYTES + bytes.len();
-            // The reader never waits: where there is no room for the word, the next frame brings it.
+            // The reader must not block. If there is no room for the confirmation, it is retried after the next frame.
             if let Some(had) = self.count().filter(|_| unconfirmed >= CONFIRM_BYTES)
                 && self.to.try_send(&Word::Had(had).encode()).is_ok()
             {
@@ -199,17 +201,17 @@ impl Ends<'_> {
         }
     }
 
-    fn hear(&self, word: Word) {
+    fn handle_control(&self, word: Word) {
         let mut passed = self.passed.lock();
         match word {
             Word::Hello { own, peer: 0, .. } => passed.peer = Some(own),
-            // For a link that this end has given up: the hello of a new one follows.
+            // This hello is for a link that this end has given up. The hello of a new link follows.
             Word::Hello { .. } => {}
             Word::Had(had) => passed.confirm(had),
         }
     }
 
-    /// A frame has come; the how many-th, where the peer wants to know.
+    /// Counts a received frame. Returns the total if the peer expects confirmations.
     fn count(&self) -> Option<u64> {
         let mut passed = self.passed.lock();
         if passed.peer.is_none() {

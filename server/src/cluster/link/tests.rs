@@ -1,4 +1,4 @@
-//! Wires between two members in memory.
+//! Tests of wires and the relay, on an in-memory link between two members.
 
 use std::cell::RefCell;
 use std::io::ErrorKind;

@@ -1,5 +1,7 @@
-//! The database, as far as it knows runs: who is connected, who was declared dead, whose writes it takes. It does what
-//! `storage/src/postgres/fence.rs` describes, each step late, and complains at once where two runs write to the same.
+//! A simulated database that tracks runs: their connections, their fencing, and whose writes it accepts.
+//!
+//! It behaves as `server/storage/src/postgres/fence.rs` describes, with a random delay before each step. It reports a violation
+//! as soon as two runs can write to the same slot or act as the keeper.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,7 +45,7 @@ struct State {
     connections: BTreeMap<Connection, (Number, u64)>,
     last: u64,
     dead: BTreeSet<u64>,
-    /// Runs that have begun to serve the accounts, the last one now.
+    /// The runs that have become the keeper, in order.
     homes: Vec<u64>,
     writes: u64,
     /// Who may write to each slot: it has opened that, and not closed it.
@@ -187,7 +189,7 @@ impl Database {
         self.0.state.lock().opened
     }
 
-    /// A transaction, which is there or not; of a home: one that writes to the accounts.
+    /// Runs one atomic transaction. With `serves`, it is a write that only the keeper may make.
     pub async fn write(
         &self,
         from: Number,

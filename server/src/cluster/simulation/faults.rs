@@ -1,4 +1,4 @@
-//! What goes wrong with a member, its network or the database, for a time drawn by seed.
+//! The faults that the simulation injects into a member, the network or the database, each for a seeded random time.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub enum Fault {
     /// The same, and it does not reach the database either.
     CutOff,
     /// Two members do not hear each other.
-    Apart,
+    Partition,
     /// One member does not hear another.
     OneWay,
     /// All streams between two are reset.
@@ -46,7 +46,7 @@ pub const ALL: &[Fault] = &[
     Fault::Stop,
     Fault::Isolate,
     Fault::CutOff,
-    Fault::Apart,
+    Fault::Partition,
     Fault::OneWay,
     Fault::Reset,
     Fault::NoDatabase,
@@ -78,7 +78,7 @@ impl World {
             "fault {fault:?} of {number}, {other} for {time:?}"
         ));
         let concerned = match fault {
-            Fault::Apart | Fault::OneWay | Fault::Reset => vec![number, other],
+            Fault::Partition | Fault::OneWay | Fault::Reset => vec![number, other],
             Fault::DatabaseAway | Fault::DatabaseLate | Fault::DatabaseRestart => {
                 (0..count).collect()
             }
@@ -112,9 +112,9 @@ impl World {
                     .for_each(|other| self.network.heal(id, *other));
                 self.database.heal(number);
             }
-            Fault::Apart | Fault::OneWay => {
+            Fault::Partition | Fault::OneWay => {
                 match fault {
-                    Fault::Apart => self.network.cut(id, other),
+                    Fault::Partition => self.network.cut(id, other),
                     _ => self.network.black_hole(id, other),
                 }
                 sleep(time).await;

@@ -1,4 +1,5 @@
-//! A member's process: the store, [`KeeperElection`], [`Rebalancer`], and of `cluster/member.rs` the order in which things begin and end.
+//! A simulated member process: the real Raft store, [`KeeperElection`] and [`Rebalancer`], started and stopped in the same order
+//! as in `cluster/member.rs`.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -45,7 +46,7 @@ const STANDINGS: [Standing; 3] = [Standing::Together, Standing::Waits, Standing:
 /// What may be waited for at the end.
 const LEADERSHIP: Duration = Duration::from_secs(5);
 
-/// See the module's documentation.
+/// One run of a simulated member. It implements the callbacks of the election and the rebalancer.
 pub struct Process {
     world: World,
     number: Number,
@@ -54,7 +55,7 @@ pub struct Process {
     election: OnceLock<Arc<KeeperElection>>,
     /// SIGTERM.
     stop: CancellationToken,
-    /// It has begun to serve the accounts.
+    /// It has become the keeper.
     serves: AtomicBool,
     /// Held while it begins.
     begins: tokio::sync::Mutex<()>,
@@ -114,13 +115,13 @@ pub async fn live(
         KeeperElection::start(store.clone(), process.clone(), of_cluster, process.clone());
     let _ = process.election.set(election.clone());
     Tasks::current().spawn(process.clone().say_standing(election.clone()));
-    let spread = Rebalancer::start(election.clone(), process.clone());
+    let rebalancer = Rebalancer::start(election.clone(), process.clone());
     let lease = store.lease();
     tokio::select! {
         biased;
         _ = fatal.wait() => process.over("its store has failed"),
         () = lease.lost() => process.over("its lease is lost"),
-        () = stop.cancelled() => process.drain(&election, &spread).await,
+        () = stop.cancelled() => process.drain(&election, &rebalancer).await,
     }
 }
 
@@ -129,7 +130,7 @@ impl Process {
         self.world.ended(self.number, why);
     }
 
-    /// Where it says that accounts are served: the run.
+    /// The run that it sees as the keeper.
     pub fn sees(&self) -> Option<u64> {
         match self.election.get()?.found().now_or_never()? {
             KeeperLocation::Here => Some(self.run),
@@ -139,8 +140,8 @@ impl Process {
     }
 
     /// Whether it takes these for the homes of all slots.
-    pub fn sees_homes(&self, election: &[u64]) -> bool {
-        self.view.lock().election == election
+    pub fn sees_homes(&self, homes: &[u64]) -> bool {
+        self.view.lock().homes == homes
     }
 
     /// Where it has its mirrors.
@@ -167,7 +168,7 @@ impl Process {
         }
     }
 
-    /// Whether it serves the accounts and is not about to end.
+    /// Whether it is the keeper and is not shutting down.
     pub fn serves(&self) -> bool {
         self.serves.load(Ordering::SeqCst) && !self.stop.is_cancelled()
     }
@@ -204,9 +205,9 @@ impl Process {
         }
     }
 
-    /// Gives the accounts away, if it has them, and ends.
-    async fn drain(&self, election: &KeeperElection, spread: &Rebalancer) {
-        spread.leave(GRACE).await;
+    /// Gives away its slots and the keeper's role, and exits.
+    async fn drain(&self, election: &KeeperElection, rebalancer: &Rebalancer) {
+        rebalancer.leave(GRACE).await;
         election.leave().await;
         drop(self.begins.lock().await);
         if self.serves.load(Ordering::SeqCst) {
@@ -216,7 +217,7 @@ impl Process {
         self.drained.store(true, Ordering::SeqCst);
         self.world.database.hang_up(self.run);
         election.give_away().await;
-        spread.end().await;
+        rebalancer.end().await;
         let _ = self.store.drain(Instant::now() + LEADERSHIP).await;
         self.store.clone().shutdown().await;
         self.over("it was told to");

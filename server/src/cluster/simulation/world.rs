@@ -1,4 +1,4 @@
-//! The world: members with a disk, a clock and a gate each, one network, one database, and what must always hold.
+//! The simulated world: members with their own disk, clock and task gate, one network and one database, and the invariants.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -279,7 +279,7 @@ impl World {
         process.collect()
     }
 
-    /// Who serves the accounts.
+    /// The member that is the keeper.
     pub fn home(&self) -> Option<Number> {
         let last = *self.database.homes().last()?;
         let serves = |process: &Arc<Process>| process.run == last && process.serves();
