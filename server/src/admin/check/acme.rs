@@ -1,5 +1,5 @@
-//! Checks of what an authority looks at before it gives a certificate (RFC 8555, RFC 8659): does each name lead here, is the
-//! port open, does the DNS allow that authority.
+//! Checks what a CA validates before it issues a certificate (RFC 8555, RFC 8659): that each name resolves to this server,
+//! that the challenge port is open, and that CAA records allow the CA.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -20,7 +20,7 @@ use crate::dns::Dns;
 use crate::tls::acme;
 
 /// How long a port may take.
-const ANSWER: Duration = Duration::from_secs(5);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Redirects that Let's Encrypt follows.
 const REDIRECTS: usize = 10;
@@ -29,59 +29,62 @@ const FAILED: Kind = Kind {
     id: "public-certificate-missing",
     severity: Severity::Warning,
     symptom: Symptom::Certificates,
-    what: "there is no new public certificate for {name} yet: {reason}",
-    effect: "nothing while the old one is valid; else clients warn of an unknown authority or refuse to connect",
-    remedy: "eider certificate renew {host} (once that is mended; the server tries it again by itself)",
+    what: "no new certificate for {name} has been obtained from the CA yet: {reason}",
+    effect: "none while the old certificate is valid; without one, clients warn about an unknown CA or refuse to connect",
+    remedy: "remove the cause, then run `eider certificate renew {host}` or wait for the automatic retry",
 };
 
-const AWAY: Kind = Kind {
+const CA_UNREACHABLE: Kind = Kind {
     id: "authority-unreachable",
     severity: Severity::Warning,
     symptom: Symptom::Certificates,
-    what: "the authority {authority} cannot be asked: {reason}",
-    effect: "nothing while their certificates are valid",
-    remedy: "curl {authority}",
+    what: "the CA at {authority} cannot be reached: {reason}",
+    effect: "none while the current certificates are valid",
+    remedy: "check acme.authority, and test the connection with `curl {authority}`",
 };
 
 const NO_ADDRESS: Kind = Kind {
     id: "proof-no-address",
     severity: Severity::Error,
     symptom: Symptom::Certificates,
-    what: "{name} has no address: the authority does not find it, and its certificate goes without that name",
-    effect: "where they use that name, clients refuse to connect",
-    remedy: "add to the zone: {name}. 3600 IN A ADDRESS (or take it out of further_names of its host)",
+    what: "{name} has no A or AAAA record, so the CA cannot validate it and the certificate will not include it",
+    effect: "clients that use this name refuse to connect",
+    remedy: "remove the name from its host's further_names if it is not needed, or else add this DNS record: {name}. 3600 IN A \
+             SERVER_IP",
 };
 
 const CLOSED: Kind = Kind {
     id: "proof-port-closed",
     severity: Severity::Error,
     symptom: Symptom::Certificates,
-    what: "port {port} of {name} ({address}) cannot be reached from here, and the authority has to: {reason}",
-    effect: "get no public certificate for {name}",
-    remedy: "eider reload (where the section acme is new), or open port {port} in the firewall, or set acme.proof",
+    what: "port {port} of {name} ({address}), which the CA needs for validation, cannot be reached from this machine: {reason}",
+    effect: "the CA issues no certificate for {name}",
+    remedy: "open port {port} in the firewall, or choose another challenge type with acme.proof; if you have just added the \
+             `[acme]` section, run `eider reload`",
 };
 
-const ELSEWHERE: Kind = Kind {
+const WRONG_SERVER: Kind = Kind {
     id: "proof-name-elsewhere",
     severity: Severity::Error,
     symptom: Symptom::Certificates,
-    what: "{name} leads elsewhere: at {address}, port {port}, something else than this server answers",
-    effect: "get no public certificate for {name}",
-    remedy: "have the proxy or website there pass or redirect /.well-known/acme-challenge/ to this server (listeners.web or \
-             listeners.plain), or set acme.proof = \"dns-01\"; if {name} should lead here, correct its A and AAAA records",
+    what: "{name} resolves to {address}, where something other than this server answers on port {port}",
+    effect: "the CA issues no certificate for {name}",
+    remedy: "make the proxy or website there forward or redirect /.well-known/acme-challenge/ to this server (listeners.web or \
+             listeners.plain), or set `acme.proof = \"dns-01\"`; if {name} should point to this machine, correct its A and \
+             AAAA records",
 };
 
 const FORBIDDEN: Kind = Kind {
     id: "proof-caa-forbids",
     severity: Severity::Error,
     symptom: Symptom::Certificates,
-    what: "a CAA record of {domain} forbids {authority} to give a certificate for {name}",
-    effect: "get no public certificate for {name}",
-    remedy: "add to the zone: {domain}. 3600 IN CAA 0 issue \"{authority}\"",
+    what: "a CAA record of {domain} forbids {authority} to issue a certificate for {name}",
+    effect: "the CA issues no certificate for {name}",
+    remedy: "add this DNS record: {domain}. 3600 IN CAA 0 issue \"{authority}\"",
 };
 
-/// Every kind of this area.
-pub const KINDS: &[&Kind] = &[&FAILED, &AWAY, &NO_ADDRESS, &CLOSED, &ELSEWHERE, &FORBIDDEN];
+/// The kinds of finding that this module reports.
+pub const KINDS: &[&Kind] = &[&FAILED, &CA_UNREACHABLE, &NO_ADDRESS, &CLOSED, &WRONG_SERVER, &FORBIDDEN];
 
 /// What the running server says of orders that failed.
 pub fn check_orders(all: &[CertificateInfo]) -> Vec<Finding> {
@@ -107,7 +110,7 @@ pub async fn check(dns: &Dns, config: &Config, shown: &[CertificateInfo]) -> Vec
     if let Err(reason) = &authority {
         let values: [(&str, &dyn Display); 2] =
             [("authority", &config.acme.authority), ("reason", reason)];
-        findings.push(AWAY.found(&values));
+        findings.push(CA_UNREACHABLE.found(&values));
     }
     for one in names {
         let found = find(dns, config, one).await;
@@ -131,10 +134,10 @@ async fn find(dns: &Dns, config: &Config, one: &CertificateInfo) -> Option<Findi
     if addresses.is_empty() {
         return Some(NO_ADDRESS.found(&[("name", &one.name)]));
     }
-    look(dns, one, &addresses, port).await
+    probe(dns, one, &addresses, port).await
 }
 
-async fn look(
+async fn probe(
     dns: &Dns,
     one: &CertificateInfo,
     addresses: &[IpAddr],
@@ -157,9 +160,9 @@ async fn look(
         let answer = follow(dns, socket, url.parse().ok()?).await?;
         Some(answer.ends_with(acme::NO_PROOF))
     };
-    match timeout(ANSWER, is_ours).await {
+    match timeout(PROBE_TIMEOUT, is_ours).await {
         Ok(Some(true)) => None,
-        _ => Some(ELSEWHERE.found(&values)),
+        _ => Some(WRONG_SERVER.found(&values)),
     }
 }
 
@@ -168,7 +171,7 @@ async fn connect(addresses: &[IpAddr], port: u16) -> Option<(IpAddr, Result<TcpS
     let first = |is_six| addresses.iter().find(|one| one.is_ipv6() == is_six);
     let mut last = None;
     for &address in [first(true), first(false)].into_iter().flatten() {
-        let reason = match timeout(ANSWER, TcpStream::connect((address, port))).await {
+        let reason = match timeout(PROBE_TIMEOUT, TcpStream::connect((address, port))).await {
             Ok(Ok(socket)) => return Some((address, Ok(socket))),
             Ok(Err(error)) => error.to_string(),
             Err(_) => "timeout".to_owned(),
@@ -329,10 +332,10 @@ mod tests {
         // It is never queried: nothing redirects.
         let dns = Dns::new(Some(place)).unwrap();
         let addresses = [place.ip()];
-        let (found, ()) = tokio::join!(look(&dns, &one, &addresses, place.port()), answers);
+        let (found, ()) = tokio::join!(probe(&dns, &one, &addresses, place.port()), answers);
         assert_eq!(found.unwrap().id, "proof-name-elsewhere");
         drop(listener);
-        let found = look(&dns, &one, &addresses, place.port()).await;
+        let found = probe(&dns, &one, &addresses, place.port()).await;
         assert_eq!(found.unwrap().id, "proof-port-closed");
     }
 

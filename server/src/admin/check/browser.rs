@@ -1,4 +1,4 @@
-//! Requests as the script of a web page sends them, and what it is answered.
+//! An HTTPS client that sends requests as a script on a web page would, for the checks of web clients and uploads.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use super::handshake::handshake;
 use crate::dns::Dns;
 
 /// How long an answer may take, with all that comes before it.
-const ANSWER: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest body read: what is looked for is short.
 const BODY_BYTES: usize = 64 * 1024;
-/// How often a request is sent elsewhere; browsers have more patience.
+/// The number of redirects to follow; browsers allow more.
 const REDIRECTS: usize = 5;
 const HTTPS: u16 = 443;
 
@@ -43,7 +43,7 @@ impl Browser<'_> {
     /// # Errors
     /// What a browser would say in its console.
     pub async fn get(&self, address: &str) -> Result<Vec<Answer>, String> {
-        let mut address: Uri = address.parse().map_err(|_| "no address".to_owned())?;
+        let mut address: Uri = address.parse().map_err(|_| "the URL is invalid".to_owned())?;
         let mut answers = Vec::new();
         while answers.len() <= REDIRECTS {
             let answer = self.ask(Method::GET, &address, &[], "").await?;
@@ -53,12 +53,12 @@ impl Browser<'_> {
             answers.push(answer);
             address = match next {
                 None => return Ok(answers),
-                Some(path) if path.starts_with('/') => beside(&address, &path),
+                Some(path) if path.starts_with('/') => with_path(&address, &path),
                 Some(next) => next.parse().ok(),
             }
-            .ok_or("it sends browsers to what is no address")?;
+            .ok_or("it redirects to an invalid URL")?;
         }
-        Err("it sends browsers in circles".to_owned())
+        Err("it redirects too many times".to_owned())
     }
 
     /// Asks whether a page may post XML, as browsers do before they let it.
@@ -66,7 +66,7 @@ impl Browser<'_> {
     /// # Errors
     /// As [`Browser::get`].
     pub async fn may_post(&self, address: &str) -> Result<Answer, String> {
-        let address: Uri = address.parse().map_err(|_| "no address".to_owned())?;
+        let address: Uri = address.parse().map_err(|_| "the URL is invalid".to_owned())?;
         let wish = [
             (header::ACCESS_CONTROL_REQUEST_METHOD, "POST"),
             (header::ACCESS_CONTROL_REQUEST_HEADERS, "content-type"),
@@ -85,7 +85,7 @@ impl Browser<'_> {
         headers: &[(header::HeaderName, &str)],
         body: &str,
     ) -> Result<Answer, String> {
-        let address: Uri = address.parse().map_err(|_| "no address".to_owned())?;
+        let address: Uri = address.parse().map_err(|_| "the URL is invalid".to_owned())?;
         self.ask(method.clone(), &address, headers, body).await
     }
 
@@ -112,10 +112,10 @@ impl Browser<'_> {
         let request = request.body(body.to_owned());
         let request = request.map_err(|error| error.to_string())?;
         let port = address.port_u16().unwrap_or(HTTPS);
-        let answered = timeout(ANSWER, self.exchange(host, port, request));
+        let answered = timeout(REQUEST_TIMEOUT, self.exchange(host, port, request));
         answered
             .await
-            .unwrap_or_else(|_| Err("time-out".to_owned()))
+            .unwrap_or_else(|_| Err("timeout".to_owned()))
     }
 
     async fn exchange(
@@ -126,7 +126,7 @@ impl Browser<'_> {
     ) -> Result<Answer, String> {
         let addresses = self.dns.addresses(host).await?;
         if addresses.is_empty() {
-            return Err(format!("{host} has no address"));
+            return Err(format!("{host} has no A or AAAA record"));
         }
         let places = addresses.into_iter().map(|one| SocketAddr::new(one, port));
         let places: Vec<_> = places.collect();
@@ -137,7 +137,7 @@ impl Browser<'_> {
             .await
             .map_err(|error| text(&error))?;
         if let Some(fault) = shown.fault(host, self.now) {
-            return Err(format!("it shows a certificate {fault}"));
+            return Err(format!("its certificate {fault}"));
         }
         let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
             .await
@@ -160,7 +160,7 @@ impl Browser<'_> {
 }
 
 /// Another path at the same place.
-fn beside(address: &Uri, path: &str) -> Option<Uri> {
+fn with_path(address: &Uri, path: &str) -> Option<Uri> {
     let mut parts = address.clone().into_parts();
     parts.path_and_query = path.parse().ok();
     Uri::from_parts(parts).ok()

@@ -1,4 +1,5 @@
-//! Checks of certificates: one for each host, with its name, valid, complete, of a good kind.
+//! Checks that each host has a certificate that covers its name, is currently valid, and has a complete chain and a suitable
+//! key.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -22,18 +23,20 @@ const MISSING: Kind = Kind {
     id: "certificate-missing",
     severity: Severity::Error,
     symptom: Symptom::Certificates,
-    what: "no certificate in {directory} names {host}",
-    effect: "clients break off: the certificate is for another name",
-    remedy: "set acme.agree_terms = true to have one ordered, or put {host}.crt and {host}.key into {directory}: eider reload",
+    what: "no certificate in {directory} covers {host}",
+    effect: "clients cannot establish a TLS connection",
+    remedy: "set `acme.agree_terms = true` to obtain one automatically, or put {host}.crt and {host}.key into {directory}; \
+             then run `eider reload`",
 };
 
 const LOCAL: Kind = Kind {
     id: "certificate-local",
     severity: Severity::Warning,
     symptom: Symptom::Certificates,
-    what: "{host} is a public domain and its certificate is from this server's own authority",
-    effect: "clients warn of an unknown authority or refuse to connect",
-    remedy: "set acme.agree_terms = true to have one ordered, or put {host}.crt and {host}.key into {directory}: eider reload",
+    what: "{host} is a public domain, but its certificate is from this server's local CA",
+    effect: "clients warn about an unknown CA or refuse to connect",
+    remedy: "set `acme.agree_terms = true` to obtain a trusted one automatically, or put {host}.crt and {host}.key into \
+             {directory}; then run `eider reload`",
 };
 
 const UNREADABLE: Kind = Kind {
@@ -41,8 +44,8 @@ const UNREADABLE: Kind = Kind {
     severity: Severity::Error,
     symptom: Symptom::Certificates,
     what: "{file} cannot be used: {reason}",
-    effect: "get the certificate loaded before, or none",
-    remedy: "put certificate and key there again, readable for {user}, then: eider reload",
+    effect: "clients get the previously loaded certificate, or none",
+    remedy: "replace the certificate and its key, make them readable for the user {user}, then run `eider reload`",
 };
 
 const DIRECTORY: Kind = Kind {
@@ -50,44 +53,46 @@ const DIRECTORY: Kind = Kind {
     severity: Severity::Error,
     symptom: Symptom::Certificates,
     what: "the certificate directory cannot be read: {reason}",
-    effect: "the server does not start; a running one shows the certificates read before",
-    remedy: "ls -ld {directory} (the server's user must be able to read it)",
+    effect: "the server does not start; a running server keeps the certificates it has loaded",
+    remedy: "make the directory readable for the server's user; `ls -ld {directory}` shows its permissions",
 };
 
 const PASSED_OVER: Kind = Kind {
     id: "certificate-file-unused",
     severity: Severity::Note,
     symptom: Symptom::Certificates,
-    what: "{file} is passed over: {reason}",
-    effect: "nothing: no host lacks it",
-    remedy: "rm {file} (if you do not need it either)",
+    what: "{file} is ignored: {reason}",
+    effect: "none, because no host needs this file",
+    remedy: "if you do not need it either, run `rm {file}`",
 };
 
 const KEY_READABLE: Kind = Kind {
     id: "certificate-key-readable",
     severity: Severity::Warning,
     symptom: Symptom::Certificates,
-    what: "every user of this machine can read the key in {file}",
-    effect: "nothing, until someone takes it and poses as this server",
-    remedy: "chown {user} {file} && chmod o-r {file} (as root)",
+    what: "every user of this machine can read the private key in {file}",
+    effect: "anyone who copies the key can impersonate this server",
+    remedy: "as root, run `chown {user} {file} && chmod o-r {file}`",
 };
 
 const EXPIRED: Kind = Kind {
     id: "certificate-expired",
     severity: Severity::Error,
     symptom: Symptom::Certificates,
-    what: "the certificate {file} for {host} ended {days} days ago",
-    effect: "clients refuse to connect; not before the next start if the server still has a better one",
-    remedy: "set acme.agree_terms = true to have it renewed, or put a new one into {directory}: eider reload",
+    what: "the certificate {file} for {host} expired {days} days ago",
+    effect: "clients refuse to connect (only after the next restart, if the server still has a valid certificate loaded)",
+    remedy: "set `acme.agree_terms = true` to renew it automatically, or put a new one into {directory}; then run `eider \
+             reload`",
 };
 
 const ENDS_SOON: Kind = Kind {
     id: "certificate-ends-soon",
     severity: Severity::Warning,
     symptom: Symptom::Certificates,
-    what: "the certificate {file} for {host} ends in {days} days",
-    effect: "nothing yet; then clients refuse to connect",
-    remedy: "set acme.agree_terms = true to have it renewed, or put a new one into {directory}: eider reload",
+    what: "the certificate {file} for {host} expires in {days} days",
+    effect: "none yet; once it has expired, clients refuse to connect",
+    remedy: "set `acme.agree_terms = true` to renew it automatically, or put a new one into {directory}; then run `eider \
+             reload`",
 };
 
 const NOT_YET: Kind = Kind {
@@ -96,16 +101,16 @@ const NOT_YET: Kind = Kind {
     symptom: Symptom::Certificates,
     what: "the certificate {file} for {host} is not valid yet",
     effect: "clients refuse to connect",
-    remedy: "timedatectl (is the clock right?)",
+    remedy: "check this machine's clock with `timedatectl`",
 };
 
 const CHAIN: Kind = Kind {
     id: "certificate-chain-incomplete",
     severity: Severity::Error,
     symptom: Symptom::Certificates,
-    what: "no file beside {file} holds the certificate of \"{issuer}\", which signed it",
-    effect: "some clients refuse to connect, those that know the issuer from elsewhere do not",
-    remedy: "use the full chain (certbot and others call it fullchain.pem), then: eider reload",
+    what: "the chain of {file} is incomplete: the certificate of its issuer \"{issuer}\" is missing",
+    effect: "clients refuse to connect unless they already know the issuer",
+    remedy: "install the full chain (certbot and others call it fullchain.pem), then run `eider reload`",
 };
 
 const KEY_WEAK: Kind = Kind {
@@ -114,7 +119,8 @@ const KEY_WEAK: Kind = Kind {
     symptom: Symptom::Certificates,
     what: "the key of {file} is too short: {key}",
     effect: "clients refuse to connect",
-    remedy: "set acme.agree_terms = true and rm {file}, or make a new one for {host} (certbot: --key-type ecdsa)",
+    remedy: "set `acme.agree_terms = true` and remove {file}, or get a new certificate for {host} (with certbot, use \
+             `--key-type ecdsa`)",
 };
 
 const KEY_SLOW: Kind = Kind {
@@ -122,11 +128,12 @@ const KEY_SLOW: Kind = Kind {
     severity: Severity::Note,
     symptom: Symptom::Certificates,
     what: "the key of {file} is {key}",
-    effect: "nothing; each login costs the server ten times the work of ECDSA P-256",
-    remedy: "set acme.agree_terms = true and rm {file}, or make a new one for {host} (certbot: --key-type ecdsa)",
+    effect: "none for users, but each login costs the server ten times as much CPU time as with ECDSA P-256",
+    remedy: "set `acme.agree_terms = true` and remove {file}, or get a new certificate for {host} (with certbot, use \
+             `--key-type ecdsa`)",
 };
 
-/// Every kind of this area.
+/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &MISSING,
     &LOCAL,

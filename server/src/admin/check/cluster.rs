@@ -1,4 +1,5 @@
-//! Checks of a cluster's member: whether the others are there, and go on when one more ends.
+//! Checks a cluster from one member: whether the other members are reachable, and whether the cluster tolerates another
+//! failure.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -13,53 +14,55 @@ use crate::admin::protocol::{ClusterMember, ClusterStatus, Failure};
 use crate::config::Config;
 
 /// How long a member's port may take to accept a connection.
-const ANSWER: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 const LOOPBACK: Kind = Kind {
     id: "member-address-loopback",
     severity: Severity::Error,
     symptom: Symptom::Members,
-    what: "only this machine reaches cluster.address ({address}), and the database is on {database}",
-    effect: "nothing, until members on other machines do not find this one",
-    remedy: "take cluster.address out, or set it to this machine's address in the network of the others (ip addr); then \
-             restart the server",
+    what: "cluster.address ({address}) is a loopback address, although the database is on another machine ({database})",
+    effect: "members on other machines cannot connect to this member",
+    remedy: "remove cluster.address, or set it to an address that the other members can reach (see `ip addr`); then restart \
+             the server",
 };
 
 const WAITS: Kind = Kind {
     id: "member-waits",
     severity: Severity::Error,
     symptom: Symptom::Members,
-    what: "this member does not serve: {reason}",
-    effect: "cannot connect here",
-    remedy: "start eider on the other machines, and let them reach each other (firewall); if most of them are lost for good: \
-             eider cluster recover",
+    what: "this member is not serving yet: {reason}",
+    effect: "clients cannot connect to this member",
+    remedy: "start Eider on the other machines, and allow the cluster port between them in the firewall; if most members are \
+             permanently lost, run `eider cluster recover`",
 };
 
 const NOBODY_SERVES: Kind = Kind {
     id: "nobody-serves",
     severity: Severity::Error,
     symptom: Symptom::Members,
-    what: "no member serves the accounts",
-    effect: "cannot log in, and are cut off if they were",
-    remedy: "eider cluster status again after some seconds; then journalctl -u eider -e on each machine",
+    what: "some accounts or services currently have no home member",
+    effect: "the affected users are disconnected and cannot log in",
+    remedy: "wait a few seconds and run `eider cluster status`; if the problem persists, read `journalctl -u eider -e` on each \
+             machine",
 };
 
 const UNREACHABLE: Kind = Kind {
     id: "member-unreachable",
     severity: Severity::Error,
     symptom: Symptom::Members,
-    what: "the member {member} is up, and {address} cannot be reached from here: {reason}",
-    effect: "are cut off here while that member serves the accounts",
-    remedy: "let the machines reach each other on TCP port {port} (firewall, cluster.address there); then: eider check",
+    what: "the member {member} is up, but its address {address} cannot be reached from this machine: {reason}",
+    effect: "clients of this member cannot use the accounts and rooms whose home is that member",
+    remedy: "allow TCP port {port} between the machines in the firewall, and check cluster.address on that member; then run \
+             `eider check` again",
 };
 
 const UNHEARD: Kind = Kind {
     id: "member-unheard",
     severity: Severity::Error,
     symptom: Symptom::Members,
-    what: "the members {member} and {other} are up, and do not hear each other",
-    effect: "are served by the other members meanwhile, but the cluster may not survive a failure",
-    remedy: "let the two machines reach each other on the ports of these addresses (firewall, routes); then: eider check",
+    what: "the members {member} and {other} are up, but cannot reach each other",
+    effect: "the other members serve users meanwhile, but the cluster may not survive a failure",
+    remedy: "check the firewall and the routes between these two addresses, then run `eider check` again",
 };
 
 const DOWN: Kind = Kind {
@@ -67,40 +70,40 @@ const DOWN: Kind = Kind {
     severity: Severity::Warning,
     symptom: Symptom::Members,
     what: "the member {member} ({address}) is down: {reason}",
-    effect: "nothing while enough others are up",
-    remedy: "systemctl start eider on that machine; if it is gone for good: eider cluster remove {member}",
+    effect: "none while enough other members are up",
+    remedy: "run `systemctl start eider` on that machine; if it is permanently gone, run `eider cluster remove {member}`",
 };
 
-const OUTSIDE: Kind = Kind {
+const NOT_JOINED: Kind = Kind {
     id: "member-outside",
     severity: Severity::Warning,
     symptom: Symptom::Members,
-    what: "the member {member} ({address}) has been started, and is not among the others yet",
-    effect: "cannot connect there; nothing while enough others are up",
-    remedy: "eider check, on that machine: it says what the member waits for",
+    what: "the member {member} ({address}) is running, but has not joined the other members yet",
+    effect: "clients cannot connect to that member; there is no other effect while enough members are up",
+    remedy: "run `eider check` on that machine to see what the member is waiting for",
 };
 
-const NO_DEATH_BORNE: Kind = Kind {
+const NO_FAILURE_TOLERATED: Kind = Kind {
     id: "no-member-may-end",
     severity: Severity::Warning,
     symptom: Symptom::Members,
-    what: "nobody would serve the accounts if one more member ended: {up} of {members} are up",
-    effect: "cannot log in after that, until it is back",
-    remedy: "eider cluster status (a member has a vote some ten seconds after its start); with fewer than three, start \
-             eider on one more machine",
+    what: "the cluster cannot tolerate the failure of another member: {up} of {members} are up",
+    effect: "if another member fails, nobody can log in until it is back",
+    remedy: "run at least three members; a member becomes a voter about ten seconds after it starts, which `eider cluster \
+             status` shows",
 };
 
 const NO_FILES: Kind = Kind {
     id: "members-take-no-files",
     severity: Severity::Note,
     symptom: Symptom::Members,
-    what: "the section uploads names neither a bucket nor a folder that all members see",
-    effect: "cannot send each other pictures and other files",
-    remedy: "name a bucket in uploads.bucket, or mount one folder on all machines and name it in uploads.directory, then \
-             restart the servers",
+    what: "uploads are disabled, because neither a bucket nor a shared directory is configured for the cluster",
+    effect: "users cannot send pictures or other files",
+    remedy: "configure uploads.bucket, or mount one directory on all machines and set uploads.directory; then restart the \
+             members",
 };
 
-/// Every kind of this area.
+/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &LOOPBACK,
     &WAITS,
@@ -108,8 +111,8 @@ pub const KINDS: &[&Kind] = &[
     &UNREACHABLE,
     &UNHEARD,
     &DOWN,
-    &OUTSIDE,
-    &NO_DEATH_BORNE,
+    &NOT_JOINED,
+    &NO_FAILURE_TOLERATED,
     &NO_FILES,
 ];
 
@@ -117,21 +120,21 @@ pub const KINDS: &[&Kind] = &[
 pub fn check_configuration(config: &Config) -> Vec<Finding> {
     let no_files = config.upload_place().is_none();
     let no_files = no_files.then(|| NO_FILES.found(&[]));
-    unreached(config).into_iter().chain(no_files).collect()
+    loopback_address(config).into_iter().chain(no_files).collect()
 }
 
 /// Whether the others are elsewhere, and told an address that leads them to themselves.
-fn unreached(config: &Config) -> Option<Finding> {
-    let is_here = |host: &str| match host.parse::<IpAddr>() {
+fn loopback_address(config: &Config) -> Option<Finding> {
+    let is_local = |host: &str| match host.parse::<IpAddr>() {
         Ok(address) => address.is_loopback(),
         // Empty, or a folder: a socket of this machine.
         Err(_) => host.is_empty() || host.starts_with('/') || host == "localhost",
     };
     let address = config.cluster.address.as_ref()?;
     let databases = config.storage.hosts();
-    let database = databases.iter().find(|database| !is_here(database))?;
-    let apart = config.cluster.is_on() && is_here(address);
-    apart.then(|| LOOPBACK.found(&[("address", address), ("database", database)]))
+    let database = databases.iter().find(|database| !is_local(database))?;
+    let is_unreachable = config.cluster.is_on() && is_local(address);
+    is_unreachable.then(|| LOOPBACK.found(&[("address", address), ("database", database)]))
 }
 
 /// A member that has not started.
@@ -139,7 +142,7 @@ pub fn waits(failure: &Failure) -> Finding {
     WAITS.found(&[("reason", failure)])
 }
 
-/// Accounts without a home.
+/// The cluster has no keeper, or the home of some accounts does not respond.
 pub fn nobody_serves() -> Finding {
     NOBODY_SERVES.found(&[])
 }
@@ -149,7 +152,7 @@ pub async fn check(status: &ClusterStatus) -> Vec<Finding> {
     let mut findings = judge(status);
     let others = status.members.iter();
     let others = others.filter(|one| one.role != "removed" && one.member != status.member);
-    findings.extend(join_all(others.map(reach)).await.into_iter().flatten());
+    findings.extend(join_all(others.map(probe)).await.into_iter().flatten());
     findings.extend(same_config::check(status));
     findings
 }
@@ -163,7 +166,7 @@ fn judge(status: &ClusterStatus) -> Vec<Finding> {
     let (up, down): (Vec<_>, Vec<_>) = stay.partition(|member| member.up);
     if status.deaths_borne == 0 {
         let members = up.len() + down.len();
-        findings.push(NO_DEATH_BORNE.found(&[("up", &up.len()), ("members", &members)]));
+        findings.push(NO_FAILURE_TOLERATED.found(&[("up", &up.len()), ("members", &members)]));
     }
     let name = |one: &ClusterMember| format!("{} ({})", one.member, one.address);
     for (one, other) in status.gaps() {
@@ -173,17 +176,17 @@ fn judge(status: &ClusterStatus) -> Vec<Finding> {
 }
 
 /// Whether the member's port accepts a connection, as that of one that is up does; nothing is said on it.
-async fn reach(member: &ClusterMember) -> Option<Finding> {
-    let mut reason = Some("it says no address".to_owned());
+async fn probe(member: &ClusterMember) -> Option<Finding> {
+    let mut reason = Some("it has not announced an address".to_owned());
     for address in member
         .address
         .split(", ")
         .filter(|address| !address.is_empty())
     {
-        reason = match timeout(ANSWER, TcpStream::connect(address)).await {
+        reason = match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
             Ok(Ok(_)) => None,
             Ok(Err(error)) => Some(error.to_string()),
-            Err(_) => Some("time-out".to_owned()),
+            Err(_) => Some("timeout".to_owned()),
         };
         if reason.is_none() {
             break;
@@ -192,7 +195,7 @@ async fn reach(member: &ClusterMember) -> Option<Finding> {
     let kind = match (member.up, &reason) {
         (true, None) => return None,
         (true, Some(_)) => &UNREACHABLE,
-        (false, None) => &OUTSIDE,
+        (false, None) => &NOT_JOINED,
         (false, Some(_)) => &DOWN,
     };
     let port = member.address.rsplit(':').next().unwrap_or_default();
@@ -297,7 +300,7 @@ mod tests {
             config.storage.dsn = Some(Secret::new(dsn));
             config.cluster.join_secret = Some(Secret::new("00"));
             config.cluster.address = address.map(str::to_owned);
-            unreached(&config).is_some()
+            loopback_address(&config).is_some()
         };
         let (near, far) = ("postgres://a@localhost/b", "postgres://a@db.example/b");
         assert!(found(Some("127.0.0.1"), far));

@@ -1,4 +1,4 @@
-//! Checks of the configuration: its keys, its file, what it leaves out.
+//! Checks the configuration: invalid, ignored and risky settings, the permissions of its file, and the data directory.
 
 use std::path::Path;
 
@@ -11,9 +11,9 @@ const INVALID: Kind = Kind {
     id: "configuration-invalid",
     severity: Severity::Error,
     symptom: Symptom::Start,
-    what: "the configuration has a problem: {problem}",
-    effect: "the server does not start; a running one keeps the old configuration",
-    remedy: "eider config check (all options: eider config example)",
+    what: "the configuration is invalid: {problem}",
+    effect: "the server does not start; a running server keeps its old configuration",
+    remedy: "correct it, then run `eider config check`; `eider config example` lists all options",
 };
 
 const IGNORED: Kind = Kind {
@@ -21,17 +21,18 @@ const IGNORED: Kind = Kind {
     severity: Severity::Warning,
     symptom: Symptom::Start,
     what: "{key} has no effect, because {reason}",
-    effect: "nothing, but the server does not work as the configuration suggests",
-    remedy: "add the missing setting or remove {key}, then: eider config check",
+    effect: "the server does not behave as the configuration suggests",
+    remedy: "add the missing setting or remove {key}, then run `eider config check`",
 };
 
 const FILE_READABLE: Kind = Kind {
     id: "configuration-file-readable",
     severity: Severity::Warning,
     symptom: Symptom::Start,
-    what: "{file} holds a secret and other users of this machine can read it",
-    effect: "nothing, until someone takes the database over, joins the cluster, or reads all files",
-    remedy: "chown {user} {file} && chmod 600 {file} (as root; or use dsn_file, join_secret_file, secret_key_file)",
+    what: "{file} contains a secret, and other users of this machine can read it",
+    effect: "anyone who reads the secret may be able to take over the database, join the cluster or read all uploads",
+    remedy: "as root, run `chown {user} {file} && chmod 600 {file}`, or move the secret to a separate file with dsn_file, \
+             join_secret_file or secret_key_file",
 };
 
 const DIRECTORY_MISSING: Kind = Kind {
@@ -39,17 +40,17 @@ const DIRECTORY_MISSING: Kind = Kind {
     severity: Severity::Note,
     symptom: Symptom::Start,
     what: "the data directory {directory} does not exist yet",
-    effect: "nothing: the server makes it",
-    remedy: "eider serve",
+    effect: "none, because the server creates it when it starts",
+    remedy: "run `eider serve`",
 };
 
 const DIRECTORY_UNUSABLE: Kind = Kind {
     id: "data-directory-unusable",
     severity: Severity::Error,
     symptom: Symptom::Start,
-    what: "the data directory {directory} cannot be written to: {reason}",
+    what: "the data directory {directory} is not writable: {reason}",
     effect: "the server does not start",
-    remedy: "chown -R \"$(id -un)\" {directory} (as root, with the name of the server's user)",
+    remedy: "as root, give it to the server's user, for example with `chown -R eider {directory}`",
 };
 
 const ONLY_LOCALHOST: Kind = Kind {
@@ -57,8 +58,8 @@ const ONLY_LOCALHOST: Kind = Kind {
     severity: Severity::Note,
     symptom: Symptom::Ports,
     what: "the only host is localhost",
-    effect: "can log in from this machine alone, as name@localhost",
-    remedy: "eider config example > eider.toml, and name your domain under [[hosts]]",
+    effect: "users can log in only from this machine, as name@localhost",
+    remedy: "add your domain under `[[hosts]]`; `eider config example` prints a configuration file to start from",
 };
 
 const NO_ADMINISTRATOR: Kind = Kind {
@@ -66,8 +67,8 @@ const NO_ADMINISTRATOR: Kind = Kind {
     severity: Severity::Note,
     symptom: Symptom::Authentication,
     what: "the host {host} has no administrators",
-    effect: "nobody can use the commands for administrators from a client",
-    remedy: "set admins = [\"you@{host}\"] under [[hosts]], then: eider reload",
+    effect: "nobody can run administration commands from a client",
+    remedy: "set `admins = [\"you@{host}\"]` under `[[hosts]]`, then run `eider reload`",
 };
 
 const NEW_MECHANISMS_ONLY: Kind = Kind {
@@ -75,17 +76,18 @@ const NEW_MECHANISMS_ONLY: Kind = Kind {
     severity: Severity::Warning,
     symptom: Symptom::Authentication,
     what: "only {mechanisms} can be used to log in",
-    effect: "older clients say that no mechanism fits",
-    remedy: "set login.mechanisms = [\"SCRAM-SHA-512\", \"SCRAM-SHA-256\", \"SCRAM-SHA-1\"], then: eider reload",
+    effect: "older clients fail to log in, because they support none of the offered mechanisms",
+    remedy: "set `login.mechanisms = [\"SCRAM-SHA-512\", \"SCRAM-SHA-256\", \"SCRAM-SHA-1\"]`, then run `eider reload`",
 };
 
 const OPEN_REGISTRATION: Kind = Kind {
     id: "open-registration",
     severity: Severity::Warning,
     symptom: Symptom::Authentication,
-    what: "anyone can make accounts on {host}: registration is on and no access rule limits it",
-    effect: "get spam from accounts made for it",
-    remedy: "add [[access.rules]] with actions = [\"register\"], or set registration = false; then: eider reload",
+    what: "anyone can create accounts on {host}: registration is enabled and no access rule restricts it",
+    effect: "spammers can create accounts and send spam from them",
+    remedy: "add an `[[access.rules]]` entry with `actions = [\"register\"]`, or set `registration = false`; then run `eider \
+             reload`",
 };
 
 const PROXY_HEADER_UNSET: Kind = Kind {
@@ -93,12 +95,12 @@ const PROXY_HEADER_UNSET: Kind = Kind {
     severity: Severity::Warning,
     symptom: Symptom::Authentication,
     what: "the web listener on port {port} trusts HTTP proxies, but http_proxy_header is not set",
-    effect: "can choose their own address, and escape bans and login limits, unless the proxy sets X-Forwarded-For",
-    remedy: "set http_proxy_header = \"X-Forwarded-For\" under [[listeners.web]] (or \"Forwarded\", if the proxy sets that one), \
-             then: eider reload",
+    effect: "clients can forge their IP address to evade bans and login limits, unless the proxy sets X-Forwarded-For",
+    remedy: "set `http_proxy_header = \"X-Forwarded-For\"` under `[[listeners.web]]` (or \"Forwarded\", if the proxy sets that \
+             header), then run `eider reload`",
 };
 
-/// Every kind of this area.
+/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &INVALID,
     &IGNORED,
@@ -233,7 +235,7 @@ mod tests {
         let found = readable(&config, &file);
         let folder = std::env::temp_dir().canonicalize().unwrap();
         assert_eq!(found.is_some(), permissions::lets_all_in(&folder));
-        assert!(found.is_none_or(|found| found.remedy.starts_with("chown ")));
+        assert!(found.is_none_or(|found| found.remedy.contains("`chown ")));
         // As a packaged file is: of root, and of the server's group.
         for closed in [0o640, 0o600] {
             mode(closed);

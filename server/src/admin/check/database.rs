@@ -1,4 +1,4 @@
-//! Checks of the database: reachable, its version, encoding, schema, durability, latency, connections.
+//! Checks the database (reachability, version, encoding, schema, durability, latency and connection limit) and its accounts.
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use crate::admin::protocol::{DatabaseInfo, Failure};
@@ -12,82 +12,84 @@ const UNREACHABLE: Kind = Kind {
     severity: Severity::Error,
     symptom: Symptom::Messages,
     what: "the database cannot be used: {reason}",
-    effect: "cannot log in; messages come back with resource-constraint",
-    remedy: "psql \"$DSN\" -c 'select 1' with the value of storage.dsn (SQLite: ls -l the data directory)",
+    effect: "users cannot log in, and messages bounce with resource-constraint",
+    remedy: "for PostgreSQL, test the value of storage.dsn with `psql \"$DSN\" -c 'select 1'`; for SQLite, check the \
+             permissions in the data directory",
 };
 
 const READ_ONLY: Kind = Kind {
     id: "database-read-only",
     severity: Severity::Error,
     symptom: Symptom::Messages,
-    what: "the database takes no writes",
-    effect: "messages come back with resource-constraint",
-    remedy: "point storage.dsn at the primary (a standby is for storage.reader_dsn); full disk: df -h",
+    what: "the database is read-only",
+    effect: "messages bounce with resource-constraint",
+    remedy: "point storage.dsn at the primary (a standby belongs in storage.reader_dsn), and check for a full disk with `df \
+             -h`",
 };
 
 const ENCODING: Kind = Kind {
     id: "database-encoding",
     severity: Severity::Error,
     symptom: Symptom::Messages,
-    what: "the database is in {encoding}, not in UTF8",
-    effect: "messages with characters outside it come back with an error",
-    remedy: "sudo -u postgres createdb -O {role} -E UTF8 --locale=C -T template0 eider_utf8, name that in a second \
-             configuration, and: eider storage copy --to SECOND.toml",
+    what: "the database encoding is {encoding} instead of UTF8",
+    effect: "messages with characters outside that encoding bounce with an error",
+    remedy: "run `sudo -u postgres createdb -O {role} -E UTF8 --locale=C -T template0 eider_utf8`, configure that database in \
+             a second file new.toml, then run `eider storage copy --to new.toml`",
 };
 
 const SCHEMA_NEW: Kind = Kind {
     id: "database-schema-newer",
     severity: Severity::Warning,
     symptom: Symptom::Start,
-    what: "the database's schema ({schema}) is newer than this program knows ({expected})",
-    effect: "nothing while it is one release newer; beyond that the server does not start",
-    remedy: "install the newer eider (this one: eider --version)",
+    what: "the database schema (version {schema}) is newer than this binary expects (version {expected})",
+    effect: "none if the schema is one release ahead; if it is further ahead, the server does not start",
+    remedy: "install the newer release of Eider; `eider --version` shows the installed one",
 };
 
 const SCHEMA_OLD: Kind = Kind {
     id: "database-schema-older",
     severity: Severity::Warning,
     symptom: Symptom::Start,
-    what: "the database's schema ({schema}) is older than this program's ({expected})",
-    effect: "nothing: the server migrates it when it starts",
-    remedy: "eider backup before-upgrade.backup, then restart the server",
+    what: "the database schema (version {schema}) is older than this binary expects (version {expected})",
+    effect: "none, because the server migrates the schema when it starts",
+    remedy: "run `eider backup before-upgrade.backup`, then restart the server",
 };
 
 const NOT_DURABLE: Kind = Kind {
     id: "database-not-durable",
     severity: Severity::Error,
     symptom: Symptom::Messages,
-    what: "commits do not survive a power cut: {settings}",
-    effect: "lose messages that were acknowledged, when the machine stops",
-    remedy: "sudo -u postgres psql -c 'alter system set fsync = on' -c 'alter system set synchronous_commit = on' \
-             -c 'select pg_reload_conf()'",
+    what: "commits do not survive a power failure: {settings}",
+    effect: "acknowledged messages can be lost if the database's machine crashes",
+    remedy: "run `sudo -u postgres psql -c 'alter system set fsync = on' -c 'alter system set synchronous_commit = on' -c \
+             'select pg_reload_conf()'`",
 };
 
 const PRIMARY_ALONE: Kind = Kind {
     id: "database-primary-alone",
     severity: Severity::Note,
     symptom: Symptom::Messages,
-    what: "no synchronous standby: acknowledged messages survive a crash, not the loss of the primary's disk",
-    effect: "lose the newest messages if that disk is lost",
-    remedy: "set synchronous_standby_names on the primary",
+    what: "the database has no synchronous standby",
+    effect: "acknowledged messages survive a crash, but the newest ones are lost if the primary's disk fails",
+    remedy: "add a standby, and set synchronous_standby_names on the primary",
 };
 
 const PRIMARY_NOT_ALONE: Kind = Kind {
     id: "database-standby-as-configured",
     severity: Severity::Note,
     symptom: Symptom::Messages,
-    what: "a standby has every commit, as configured: the database itself does not show it",
-    effect: "nothing, if that is so",
-    remedy: "look at the database's service: it has to run with a standby in another zone",
+    what: "the configuration says that a managed standby receives every commit, which Eider cannot verify",
+    effect: "none, if the standby exists",
+    remedy: "check with your database provider that the database has a standby in another availability zone",
 };
 
 const SLOW: Kind = Kind {
     id: "database-slow",
     severity: Severity::Warning,
     symptom: Symptom::Messages,
-    what: "one round trip to the database takes {latency} ms",
-    effect: "messages arrive late by a little more than that",
-    remedy: "ping the database's machine; put both into one place",
+    what: "a round trip to the database takes {latency} ms",
+    effect: "each message is delayed by slightly more than that",
+    remedy: "measure the network latency with `ping`, and move the server and the database closer together",
 };
 
 const REPLICA: Kind = Kind {
@@ -95,7 +97,7 @@ const REPLICA: Kind = Kind {
     severity: Severity::Warning,
     symptom: Symptom::Messages,
     what: "the read replica is not used: {reason}",
-    effect: "nothing, but archive queries load the primary",
+    effect: "archive queries add load to the primary",
     remedy: "check storage.reader_dsn, and pg_stat_replication on the primary",
 };
 
@@ -103,10 +105,10 @@ const CONNECTIONS: Kind = Kind {
     id: "database-connections",
     severity: Severity::Error,
     symptom: Symptom::Messages,
-    what: "the pools may open {wanted} connections, others have {others}, and the database allows {max}",
-    effect: "logins and messages fail when it is busy",
-    remedy: "sudo -u postgres psql -c 'alter system set max_connections = {double}' and restart PostgreSQL (or lower \
-             storage.*_connections)",
+    what: "Eider may open {wanted} connections and other clients use {others}, but the database allows only {max}",
+    effect: "logins and messages fail under load",
+    remedy: "run `sudo -u postgres psql -c 'alter system set max_connections = {double}'` and restart PostgreSQL, or lower \
+             `storage.*_connections`",
 };
 
 const ENGINE: Kind = Kind {
@@ -123,17 +125,17 @@ const NO_ACCOUNTS: Kind = Kind {
     severity: Severity::Warning,
     symptom: Symptom::Authentication,
     what: "the host {host} has no accounts",
-    effect: "\"not authorized\", whatever they type",
-    remedy: "eider user add NAME@{host}",
+    effect: "every login fails with \"not authorized\"",
+    remedy: "run `eider user add NAME@{host}`",
 };
 
 const DISABLED: Kind = Kind {
     id: "accounts-disabled",
     severity: Severity::Note,
     symptom: Symptom::Authentication,
-    what: "disabled accounts: {accounts}",
-    effect: "these cannot log in (account-disabled)",
-    remedy: "eider user enable ACCOUNT",
+    what: "some accounts are disabled: {accounts}",
+    effect: "these users cannot log in (account-disabled)",
+    remedy: "to enable an account, run `eider user enable ACCOUNT`",
 };
 
 const NOT_ALL_CHECKED: Kind = Kind {
@@ -142,10 +144,10 @@ const NOT_ALL_CHECKED: Kind = Kind {
     symptom: Symptom::Authentication,
     what: "only the first {count} accounts of {host} were checked",
     effect: "other disabled accounts of this host are not reported",
-    remedy: "list all accounts with eider user list --host {host} --limit NUMBER",
+    remedy: "list all accounts with `eider user list --host {host} --limit NUMBER`",
 };
 
-/// Every kind of this area.
+/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &UNREACHABLE,
     &READ_ONLY,
@@ -382,7 +384,7 @@ mod tests {
     fn names_only_some_of_many_disabled_accounts() {
         let many: Vec<_> = (0..9).map(|n| format!("u{n}@a")).collect();
         let found = check_accounts(&["a".to_owned()], &many);
-        assert_eq!(found[0].remedy, "eider user add NAME@a");
+        assert_eq!(found[0].remedy, "run `eider user add NAME@a`");
         assert!(found[1].what.ends_with("u4@a and 4 more"));
     }
 }

@@ -1,5 +1,5 @@
-//! Checks of DNS: addresses (A, AAAA) and the SRV records of RFC 6120 §3.2.1 and XEP-0368, with the line to
-//! paste into the zone where one is missing.
+//! Checks the address records (A, AAAA) and the SRV records of RFC 6120 §3.2.1 and XEP-0368. If a record is missing, the
+//! finding contains the line to paste into the zone file.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,18 +14,18 @@ const UNREACHABLE: Kind = Kind {
     id: "dns-unreachable",
     severity: Severity::Warning,
     symptom: Symptom::Ports,
-    what: "the DNS cannot be asked for {name}: {reason}",
-    effect: "nothing follows from this about users",
-    remedy: "cat /etc/resolv.conf",
+    what: "the DNS lookup for {name} failed: {reason}",
+    effect: "unknown, because the DNS records could not be checked",
+    remedy: "check the name servers in /etc/resolv.conf",
 };
 
 const NO_ADDRESS: Kind = Kind {
     id: "dns-no-address",
     severity: Severity::Error,
     symptom: Symptom::Ports,
-    what: "{name} has no address",
-    effect: "\"server not found\"",
-    remedy: "add to the zone: {name}. 3600 IN A ADDRESS (and AAAA for IPv6)",
+    what: "{name} has no A or AAAA record",
+    effect: "clients report \"server not found\"",
+    remedy: "add an AAAA record if the server has IPv6, and this DNS record: {name}. 3600 IN A SERVER_IP",
 };
 
 const NO_IPV6: Kind = Kind {
@@ -33,65 +33,65 @@ const NO_IPV6: Kind = Kind {
     severity: Severity::Note,
     symptom: Symptom::Ports,
     what: "{name} has no IPv6 address",
-    effect: "nothing, but for those whose network has IPv6 alone",
-    remedy: "add to the zone: {name}. 3600 IN AAAA ADDRESS",
+    effect: "clients in IPv6-only networks cannot connect",
+    remedy: "add this DNS record: {name}. 3600 IN AAAA SERVER_IP",
 };
 
 const CLIENT_MISSING: Kind = Kind {
     id: "dns-srv-client-missing",
     severity: Severity::Warning,
     symptom: Symptom::Ports,
-    what: "{record} is missing",
-    effect: "clients fall back to {host}, port 5222; those that look only here time out",
-    remedy: "add to the zone: {line}",
+    what: "the SRV record {record} is missing",
+    effect: "most clients fall back to port 5222 of {host}; clients that rely on the record time out",
+    remedy: "add this DNS record: {line}",
 };
 
 const DIRECT_MISSING: Kind = Kind {
     id: "dns-srv-direct-missing",
     severity: Severity::Note,
     symptom: Symptom::Ports,
-    what: "{record} is missing",
-    effect: "clients behind firewalls that let only TLS through cannot connect; others take longer",
-    remedy: "add to the zone: {line}",
+    what: "the SRV record {record} is missing",
+    effect: "clients behind firewalls that allow only TLS cannot connect, and other clients take longer to connect",
+    remedy: "add this DNS record: {line}",
 };
 
 const SERVER_MISSING: Kind = Kind {
     id: "dns-srv-server-missing",
     severity: Severity::Note,
     symptom: Symptom::Ports,
-    what: "{record} is missing",
-    effect: "other servers fall back to {host}, port 5269",
-    remedy: "add to the zone: {line}",
+    what: "the SRV record {record} is missing",
+    effect: "remote servers fall back to port 5269 of {host}",
+    remedy: "add this DNS record: {line}",
 };
 
 const PORT_WRONG: Kind = Kind {
     id: "dns-srv-port-wrong",
     severity: Severity::Error,
     symptom: Symptom::Ports,
-    what: "{record} points to port {port}, and no listener of that kind has it",
-    effect: "time-outs or \"connection refused\"",
-    remedy: "change the record to: {line} (or forward the port, if that is what is meant)",
+    what: "the SRV record {record} points to port {port}, but no listener of that type uses this port",
+    effect: "connections time out or are refused",
+    remedy: "unless that port is forwarded to the listener, replace it with this DNS record: {line}",
 };
 
 const DENIED: Kind = Kind {
     id: "dns-srv-denied",
     severity: Severity::Error,
     symptom: Symptom::Ports,
-    what: "{record} has the target \".\", which says that this service is not offered here, and a listener offers it",
-    effect: "clients do not even try to connect",
-    remedy: "change the record to: {line}",
+    what: "the SRV record {record} has the target \".\", which marks the service as unavailable, although a listener offers it",
+    effect: "clients do not try to connect",
+    remedy: "replace it with this DNS record: {line}",
 };
 
 const TARGET_NO_ADDRESS: Kind = Kind {
     id: "dns-srv-target-no-address",
     severity: Severity::Error,
     symptom: Symptom::Ports,
-    what: "{record} points to {target}, which has no address",
-    effect: "\"server not found\"",
-    remedy: "add to the zone: {target}. 3600 IN A ADDRESS",
+    what: "the SRV record {record} points to {target}, which has no A or AAAA record",
+    effect: "clients report \"server not found\"",
+    remedy: "add this DNS record: {target}. 3600 IN A SERVER_IP",
 };
 
-/// Every kind of this area.
+/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &UNREACHABLE,
     &NO_ADDRESS,

@@ -1,4 +1,4 @@
-//! Findings: what is wrong, what users would notice, what to type.
+//! The result of a check: what is wrong, what effect it has, and how to fix it.
 
 use std::fmt::Display;
 
@@ -22,9 +22,9 @@ pub enum Severity {
 pub enum Symptom {
     /// The server does not start, or not as configured.
     Start,
-    /// Clients run into time-outs or are refused.
+    /// Clients time out or are refused.
     Ports,
-    /// Clients warn of the certificate or break off.
+    /// Clients warn about the certificate or disconnect.
     Certificates,
     /// Clients connect but cannot log in.
     Authentication,
@@ -51,21 +51,22 @@ impl Symptom {
     /// The heading on the page.
     pub fn heading(self) -> &'static str {
         match self {
-            Self::Start => "The server does not start, or not as configured",
-            Self::Ports => "Time-outs and ports: clients cannot connect",
-            Self::Certificates => "Certificates: clients warn or break off",
-            Self::Authentication => "Authentication failures: clients connect but cannot log in",
-            Self::Web => "Browsers and files: a page does not connect, a picture is not sent",
-            Self::Messages => "Messages are slow, refused, or not safe",
-            Self::Members => "Several machines: a member is missing, or nobody serves",
+            Self::Start => "The server does not start, or ignores its configuration",
+            Self::Ports => "Clients cannot connect: ports, DNS and timeouts",
+            Self::Certificates => "Clients warn about the certificate or refuse it",
+            Self::Authentication => "Clients connect but cannot log in",
+            Self::Web => "Web clients or uploads fail",
+            Self::Messages => "Messages are slow, bounce or could be lost",
+            Self::Members => "Cluster members are missing or inconsistent",
         }
     }
 }
 
-/// A kind of finding. The texts hold names in braces, as `{host}`, for what differs.
+/// A kind of finding. Its texts are templates with placeholders such as `{host}`, each of which needs an example in `page`.
+/// They have no final full stop, and commands and configuration snippets are in backticks.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Kind {
-    /// The word by which scripts know it.
+    /// The stable identifier for scripts.
     pub id: &'static str,
     /// How bad it is.
     pub severity: Severity,
@@ -73,9 +74,9 @@ pub struct Kind {
     pub symptom: Symptom,
     /// What is wrong.
     pub what: &'static str,
-    /// What users would notice.
+    /// The effect on users or on the server.
     pub effect: &'static str,
-    /// What to type.
+    /// How to fix it.
     pub remedy: &'static str,
 }
 
@@ -103,20 +104,20 @@ fn fill(template: &str, values: &[(&str, &dyn Display)]) -> String {
 /// Something found.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// The word by which scripts know it.
+    /// The stable identifier for scripts.
     pub id: &'static str,
     /// How bad it is.
     pub severity: Severity,
     /// What is wrong.
     pub what: String,
-    /// What users would notice.
+    /// The effect on users or on the server.
     pub effect: String,
-    /// What to type.
+    /// How to fix it.
     pub remedy: String,
 }
 
 impl Finding {
-    /// The one line.
+    /// The finding as one line of output. The fix comes last and has no full stop, because it may end in a DNS record to paste.
     pub fn line(&self) -> String {
         let mark = match self.severity {
             Severity::Note => "note   ",
@@ -129,7 +130,7 @@ impl Finding {
             remedy,
             ..
         } = self;
-        format!("{mark}  {what}; users: {effect}; type: {remedy}")
+        format!("{mark}  {what}. Effect: {effect}. Fix: {remedy}")
     }
 }
 
@@ -145,12 +146,12 @@ mod tests {
             symptom: Symptom::Ports,
             what: "port {port} is taken",
             effect: "cannot connect to {port}",
-            remedy: "ss -ltnp 'sport = :{port}'",
+            remedy: "run `ss -ltnp 'sport = :{port}'`",
         };
         let line = kind.found(&[("port", &5222)]).line();
         assert_eq!(
             line,
-            "ERROR    port 5222 is taken; users: cannot connect to 5222; type: ss -ltnp 'sport = :5222'"
+            "ERROR    port 5222 is taken. Effect: cannot connect to 5222. Fix: run `ss -ltnp 'sport = :5222'`"
         );
     }
 }

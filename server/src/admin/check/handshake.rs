@@ -1,4 +1,4 @@
-//! RFC 6120 §5, XEP-0368: the TLS handshake of a client with a listener, and the certificate it is shown.
+//! RFC 6120 §5, XEP-0368: a client-side TLS handshake that returns the server's certificate, so that checks can inspect it.
 
 use std::io;
 use std::sync::Arc;
@@ -32,14 +32,15 @@ pub struct PresentedCertificate {
 }
 
 impl PresentedCertificate {
-    /// Why a client does not take it for this domain at a time in seconds since 1970; who vouches for it is another question.
+    /// Why a client would reject the certificate for `domain` at `now` (Unix time), as the rest of a sentence that starts with
+    /// "the certificate". The issuer is not checked.
     pub fn fault(&self, domain: &str, now: i64) -> Option<String> {
         let fault = if !covers(&self.names, domain) {
-            format!("of {}", self.names.join(", "))
+            format!("is only valid for {}", self.names.join(", "))
         } else if self.not_after < now {
-            format!("that ended {} days ago", (now - self.not_after) / 86_400)
+            format!("expired {} days ago", (now - self.not_after) / 86_400)
         } else if self.not_before > now {
-            "that is not valid yet".to_owned()
+            "is not valid yet".to_owned()
         } else {
             return None;
         };
@@ -50,12 +51,12 @@ impl PresentedCertificate {
 /// Takes any certificate and keeps it: it is judged afterwards, and nothing secret is ever sent over the connection. Whoever
 /// shows it must have its key all the same.
 #[derive(Debug)]
-struct Keeper {
+struct LeafRecorder {
     provider: CryptoProvider,
     leaf: Mutex<Option<CertificateDer<'static>>>,
 }
 
-impl ServerCertVerifier for Keeper {
+impl ServerCertVerifier for LeafRecorder {
     fn verify_server_cert(
         &self,
         leaf: &CertificateDer<'_>,
@@ -105,7 +106,7 @@ pub async fn handshake(
     protocol: Option<&str>,
 ) -> io::Result<(TlsStream<TcpStream>, PresentedCertificate)> {
     let other = |error: &dyn std::fmt::Display| io::Error::other(error.to_string());
-    let keeper = Arc::new(Keeper {
+    let recorder = Arc::new(LeafRecorder {
         provider: aws_lc_rs::default_provider(),
         leaf: Mutex::default(),
     });
@@ -113,13 +114,13 @@ pub async fn handshake(
         .with_safe_default_protocol_versions()
         .map_err(|error| other(&error))?
         .dangerous()
-        .with_custom_certificate_verifier(keeper.clone())
+        .with_custom_certificate_verifier(recorder.clone())
         .with_no_client_auth();
     config.alpn_protocols = protocol.map(Into::into).into_iter().collect();
     let name = ServerName::try_from(host.to_owned()).map_err(|error| other(&error))?;
     let connector = TlsConnector::from(Arc::new(config));
     let stream = connector.connect(name, stream).await?;
-    let leaf = keeper.leaf.lock().take();
+    let leaf = recorder.leaf.lock().take();
     let leaf = leaf.ok_or_else(|| other(&"no certificate"))?;
     let (_, leaf) = X509Certificate::from_der(&leaf).map_err(|error| other(&error))?;
     let shown = PresentedCertificate {

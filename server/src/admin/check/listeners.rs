@@ -1,4 +1,4 @@
-//! Checks of listeners: whether they answer, or could be opened.
+//! Checks that the listeners respond if the server is running, or that their ports can be bound if it is not.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -17,142 +17,147 @@ use crate::dns::is_public;
 use crate::tls;
 
 /// How long an answer may take.
-const ANSWER: Duration = Duration::from_secs(5);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 const NOT_RUNNING: Kind = Kind {
     id: "server-not-running",
     severity: Severity::Error,
     symptom: Symptom::Ports,
     what: "the server is not running with this data directory",
-    effect: "\"connection refused\"",
-    remedy: "eider serve (with systemd: systemctl start eider; why it stopped: journalctl -u eider -e)",
+    effect: "clients report \"connection refused\"",
+    remedy: "run `eider serve`, or `systemctl start eider` with systemd; `journalctl -u eider -e` shows why it stopped",
 };
 
 const UNASKED: Kind = Kind {
     id: "server-not-asked",
     severity: Severity::Error,
     symptom: Symptom::Start,
-    what: "the server cannot be asked: {reason}",
-    effect: "nothing follows from this about users",
-    remedy: "sudo -u eider eider check (with the name of the server's user)",
+    what: "the server's status cannot be queried: {reason}",
+    effect: "unknown, because the remaining checks could not run",
+    remedy: "run the check as the server's user, for example `sudo -u eider eider check`",
 };
 
 const REFUSED: Kind = Kind {
     id: "listener-refuses",
     severity: Severity::Error,
     symptom: Symptom::Ports,
-    what: "nobody answers on {address} though the server runs: {reason}",
-    effect: "\"connection refused\" or a time-out",
-    remedy: "eider status (a changed listener needs a restart)",
+    what: "the server is running, but {address} does not accept connections: {reason}",
+    effect: "connections are refused or time out",
+    remedy: "restart the server if you have changed a listener; `eider status` shows its current state",
 };
 
 const MUTE: Kind = Kind {
     id: "listener-mute",
     severity: Severity::Error,
     symptom: Symptom::Ports,
-    what: "{address} accepts connections and does not answer as XMPP: {reason}",
-    effect: "time-outs while connecting",
-    remedy: "ss -ltnp 'sport = :{port}' (another program?), eider status, eider log debug eider::listener --for 10m",
+    what: "{address} accepts connections, but does not respond like an XMPP server: {reason}",
+    effect: "clients time out while connecting",
+    remedy: "run `ss -ltnp 'sport = :{port}'` to see whether another program uses the port; if not, check `eider status`, and \
+             enable debug logging with `eider log debug eider::listener --for 10m`",
 };
 
 const HANDSHAKE: Kind = Kind {
     id: "listener-without-tls",
     severity: Severity::Error,
     symptom: Symptom::Certificates,
-    what: "{address} comes to no TLS with a client of {host}: {reason}",
-    effect: "\"secure connection failed\", or nothing but a time-out",
-    remedy: "eider log debug eider::stream --for 10m; eider reload (reads certificates again)",
+    what: "the TLS handshake for {host} fails on {address}: {reason}",
+    effect: "clients report \"secure connection failed\", or time out",
+    remedy: "run `eider reload` to reload the certificates; for details, enable debug logging with `eider log debug \
+             eider::stream --for 10m`",
 };
 
-const SHOWN: Kind = Kind {
+const BAD_CERTIFICATE: Kind = Kind {
     id: "listener-certificate",
     severity: Severity::Error,
     symptom: Symptom::Certificates,
-    what: "{address} shows clients of {host} a certificate {reason}",
-    effect: "warnings of the certificate, or refusal to connect",
-    remedy: "eider reload; put a certificate for {host} into the certificate directory",
+    what: "the certificate that {address} presents for {host} {reason}",
+    effect: "clients warn about the certificate or refuse to connect",
+    remedy: "put a valid certificate for {host} into the certificate directory, then run `eider reload`",
 };
 
 const TAKEN: Kind = Kind {
     id: "port-taken",
     severity: Severity::Error,
     symptom: Symptom::Ports,
-    what: "port {port} is taken by another program",
+    what: "port {port} is in use by another program",
     effect: "the server does not start",
-    remedy: "ss -ltnp 'sport = :{port}'",
+    remedy: "find that program with `ss -ltnp 'sport = :{port}'`, then stop it or configure another port",
 };
 
 const FORBIDDEN: Kind = Kind {
     id: "port-forbidden",
     severity: Severity::Error,
     symptom: Symptom::Ports,
-    what: "this user may not listen on {address}: {reason}",
+    what: "this user is not permitted to listen on {address}: {reason}",
     effect: "the server does not start",
-    remedy: "setcap cap_net_bind_service=+ep \"$(command -v eider)\" (or take a port from 1024 on)",
+    remedy: "as root, run `setcap cap_net_bind_service=+ep \"$(command -v eider)\"`, or use a port above 1023",
 };
 
 const NO_ADDRESS: Kind = Kind {
     id: "no-such-address",
     severity: Severity::Error,
     symptom: Symptom::Ports,
-    what: "{address} cannot be listened on: {reason}",
+    what: "the server cannot listen on {address}: {reason}",
     effect: "the server does not start",
-    remedy: "ip addr (is it an address of this machine?)",
+    remedy: "check with `ip addr` that this machine has that address",
 };
 
 const ONLY_LOOPBACK: Kind = Kind {
     id: "only-loopback",
     severity: Severity::Warning,
     symptom: Symptom::Ports,
-    what: "clients are accepted from this machine alone",
-    effect: "cannot connect from elsewhere",
-    remedy: "set address = \"*\" under [[listeners.c2s]] and restart",
+    what: "all client listeners are bound to loopback addresses",
+    effect: "clients on other machines cannot connect",
+    remedy: "set `address = \"*\"` under `[[listeners.c2s]]`, then restart the server",
 };
 
 const NO_BROWSERS: Kind = Kind {
     id: "web-port-taken",
     severity: Severity::Warning,
     symptom: Symptom::Web,
-    what: "another program has port {port}, so the server goes without its port for browsers",
-    effect: "no page connects, and no file can be sent",
-    remedy: "ss -ltnp 'sport = :{port}'; end that program or put another port under [[listeners.web]], then restart",
+    what: "port {port} is in use by another program, so the server runs without its web listener",
+    effect: "web clients cannot connect, and uploads fail",
+    remedy: "find that program with `ss -ltnp 'sport = :{port}'`; stop it or set another port under `[[listeners.web]]`, then \
+             restart the server",
 };
 
 const NO_SERVERS: Kind = Kind {
     id: "server-port-taken",
     severity: Severity::Warning,
     symptom: Symptom::Ports,
-    what: "another program has port {port}, so the server goes without that port for other servers",
-    effect: "people of other servers do not reach anybody here",
-    remedy: "ss -ltnp 'sport = :{port}'; end that program or put another port under [[listeners.s2s]], then restart",
+    what: "port {port} is in use by another program, so the server runs without this federation listener",
+    effect: "users on remote servers cannot reach users on this server",
+    remedy: "find that program with `ss -ltnp 'sport = :{port}'`; stop it or set another port under `[[listeners.s2s]]`, then \
+             restart the server",
 };
 
 const NO_COMPONENTS: Kind = Kind {
     id: "component-port-taken",
     severity: Severity::Warning,
     symptom: Symptom::Ports,
-    what: "another program has port {port}, so the server goes without its port for components",
-    effect: "gateways cannot connect",
-    remedy: "ss -ltnp 'sport = :{port}'; end that program or put another port under [[listeners.component]], then restart",
+    what: "port {port} is in use by another program, so the server runs without its component listener",
+    effect: "gateways and other components cannot connect",
+    remedy: "find that program with `ss -ltnp 'sport = :{port}'`; stop it or set another port under `[[listeners.component]]`, \
+             then restart the server",
 };
 
 const HTTP_OPEN: Kind = Kind {
     id: "http-open",
     severity: Severity::Warning,
     symptom: Symptom::Ports,
-    what: "metrics and health are served on {address}, not on this machine alone",
-    effect: "nothing; strangers could read how busy the server is",
-    remedy: "set listeners.http.address = \"127.0.0.1\" and restart (or close the port in the firewall)",
+    what: "metrics and health checks are served on {address}, which is not a loopback address",
+    effect: "anyone who can reach the port can read the server's metrics",
+    remedy: "set `listeners.http.address = \"127.0.0.1\"` and restart the server, or block the port in the firewall",
 };
 
-/// Every kind of this area.
+/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &NOT_RUNNING,
     &UNASKED,
     &REFUSED,
     &MUTE,
     &HANDSHAKE,
-    &SHOWN,
+    &BAD_CERTIFICATE,
     &TAKEN,
     &FORBIDDEN,
     &NO_ADDRESS,
@@ -276,9 +281,9 @@ async fn answers(
         _ => (ns::CLIENT, XMPP),
     };
     for host in &config.hosts {
-        let met = match timeout(ANSWER, meet(mode, speech, address, &host.name, now)).await {
+        let met = match timeout(PROBE_TIMEOUT, meet(mode, speech, address, &host.name, now)).await {
             Ok(met) => met,
-            Err(_) => Err((&MUTE, "time-out".to_owned())),
+            Err(_) => Err((&MUTE, "timeout".to_owned())),
         };
         let Err((kind, reason)) = met else { continue };
         let port = address.port();
@@ -319,7 +324,7 @@ async fn meet(
         }
         let proceeds = starts_tls(&mut stream).await;
         if !proceeds.map_err(because(&HANDSHAKE))? {
-            return Err((&HANDSHAKE, "STARTTLS is refused".to_owned()));
+            return Err((&HANDSHAKE, "it refuses STARTTLS".to_owned()));
         }
     }
     let protocol = (mode == TlsMode::Direct).then_some(protocol);
@@ -327,7 +332,7 @@ async fn meet(
     let (_, shown) = shown.map_err(because(&HANDSHAKE))?;
     match shown.fault(&name, now) {
         None => Ok(()),
-        Some(reason) => Err((&SHOWN, reason)),
+        Some(reason) => Err((&BAD_CERTIFICATE, reason)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Checks of logins: who keeps trying a wrong password.
+//! Reports IP addresses that repeatedly try wrong passwords.
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use crate::admin::protocol::Status;
@@ -8,12 +8,12 @@ const WRONG_PASSWORDS: Kind = Kind {
     severity: Severity::Warning,
     symptom: Symptom::Authentication,
     what: "{address} tried wrong passwords for {account} {tries} times within an hour",
-    effect: "may wait some seconds when they log in as {account}",
-    remedy: "type the new password into the forgotten device; against a stranger add [[access.rules]] with actions = \
-             [\"connect\"], allow = false, networks = [\"{address}\"], then: eider reload",
+    effect: "logins as {account} may be delayed by a few seconds",
+    remedy: "if a device still has an old password, update it; to block an attacker, add an `[[access.rules]]` entry with \
+             `actions = [\"connect\"]`, `allow = false` and `networks = [\"{address}\"]`, then run `eider reload`",
 };
 
-/// Every kind of this area.
+/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&WRONG_PASSWORDS];
 
 /// Checks what the running server says of logins.

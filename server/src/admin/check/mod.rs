@@ -1,5 +1,6 @@
-//! `eider check`: everything that can be wrong before users notice, one file per area. Each kind of finding
-//! is declared once; the troubleshooting page is made from the same declarations.
+//! The checks behind `eider check`, which finds problems before users notice them. There is one file per area.
+//!
+//! Each kind of finding is declared once, and docs/findings.md is generated from the same declarations.
 
 pub mod acme;
 mod browser;

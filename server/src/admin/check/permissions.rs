@@ -1,4 +1,4 @@
-//! Who can read a file, and whose it has to be for the server to read it.
+//! File permission helpers: whether a file is world-readable, and which user the server runs as.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Checks of what the members of a cluster should have alike: version, configuration, certificates, clocks.
+//! Checks that the members of a cluster agree on version, configuration, certificates and time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,51 +7,53 @@ use crate::admin::about::{About, Certificate, Clock};
 use crate::admin::protocol::{ClusterMember, ClusterStatus};
 
 /// Clocks that are further apart are a finding.
-const APART_MS: u64 = 1_000;
+const MAX_SKEW_MS: u64 = 1_000;
 
 const VERSION: Kind = Kind {
     id: "member-version",
     severity: Severity::Warning,
     symptom: Symptom::Members,
-    what: "the version of {members} is {version}, that of the others {others}",
-    effect: "nothing while the one follows the other; members of versions further apart cannot work together",
-    remedy: "install the newer eider on each machine, and restart one after the other: systemctl restart eider",
+    what: "the version of {members} is {version}, but the other members run {others}",
+    effect: "none for consecutive releases; members that are more than one release apart cannot work together",
+    remedy: "install the newer release on every machine, then run `systemctl restart eider` on one machine at a time",
 };
 
 const CONFIGURATION: Kind = Kind {
     id: "member-configuration",
     severity: Severity::Warning,
     symptom: Symptom::Members,
-    what: "the configuration of {members} differs from that of the others in: {sections}",
-    effect: "meet other rules whenever another member serves them",
-    remedy: "copy the configuration file from another machine, then there: eider reload (it says what needs a restart)",
+    what: "the configuration of {members} differs from the other members in these sections: {sections}",
+    effect: "the settings that apply to a user depend on which member serves them",
+    remedy: "copy the configuration file from another member, then run `eider reload`, which lists the options that need a \
+             restart",
 };
 
 const CERTIFICATE: Kind = Kind {
     id: "member-certificate",
     severity: Severity::Warning,
     symptom: Symptom::Members,
-    what: "clients of {host} see a certificate {certificate} at {members}, and another one elsewhere, {others}",
-    effect: "nothing while both are valid; clients that remember certificates warn",
-    remedy: "copy the newer one with its key into the certificate directory of each machine, then there: eider reload",
+    what: "the certificate for {host} differs between members: it is {certificate} on {members}, but {others} on the others",
+    effect: "none while both are valid, except that clients that pin certificates show a warning",
+    remedy: "copy the newer certificate and its key into the certificate directory of every member, then run `eider reload` on \
+             each",
 };
 
 const CLOCK: Kind = Kind {
     id: "member-clock",
     severity: Severity::Warning,
     symptom: Symptom::Members,
-    what: "the clock of {members} is {seconds} s {direction} those of the others (to within {within} s)",
-    effect: "see wrong times on messages while that member serves the accounts",
-    remedy: "timedatectl set-ntp true, on that machine",
+    what: "the clock of {members} is {seconds} s {direction} the other clocks (accurate to {within} s)",
+    effect: "messages of accounts and rooms whose home is that member get wrong timestamps",
+    remedy: "run `timedatectl set-ntp true` on that machine",
 };
 
-/// Every kind of this area.
+/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&VERSION, &CONFIGURATION, &CERTIFICATE, &CLOCK];
 
 /// A member that is up, and what it says of itself.
 struct Member<'a> {
     name: String,
-    is_here: bool,
+    is_local: bool,
     about: &'a About,
 }
 
@@ -67,28 +69,28 @@ pub fn check(status: &ClusterStatus) -> Vec<Finding> {
     let mut findings = versions(&all);
     findings.extend(clocks(&all));
     // What another version says of its configuration is of other options.
-    let here = all.iter().find(|one| one.is_here).map(|here| here.about);
+    let own = all.iter().find(|one| one.is_local).map(|own| own.about);
     let of_this_version =
-        |one: &Member<'_>| here.is_some_and(|here| here.version == one.about.version);
+        |one: &Member<'_>| own.is_some_and(|own| own.version == one.about.version);
     let same: Vec<_> = all.into_iter().filter(of_this_version).collect();
     findings.extend(configurations(&same));
     // Who has other hosts has other certificates too.
-    let hosts = here.and_then(|here| here.configuration.get("hosts"));
+    let hosts = own.and_then(|own| own.configuration.get("hosts"));
     let of_these_hosts = |one: &Member<'_>| one.about.configuration.get("hosts") == hosts;
     let same: Vec<_> = same.into_iter().filter(of_these_hosts).collect();
     findings.extend(certificates(&same));
     findings
 }
 
-fn of<'a>(member: &'a ClusterMember, here: &str, silent: &'a About) -> Member<'a> {
-    let is_here = member.member == here;
-    let name = match is_here {
+fn of<'a>(member: &'a ClusterMember, own: &str, silent: &'a About) -> Member<'a> {
+    let is_local = member.member == own;
+    let name = match is_local {
         true => "this member".to_owned(),
         false => format!("the member {} ({})", member.member, member.address),
     };
     Member {
         name,
-        is_here,
+        is_local,
         about: member.about.as_ref().unwrap_or(silent),
     }
 }
@@ -103,7 +105,7 @@ fn odd<'a, T: Ord>(
     for one in all {
         groups.entry(say(one.about)).or_default().push(one);
     }
-    let weight = |group: &[&Member<'_>]| (group.len(), group.iter().any(|one| one.is_here));
+    let weight = |group: &[&Member<'_>]| (group.len(), group.iter().any(|one| one.is_local));
     let mut groups: Vec<_> = groups.into_iter().collect();
     groups.sort_by_key(|(_, group)| weight(group));
     let (most, _) = groups.pop()?;
@@ -157,7 +159,7 @@ fn certificates(all: &[Member<'_>]) -> Vec<Finding> {
         .collect();
     let describe = |certificate: Option<&Certificate>| match certificate {
         Some(certificate) => format!("valid until {}", certificate.until),
-        None => "of the cluster's own authority".to_owned(),
+        None => "from the cluster's local CA".to_owned(),
     };
     let mut findings = Vec::new();
     for host in hosts {
@@ -192,14 +194,14 @@ fn clocks(all: &[Member<'_>]) -> Vec<Finding> {
     witnesses.sort_by_key(|clock| clock.ahead_ms);
     let right = witnesses[witnesses.len() / 2];
     let found = |(member, clock): &(&Member<'_>, Clock)| {
-        let apart = clock.ahead_ms - right.ahead_ms;
+        let offset = clock.ahead_ms - right.ahead_ms;
         let within = clock.within_ms + right.within_ms;
         let seconds = |ms: u64| format!("{:.1}", ms as f64 / 1e3);
-        (apart.unsigned_abs() > APART_MS + within).then(|| {
+        (offset.unsigned_abs() > MAX_SKEW_MS + within).then(|| {
             CLOCK.found(&[
                 ("members", &member.name),
-                ("seconds", &seconds(apart.unsigned_abs())),
-                ("direction", if apart > 0 { &"ahead of" } else { &"behind" }),
+                ("seconds", &seconds(offset.unsigned_abs())),
+                ("direction", if offset > 0 { &"ahead of" } else { &"behind" }),
                 ("within", &seconds(within)),
             ])
         })
@@ -272,11 +274,12 @@ mod tests {
         let what = |who: &str, within: &str| {
             [
                 format!(
-                    "the clock of {who} is 4.0 s behind those of the others (to within {within} s)"
+                    "the clock of {who} is 4.0 s behind the other clocks (accurate to {within} s)"
                 ),
-                format!("the configuration of {who} differs from that of the others in: limits"),
+                format!("the configuration of {who} differs from the other members in these sections: limits"),
                 format!(
-                    "clients of example.org see a certificate valid until 2025 at {who}, and another one elsewhere, valid until 2026"
+                    "the certificate for example.org differs between members: it is valid until 2025 on {who}, \
+                     but valid until 2026 on the others"
                 ),
             ]
         };
@@ -290,7 +293,7 @@ mod tests {
         assert_eq!(found(vec![good(), other]), what(b, "0.1"));
         let local = found(vec![good(), good(), Some(about("1.0", "7", None, 0))]);
         assert!(
-            local[0].contains("of the cluster's own authority at the member c"),
+            local[0].contains("from the cluster's local CA on the member c"),
             "{local:?}"
         );
     }
@@ -299,10 +302,10 @@ mod tests {
     fn another_version_has_other_options() {
         let one = |version| Some(about(version, version, Some("2026"), 0));
         let (old, new) = (one("1.0"), one("1.1"));
-        let told = ["the version of the member c (c:1) is 1.1, that of the others 1.0"];
+        let told = ["the version of the member c (c:1) is 1.1, but the other members run 1.0"];
         assert_eq!(found(vec![old.clone(), old.clone(), new]), told);
         let told = [
-            "the version of the member b (b:1) and the member c (c:1) is older, that of the others 1.0",
+            "the version of the member b (b:1) and the member c (c:1) is older, but the other members run 1.0",
         ];
         assert_eq!(found(vec![old.clone(), None, None, old.clone(), old]), told);
     }

@@ -1,5 +1,5 @@
-//! Checks of what other servers need to reach rooms, pubsub nodes and components: each has a name of its own, which they look for
-//! in the DNS and in the certificate.
+//! Checks that remote servers can reach group chats, pubsub services and components. Each has its own domain, which must be
+//! in the DNS and in a certificate.
 
 use std::time::SystemTime;
 
@@ -15,21 +15,22 @@ const NO_CERTIFICATE: Kind = Kind {
     id: "service-certificate-missing",
     severity: Severity::Warning,
     symptom: Symptom::Certificates,
-    what: "no certificate names {name}",
-    effect: "people of other servers cannot use it",
-    remedy: "have the certificate of {host} name it too, then: eider reload (with acme.agree_terms = true: eider certificate list)",
+    what: "no certificate covers {name}",
+    effect: "users on remote servers cannot use this service",
+    remedy: "add the name to the certificate of {host}, then run `eider reload`; with `acme.agree_terms = true`, `eider \
+             certificate list` shows why it is missing",
 };
 
 const NOT_FOUND: Kind = Kind {
     id: "dns-srv-service-missing",
     severity: Severity::Warning,
     symptom: Symptom::Ports,
-    what: "{name} has neither an SRV record for servers nor an address",
-    effect: "people of other servers cannot use it",
-    remedy: "add to the zone: {line}",
+    what: "{name} has neither an SRV record for federation nor an A or AAAA record",
+    effect: "users on remote servers cannot use this service",
+    remedy: "add this DNS record: {line}",
 };
 
-/// Every kind of this area.
+/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&NO_CERTIFICATE, &NOT_FOUND];
 
 /// The names that other servers reach, each with its host.
@@ -106,7 +107,7 @@ mod tests {
         assert!(lacking(&[]).is_empty(), "the host's own is missed first");
         assert_eq!(
             lacking(&["eider.im", "conference.eider.im", "pubsub.eider.im"]),
-            ["no certificate names irc.eider.im"]
+            ["no certificate covers irc.eider.im"]
         );
     }
 }

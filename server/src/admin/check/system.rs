@@ -1,4 +1,4 @@
-//! Checks of the machine: file limits, disk, clock.
+//! Checks the machine: the open file limit, free disk space and the clock.
 
 use std::path::Path;
 use std::time::{Duration, SystemTime};
@@ -18,18 +18,19 @@ const FILES: Kind = Kind {
     id: "file-limit",
     severity: Severity::Warning,
     symptom: Symptom::Ports,
-    what: "the server may have {limit} files open, and the listeners allow {connections} connections",
-    effect: "cannot connect when that many are there",
-    remedy: "systemctl edit eider: [Service] LimitNOFILE={wanted} (elsewhere: ulimit -Hn {wanted})",
+    what: "the open file limit is {limit}, but the listeners allow {connections} connections",
+    effect: "new clients cannot connect once the limit is reached",
+    remedy: "run `systemctl edit eider` and set `LimitNOFILE={wanted}` under `[Service]`; without systemd, use `ulimit -Hn \
+             {wanted}`",
 };
 
 const DISK: Kind = Kind {
     id: "disk-full",
     severity: Severity::Error,
     symptom: Symptom::Messages,
-    what: "{directory} has {free} MiB left",
-    effect: "messages come back with resource-constraint when it is full",
-    remedy: "df -h {directory}; shorten archive.retention_days",
+    what: "{directory} has only {free} MiB of free disk space",
+    effect: "once the disk is full, messages bounce with resource-constraint",
+    remedy: "free some space (see `df -h {directory}`), or lower archive.retention_days",
 };
 
 const CLOCK_UNSYNCHRONISED: Kind = Kind {
@@ -37,20 +38,20 @@ const CLOCK_UNSYNCHRONISED: Kind = Kind {
     severity: Severity::Warning,
     symptom: Symptom::Certificates,
     what: "the clock of this machine is not synchronised",
-    effect: "wrong times on messages; certificates that seem to have ended or not begun",
-    remedy: "timedatectl set-ntp true",
+    effect: "messages may get wrong timestamps, and certificates may appear expired or not yet valid",
+    remedy: "run `timedatectl set-ntp true`",
 };
 
 const CLOCK_BACK: Kind = Kind {
     id: "clock-went-back",
     severity: Severity::Error,
     symptom: Symptom::Certificates,
-    what: "the clock is wrong: {file} was written {seconds} s in the future",
-    effect: "wrong times on messages; certificates that seem not to have begun",
-    remedy: "timedatectl status; timedatectl set-ntp true",
+    what: "the clock is wrong: the modification time of {file} is {seconds} s in the future",
+    effect: "messages get wrong timestamps, and certificates may appear not yet valid",
+    remedy: "check the clock with `timedatectl status`, and run `timedatectl set-ntp true`",
 };
 
-/// Every kind of this area.
+/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&FILES, &DISK, &CLOCK_UNSYNCHRONISED, &CLOCK_BACK];
 
 /// Checks the machine at a time; with the server running, what it says of itself.

@@ -1,4 +1,4 @@
-//! Checks of uploaded files (XEP-0363): a small one goes up and down as a web page sends it, to a folder or a bucket.
+//! Checks uploads (XEP-0363) by uploading and downloading a small file as a web client would, with a directory or a bucket.
 
 use std::fmt::Display;
 
@@ -16,47 +16,47 @@ const NOT_SERVED: Kind = Kind {
     id: "files-not-served",
     severity: Severity::Error,
     symptom: Symptom::Web,
-    what: "the server cannot use the place of uploaded files: {reason}",
-    effect: "cannot send each other files, nor get those they have sent",
-    remedy: "{look}",
+    what: "the server cannot use the upload storage: {reason}",
+    effect: "users can neither upload nor download files",
+    remedy: "check the storage with `{command}`",
 };
 
 const NO_BUCKET: Kind = Kind {
     id: "bucket-missing",
     severity: Severity::Error,
     symptom: Symptom::Web,
-    what: "there is no bucket {bucket}: {reason}",
-    effect: "cannot send each other files, nor get those they have sent",
-    remedy: "aws s3api create-bucket --bucket {bucket} (or correct uploads.bucket.name and restart the server)",
+    what: "the bucket {bucket} does not exist: {reason}",
+    effect: "users can neither upload nor download files",
+    remedy: "run `aws s3api create-bucket --bucket {bucket}`, or correct uploads.bucket.name and restart the server",
 };
 
 const WRONG_KEY: Kind = Kind {
     id: "bucket-key-refused",
     severity: Severity::Error,
     symptom: Symptom::Web,
-    what: "the bucket {bucket} refuses the key: {reason}",
-    effect: "cannot send each other files, nor get those they have sent",
-    remedy: "correct uploads.bucket.access_key and secret_key and restart the server, or give the key s3:ListBucket on {bucket} \
-             and s3:GetObject, s3:PutObject and s3:DeleteObject on {bucket}/*",
+    what: "the bucket {bucket} rejects the access key: {reason}",
+    effect: "users can neither upload nor download files",
+    remedy: "correct uploads.bucket.access_key and secret_key and restart the server, or grant the key s3:ListBucket on \
+             `{bucket}` and s3:GetObject, s3:PutObject and s3:DeleteObject on `{bucket}/*`",
 };
 
 const REFUSED: Kind = Kind {
     id: "file-refused",
     severity: Severity::Error,
     symptom: Symptom::Web,
-    what: "a small file cannot be {done} {address}: {reason}",
-    effect: "of {host} cannot send files, or not get them",
-    remedy: "curl -v {address} (where that cannot be reached, open its port; else the logs of the server and of a proxy in front \
-             say more)",
+    what: "a test file cannot be {done} {address}: {reason}",
+    effect: "users of {host} cannot upload or download files",
+    remedy: "run `curl -v {address}`; if it cannot connect, open the port in the firewall, and otherwise read the logs of the \
+             server and of any reverse proxy",
 };
 
 const NO_PAGES: Kind = Kind {
     id: "bucket-without-pages",
     severity: Severity::Error,
     symptom: Symptom::Web,
-    what: "the bucket {bucket} lets no web page {done} files: it has no rule that lets any page in",
-    effect: "of a browser cannot send files, or not see them",
-    remedy: "aws s3api put-bucket-cors --bucket {bucket} --cors-configuration '{rules}'",
+    what: "browsers cannot {done} files, because the bucket {bucket} has no CORS rule that allows any origin",
+    effect: "users of web clients cannot send or view files",
+    remedy: "run `aws s3api put-bucket-cors --bucket {bucket} --cors-configuration '{rules}'`",
 };
 
 const VERSIONED: Kind = Kind {
@@ -64,14 +64,15 @@ const VERSIONED: Kind = Kind {
     severity: Severity::Warning,
     symptom: Symptom::Web,
     what: "the bucket {bucket} has versioning enabled, and no lifecycle rule that expires old versions is visible",
-    effect: "their deleted files, including those of removed accounts, stay in the bucket for ever",
+    effect: "deleted files, including those of removed accounts, stay in the bucket indefinitely",
     remedy: "add a lifecycle rule with NoncurrentVersionExpiration to {bucket}, or suspend versioning",
 };
 
 /// The rules that a bucket needs: a browser that is sent there does not say from which page.
-const RULES: &str = r#"{"CORSRules": [{"AllowedOrigins": ["*"], "AllowedMethods": ["GET", "PUT"], "AllowedHeaders": ["*"]}]}"#;
+pub(super) const RULES: &str =
+    r#"{"CORSRules": [{"AllowedOrigins": ["*"], "AllowedMethods": ["GET", "PUT"], "AllowedHeaders": ["*"]}]}"#;
 
-/// Every kind of this area.
+/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &NOT_SERVED,
     &NO_BUCKET,
@@ -101,7 +102,7 @@ pub async fn check_versioning(config: &Config) -> Option<Finding> {
 /// Why the server gives no address for a file.
 pub fn not_served(config: &Config, failure: &Failure) -> Finding {
     let reason = &failure.what;
-    let look = match config.upload_place() {
+    let command = match config.upload_place() {
         Some(UploadPlace::Bucket(bucket, settings)) => {
             let values: [(&str, &dyn Display); 2] = [("bucket", &bucket), ("reason", reason)];
             if reason.contains("NoSuchBucket") {
@@ -117,7 +118,7 @@ pub fn not_served(config: &Config, failure: &Failure) -> Finding {
         Some(UploadPlace::Folder(path)) => format!("ls -ld {}", path.display()),
         None => "eider status".to_owned(),
     };
-    NOT_SERVED.found(&[("reason", reason), ("look", &look)])
+    NOT_SERVED.found(&[("reason", reason), ("command", &command)])
 }
 
 /// Puts a small file where the server says, and gets it again, at a time in seconds since 1970. Where the DNS does not know the
@@ -190,7 +191,7 @@ impl Exchange<'_> {
         }
         match got.body == CONTENT {
             true => Ok(()),
-            false => Err(self.refused(&Method::GET, &address, "it comes back as something else")),
+            false => Err(self.refused(&Method::GET, &address, "the downloaded content differs from the upload")),
         }
     }
 
@@ -206,8 +207,8 @@ impl Exchange<'_> {
     ) -> Result<Answer, Finding> {
         let answer = page.send(&method, address, headers, body).await;
         let answer = answer.map_err(|reason| self.refused(&method, address, &reason))?;
-        let is_asked = method == Method::OPTIONS;
-        if !is_asked && is_refusal(answer.status) {
+        let is_preflight = method == Method::OPTIONS;
+        if !is_preflight && is_refusal(answer.status) {
             let reason = format!("{}: {}", answer.status, words(&answer.body));
             return Err(self.refused(&method, address, &reason));
         }
@@ -215,7 +216,10 @@ impl Exchange<'_> {
         let allowed = allowed.and_then(|origin| origin.to_str().ok());
         match bucket {
             Some(bucket) if !allowed.is_some_and(|one| one == "*" || one == page.origin) => {
-                let done = if method == Method::GET { "get" } else { "put" };
+                let done = match method {
+                    Method::GET => "download",
+                    _ => "upload",
+                };
                 Err(NO_PAGES.found(&[("bucket", &bucket), ("done", &done), ("rules", &RULES)]))
             }
             _ => Ok(answer),
@@ -224,8 +228,8 @@ impl Exchange<'_> {
 
     fn refused(&self, method: &Method, address: &str, reason: &str) -> Finding {
         let done = match *method {
-            Method::GET => "got from",
-            _ => "put to",
+            Method::GET => "downloaded from",
+            _ => "uploaded to",
         };
         // Without its path, which may be signed.
         let uri = address.parse::<Uri>().unwrap_or_default();

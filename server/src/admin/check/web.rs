@@ -1,5 +1,5 @@
-//! Checks of what browsers meet: the port for them by the host's own name, CORS headers that a proxy doubles, and whether the
-//! domain's web site tells where this server is (XEP-0156).
+//! Checks what web clients depend on: that the advertised web address reaches this server, that no proxy duplicates the CORS
+//! headers, and that the domain's website points to this server (XEP-0156).
 
 use std::fmt::Display;
 
@@ -12,75 +12,78 @@ use crate::dns::Dns;
 use crate::tls;
 use crate::web::{bosh, host_meta};
 
-const UNREACHED: Kind = Kind {
+const UNREACHABLE: Kind = Kind {
     id: "web-unreachable",
     severity: Severity::Error,
     symptom: Symptom::Web,
-    what: "browsers are told to come to {address}, and that cannot be reached from here: {reason}",
-    effect: "no page connects, and files can be neither sent nor seen",
-    remedy: "curl -i https://{address}/.well-known/host-meta (fails from elsewhere too? Open that port in the firewall, or set \
-             public_name and web.public_port to the name and port that lead here)",
+    what: "the web address {address}, which the server advertises to clients, cannot be reached from this machine: {reason}",
+    effect: "web clients cannot connect, and uploads and downloads fail",
+    remedy: "run `curl -i https://{address}/.well-known/host-meta` on another machine; if that fails too, open the port in the \
+             firewall, or set public_name and web.public_port to the name and port that reach this server",
 };
 
-const ELSEWHERE: Kind = Kind {
+const WRONG_SERVER: Kind = Kind {
     id: "web-elsewhere",
     severity: Severity::Error,
     symptom: Symptom::Web,
-    what: "browsers are told to come to {address}, and something else than this server answers there ({reason})",
-    effect: "no page connects, and files can be neither sent nor seen",
-    remedy: "have what has that port pass /ws, /bosh, /files, /chat and /.well-known/host-meta on to listeners.web, or set \
-             public_name and web.public_port to the name and port that lead here",
+    what: "something other than this server answers at the web address {address}, which the server advertises to clients (HTTP \
+           status {reason})",
+    effect: "web clients cannot connect, and uploads and downloads fail",
+    remedy: "make the proxy on that port forward /ws, /bosh, /files, /chat and /.well-known/host-meta to listeners.web, or set \
+             public_name and web.public_port to the name and port that reach this server",
 };
 
 const CORS: Kind = Kind {
     id: "cors-header-not-once",
     severity: Severity::Error,
     symptom: Symptom::Web,
-    what: "answers of {address} have the header {header} {times} times instead of once: a proxy in front changes it",
-    effect: "pages of other sites do not connect and send no files; the browser's console blames CORS",
-    remedy: "take {header} out of the proxy's configuration (nginx: add_header, proxy_hide_header): the server sets it",
+    what: "responses from {address} contain the header {header} {times} times instead of once, because a reverse proxy changes \
+           it",
+    effect: "web clients on other sites cannot connect or upload files, and the browser's console shows a CORS error",
+    remedy: "remove {header} from the proxy's configuration (in nginx, add_header and proxy_hide_header), because the server \
+             sets it",
 };
 
 const CORS_REPEATED: Kind = Kind {
     id: "cors-header-repeated",
     severity: Severity::Note,
     symptom: Symptom::Web,
-    what: "answers of {address} have the header {header} {times} times: a proxy in front adds its own",
-    effect: "nothing: browsers take this one as a list",
-    remedy: "take {header} out of the proxy's configuration (nginx: add_header): the server sets it",
+    what: "responses from {address} contain the header {header} {times} times, because a reverse proxy adds its own",
+    effect: "none, because browsers merge the values of this header",
+    remedy: "remove {header} from the proxy's configuration (in nginx, add_header), because the server sets it",
 };
 
 const SITE_SILENT: Kind = Kind {
     id: "host-meta-missing",
     severity: Severity::Warning,
     symptom: Symptom::Web,
-    what: "{address} does not tell browsers where this server is: {reason}",
-    effect: "web clients of other sites do not find it; its own page at /chat does",
-    remedy: "put a file there that says: {file}",
+    what: "{address} does not point web clients to this server: {reason}",
+    effect: "web clients on other sites cannot find this server; the built-in client at /chat still works",
+    remedy: "publish a file at that URL with this content: {file}",
 };
 
 const SITE_WRONG: Kind = Kind {
     id: "host-meta-elsewhere",
     severity: Severity::Warning,
     symptom: Symptom::Web,
-    what: "{address} sends browsers to {other}, and this server is at {own}",
-    effect: "web clients of other sites connect to something else, or to nothing",
-    remedy: "put a file there that says: {file} (unless a proxy in front of this server has the other address)",
+    what: "{address} points web clients to {other}, but this server is at {own}",
+    effect: "web clients on other sites connect to the wrong server, or fail to connect",
+    remedy: "unless that address is a reverse proxy for this server, replace the file with this content: {file}",
 };
 
 const SITE_CLOSED: Kind = Kind {
     id: "host-meta-without-cors",
     severity: Severity::Warning,
     symptom: Symptom::Web,
-    what: "{address} comes without the header Access-Control-Allow-Origin",
-    effect: "web clients of other sites may not read it, and do not find this server",
-    remedy: "have that site set the header to * there (nginx: add_header Access-Control-Allow-Origin *)",
+    what: "{address} is served without the header Access-Control-Allow-Origin",
+    effect: "web clients on other sites cannot read the file, so they cannot find this server",
+    remedy: "make the website send this header for the file (in nginx, `add_header Access-Control-Allow-Origin *`)",
 };
 
-/// Every kind of this area.
+/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
-    &UNREACHED,
-    &ELSEWHERE,
+    &UNREACHABLE,
+    &WRONG_SERVER,
     &CORS,
     &CORS_REPEATED,
     &SITE_SILENT,
@@ -132,17 +135,17 @@ async fn port(browser: &Browser<'_>, config: &Config, host: &str) -> Vec<Finding
     let place = format!("https://{address}{}", host_meta::XML);
     let answers = match browser.get(&place).await {
         Ok(answers) => answers,
-        Err(reason) => return found(&UNREACHED, &reason),
+        Err(reason) => return found(&UNREACHABLE, &reason),
     };
     // Who sends browsers on is not this server.
     let answer = &answers[0];
     if !names_us(config, host, &answer.body) {
-        return found(&ELSEWHERE, &answer.status);
+        return found(&WRONG_SERVER, &answer.status);
     }
     let place = format!("https://{address}{}", bosh::PATH);
     let allowing = match browser.may_post(&place).await {
         Ok(answer) => answer,
-        Err(reason) => return found(&UNREACHED, &reason),
+        Err(reason) => return found(&UNREACHABLE, &reason),
     };
     HEADERS
         .iter()
@@ -184,7 +187,7 @@ async fn site(browser: &Browser<'_>, config: &Config, host: &str, path: &str) ->
                 _ if names_us(config, host, &body) && answers.iter().all(is_open) => return None,
                 _ if names_us(config, host, &body) => (&SITE_CLOSED, String::new()),
                 Some(other) => (&SITE_WRONG, other.to_owned()),
-                None => (&SITE_SILENT, "it names no way to connect".to_owned()),
+                None => (&SITE_SILENT, "it lists no WebSocket URL".to_owned()),
             }
         }
     };

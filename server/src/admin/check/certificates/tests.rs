@@ -1,4 +1,4 @@
-//! Tests of the checks of certificates, on files made here.
+//! Tests of the certificate checks, on generated certificate files.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
@@ -87,7 +87,7 @@ fn finds_what_is_wrong_with_certificates() {
     let ended = found(&["a.example"], 230);
     assert_eq!(ids(&ended), ["certificate-expired"]);
     assert!(
-        ended[0].what.ends_with("a.example ended 30 days ago"),
+        ended[0].what.ends_with("a.example expired 30 days ago"),
         "{}",
         ended[0].what
     );
@@ -110,7 +110,7 @@ fn a_valid_wildcard_is_what_is_judged() {
     write(&folder, "wild.pem", "*.b.example", (100, 200), true);
     let found = check(&config(&folder, &["a.b.example"]), 150 * DAY, &[]);
     assert_eq!(ids(&found), ["certificate-file-unused"]);
-    assert!(found[0].what.contains("wild.pem is shown"), "{found:?}");
+    assert!(found[0].what.contains("wild.pem is used"), "{found:?}");
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn a_key_that_all_can_read_is_found_where_they_get_to_it() {
     let found = check(&config, 150 * DAY, &[]);
     if permissions::lets_all_in(&folder.0.canonicalize().unwrap()) {
         assert_eq!(ids(&found), ["certificate-key-readable"]);
-        let remedy = format!("chown {} ", permissions::server_user(&config));
+        let remedy = format!("as root, run `chown {} ", permissions::server_user(&config));
         assert!(found[0].remedy.starts_with(&remedy), "{found:?}");
     }
     set(folder.0.clone(), 0o700);

@@ -1,4 +1,4 @@
-//! Tests of the checks of DNS: judgements on records, and the questions against a name server made here.
+//! Tests of the DNS checks: findings for given records, and lookups against a mock name server.
 
 use std::net::SocketAddr;
 
@@ -90,7 +90,7 @@ fn finds_wrong_ports_and_targets() {
         &[("eider-im.org", &["192.0.2.1"])],
     );
     assert_eq!(ids(&found(&old)), ["dns-no-ipv6"]);
-    let silent = records(Err("time-out".to_owned()), &[]);
+    let silent = records(Err("timeout".to_owned()), &[]);
     assert_eq!(ids(&found(&silent)), ["dns-unreachable"]);
 }
 

@@ -1,4 +1,4 @@
-//! Listeners that are taken, mute, without TLS, or show the wrong certificate.
+//! Tests of the listener checks: ports in use, no XMPP response, failed TLS, and wrong certificates.
 
 use std::sync::Arc;
 
