@@ -1,4 +1,4 @@
-//! The DNS: the system's, or a server that the operator names.
+//! DNS lookups, through the system's resolver or a name server that the operator specifies.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -9,11 +9,11 @@ use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::{RData, RecordType};
 
 /// How long one question may take.
-const ANSWER: Duration = Duration::from_secs(5);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// CNAME records followed for one SRV name.
 const MAX_ALIASES: usize = 8;
 
-/// See the module's documentation.
+/// A DNS resolver. Each query has a timeout, and a missing record is an empty result, not an error.
 pub struct Dns {
     resolver: TokioResolver,
     /// Whether the operator has named the server.
@@ -79,7 +79,7 @@ impl Dns {
     }
 
     async fn query(&self, name: &str, kind: RecordType) -> Result<Vec<RData>, String> {
-        match tokio::time::timeout(ANSWER, self.resolver.lookup(name, kind)).await {
+        match tokio::time::timeout(QUERY_TIMEOUT, self.resolver.lookup(name, kind)).await {
             Ok(Ok(found)) => Ok(found
                 .answers()
                 .iter()
@@ -87,7 +87,7 @@ impl Dns {
                 .collect()),
             Ok(Err(e)) if e.is_no_records_found() || e.is_nx_domain() => Ok(Vec::new()),
             Ok(Err(e)) => Err(e.to_string()),
-            Err(_) => Err("time-out".to_owned()),
+            Err(_) => Err("timeout".to_owned()),
         }
     }
 

@@ -1,4 +1,5 @@
-//! Requests to services elsewhere. Whoever answers has a certificate that is trusted, and so much time and room.
+//! An HTTP client for external services such as CAs and AWS. It verifies certificates, and limits the duration and size of
+//! each response.
 
 use std::error::Error;
 use std::time::Duration;
@@ -18,12 +19,12 @@ use crate::errors::causes;
 /// The longest answer read: a secret may have 64 KiB, a chain of certificates has a few.
 pub const BODY_BYTES: usize = 256 * 1024;
 
-/// Whom a minimal machine does not know.
+/// The public root CAs. They are built in, because a minimal system may have no CA bundle.
 pub fn public_authorities() -> RootCertStore {
     webpki_roots::TLS_SERVER_ROOTS.iter().cloned().collect()
 }
 
-/// See the module's documentation.
+/// An HTTP/1.1 client with a fixed set of trusted CAs and a timeout for each request.
 pub struct Https<B> {
     client: Client<HttpsConnector<HttpConnector>, B>,
     within: Duration,
@@ -71,13 +72,13 @@ where
             })?;
             let (parts, body) = answer.into_parts();
             let body = Limited::new(body, BODY_BYTES).collect().await;
-            let body = body.map_err(|error| format!("{place} broke off its answer: {error}"))?;
+            let body = body.map_err(|error| format!("cannot read the response from {place}: {error}"))?;
             Ok(Response::from_parts(parts, body.to_bytes()))
         };
         let answer = tokio::time::timeout(self.within, answer).await;
         let late = |_| {
             let seconds = self.within.as_secs();
-            format!("{place} has not answered within {seconds} s")
+            format!("{place} did not respond within {seconds} s")
         };
         answer.map_err(late)?
     }

@@ -1,4 +1,4 @@
-//! The autoscaling group of this machine: when it counts, and when it ends
+//! Lifecycle hooks of this instance's EC2 Auto Scaling group, which delay putting it in service and terminating it.
 
 use std::time::Duration;
 
@@ -9,23 +9,23 @@ use form_urlencoded::Serializer;
 use super::Service;
 use crate::errors::causes;
 
-/// What the group's hooks have to be called: at the beginning of a machine, and at its end.
+/// The required name of the group's launch lifecycle hook.
 pub const BEGINS: &str = "begins";
-/// See [`BEGINS`].
+/// The required name of the group's termination lifecycle hook.
 pub const ENDS: &str = "ends";
 const SERVICE: Service = Service {
     name: "autoscaling",
     variable: "AUTO_SCALING",
 };
-/// The machine's own data comes from the machine itself.
-const OWN_DATA: Duration = Duration::from_secs(2);
+/// Instance metadata is served locally, so a short timeout is enough.
+const METADATA_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// See the module's documentation.
+/// This instance's Auto Scaling group, with the identifiers needed to complete its lifecycle actions.
 pub struct Group {
     name: String,
     machine: String,
     region: String,
-    own_data: Client,
+    metadata_client: Client,
 }
 
 impl Group {
@@ -34,15 +34,15 @@ impl Group {
     /// # Errors
     /// Why it does not say.
     pub async fn of_this_machine(name: &str) -> Result<Group, String> {
-        let own_data = Client::builder()
-            .connect_timeout(OWN_DATA)
-            .read_timeout(OWN_DATA)
+        let metadata_client = Client::builder()
+            .connect_timeout(METADATA_TIMEOUT)
+            .read_timeout(METADATA_TIMEOUT)
             .build();
         Ok(Group {
             name: name.to_owned(),
-            machine: read(&own_data, "instance-id").await?,
-            region: read(&own_data, "placement/region").await?,
-            own_data,
+            machine: read(&metadata_client, "instance-id").await?,
+            region: read(&metadata_client, "placement/region").await?,
+            metadata_client,
         })
     }
 
@@ -51,7 +51,7 @@ impl Group {
     /// # Errors
     /// Why the machine does not say.
     pub async fn ends(&self) -> Result<bool, String> {
-        let wanted = read(&self.own_data, "autoscaling/target-lifecycle-state").await?;
+        let wanted = read(&self.metadata_client, "autoscaling/target-lifecycle-state").await?;
         Ok(wanted == "Terminated")
     }
 
@@ -96,9 +96,9 @@ impl Group {
     }
 }
 
-async fn read(own_data: &Client, what: &str) -> Result<String, String> {
-    let said = own_data.get(format!("/latest/meta-data/{what}")).await;
+async fn read(metadata_client: &Client, what: &str) -> Result<String, String> {
+    let said = metadata_client.get(format!("/latest/meta-data/{what}")).await;
     let said =
-        said.map_err(|error| format!("the machine's own data, {what}: {}", causes(&error)))?;
+        said.map_err(|error| format!("cannot read {what} from the instance metadata: {}", causes(&error)))?;
     Ok(said.as_ref().trim().to_owned())
 }

@@ -1,7 +1,7 @@
-//! Amazon's cloud: the few requests to it that need no SDK of their own, signed with the keys that this machine has
+//! The few AWS API calls that Eider makes without a service SDK, signed with this machine's credentials.
 //!
-//! Nothing here asks anybody unless an option wants it. Where the services are, and the machine's own data, the usual
-//! variables may say (`AWS_ENDPOINT_URL`, `AWS_EC2_METADATA_SERVICE_ENDPOINT`).
+//! No request is sent unless an option enables it. The usual environment variables override the endpoints of the services and
+//! of instance metadata (`AWS_ENDPOINT_URL`, `AWS_EC2_METADATA_SERVICE_ENDPOINT`).
 
 pub mod group;
 pub mod records;
@@ -24,9 +24,9 @@ use crate::errors::causes;
 use crate::https::{self, Https};
 
 /// How long one answer may take.
-const ANSWER: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// What is told of an answer that refuses.
-const TOLD_CHARACTERS: usize = 400;
+const ERROR_BODY_CHARACTERS: usize = 400;
 
 /// A service by the names that it has in addresses, signatures and variables.
 #[derive(Debug, Clone, Copy)]
@@ -56,19 +56,19 @@ impl Service {
     /// Sends a request, whose address is the path, and gives the answer's body.
     async fn call(self, region: &str, request: Request<String>) -> Result<Bytes, String> {
         let place = self.endpoint(region);
-        let signing = tokio::time::timeout(ANSWER, self.signed(&place, region, request));
-        let late = |_| Err("this machine's keys of AWS have not come in time".to_owned());
+        let signing = tokio::time::timeout(REQUEST_TIMEOUT, self.signed(&place, region, request));
+        let late = |_| Err("timeout while loading AWS credentials".to_owned());
         let signed = signing.await.unwrap_or_else(late);
         let signed = signed.map_err(|what| format!("{place}: {what}"))?;
-        let https = Https::new(https::public_authorities(), ANSWER, true);
+        let https = Https::new(https::public_authorities(), REQUEST_TIMEOUT, true);
         let https = https.map_err(|error| error.to_string())?;
         let answer = https.ask(signed.map(Full::new)).await?;
         if answer.status().is_success() {
             return Ok(answer.into_body());
         }
         let said = String::from_utf8_lossy(answer.body());
-        let said: String = said.trim().chars().take(TOLD_CHARACTERS).collect();
-        Err(format!("{place} answers {}: {said}", answer.status()))
+        let said: String = said.trim().chars().take(ERROR_BODY_CHARACTERS).collect();
+        Err(format!("{place} responded with {}: {said}", answer.status()))
     }
 
     async fn signed(
@@ -87,7 +87,7 @@ impl Service {
         let settings = settings.build().map_err(|error| error.to_string())?.into();
         let (mut head, body) = request.into_parts();
         let address = format!("{place}{}", head.uri);
-        head.uri = address.parse().map_err(|_| "is no address".to_owned())?;
+        head.uri = address.parse().map_err(|_| "invalid endpoint URL".to_owned())?;
         if let Some(host) = head.uri.authority() {
             let host = HeaderValue::from_str(host.as_str());
             head.headers
@@ -131,5 +131,5 @@ impl ProvideCredentials for OwnKeys {
 
 async fn keys() -> Result<Credentials, String> {
     let keys = OwnKeys.provide_credentials().await;
-    keys.map_err(|error| format!("this machine has no keys of AWS: {}", causes(&error)))
+    keys.map_err(|error| format!("no AWS credentials found: {}", causes(&error)))
 }

@@ -1,4 +1,4 @@
-//! Records in the DNS of the cloud (Route 53), for proofs of certificates
+//! Sets and removes TXT records in Route 53, for ACME `dns-01` challenges.
 
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ pub(super) const SERVICE: Service = Service {
     variable: "ROUTE_53",
 };
 const REGION: &str = "us-east-1";
-/// Between two looks whether all name servers have a change.
-const LOOK: Duration = Duration::from_secs(5);
+/// How often to check whether a change has reached all name servers.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const TTL_SECONDS: u32 = 60;
 
 /// What becomes of a record.
@@ -44,10 +44,10 @@ pub async fn change(zone: &str, change: Change, name: &str, text: &str) -> Resul
     let path = format!("/2013-04-01/hostedzone/{zone}/rrset");
     let mut answer = ask(Method::POST, &path, body).await?;
     while change == Change::Set && !answer.contains("<Status>INSYNC</Status>") {
-        let id = between(&answer, "<Id>/change/", "</Id>");
-        let id = id.ok_or_else(|| format!("the answer names no change: {answer}"))?;
+        let id = text_between(&answer, "<Id>/change/", "</Id>");
+        let id = id.ok_or_else(|| format!("the response from Route 53 contains no change ID: {answer}"))?;
         let path = format!("/2013-04-01/change/{id}");
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         answer = ask(Method::GET, &path, String::new()).await?;
     }
     Ok(())
@@ -61,6 +61,6 @@ async fn ask(method: Method, path: &str, body: String) -> Result<String, String>
     Ok(String::from_utf8_lossy(&answer).into_owned())
 }
 
-fn between<'a>(text: &'a str, before: &str, after: &str) -> Option<&'a str> {
+fn text_between<'a>(text: &'a str, before: &str, after: &str) -> Option<&'a str> {
     Some(text.split_once(before)?.1.split_once(after)?.0)
 }

@@ -1,4 +1,4 @@
-//! Secrets that the cloud keeps: `aws-secret:ARN`, or `aws-secret:ARN#key` for one value of a JSON object
+//! Reads secrets from AWS Secrets Manager: `aws-secret:ARN`, or `aws-secret:ARN#key` for one value of a JSON object.
 
 use axum::http::Request;
 use serde_json::{Value, json};
@@ -30,7 +30,7 @@ pub fn read(reference: &str) -> Result<String, String> {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(waiting),
         _ => waiting(),
     };
-    read.unwrap_or_else(|_| Err("reading it has failed".to_owned()))
+    read.unwrap_or_else(|_| Err("the thread that reads the secret panicked".to_owned()))
 }
 
 async fn ask(reference: &str) -> Result<String, String> {
@@ -50,16 +50,16 @@ async fn ask(reference: &str) -> Result<String, String> {
     let answer = SERVICE.call(region, request).await?;
     let answer: Value = serde_json::from_slice(&answer).map_err(|error| error.to_string())?;
     let secret = answer["SecretString"].as_str();
-    let secret = secret.ok_or_else(|| format!("{arn} holds no text"))?;
+    let secret = secret.ok_or_else(|| format!("{arn} is not a text secret (it has no SecretString)"))?;
     let Some(key) = key else {
         return Ok(secret.to_owned());
     };
     // What it says is not repeated: it is secret.
     let parts: Value = serde_json::from_str(secret)
-        .map_err(|_| format!("{arn} is no JSON object, and has no {key}"))?;
+        .map_err(|_| format!("{arn} is not a JSON object, so it has no key {key}"))?;
     match &parts[key] {
         Value::String(text) => Ok(text.clone()),
-        Value::Null => Err(format!("{arn} has no {key}")),
+        Value::Null => Err(format!("{arn} has no key {key}")),
         other => Ok(other.to_string()),
     }
 }

@@ -1,4 +1,4 @@
-//! RFC 5280: one certificate chain with its key, and what the server needs to know of it
+//! RFC 5280: a certificate chain with its private key, and the properties that the server reads from it.
 
 use std::net::IpAddr;
 use std::ops::Deref;

@@ -1,4 +1,4 @@
-//! RFC 6066 §3: the certificates of all hosts, found by server name
+//! RFC 6066 §3: the certificates of all hosts, looked up by server name (SNI).
 
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -17,15 +17,15 @@ use crate::config::Config;
 #[derive(Debug, Default)]
 pub struct CertificateSet {
     all: Vec<Arc<HostCertificate>>,
-    /// By the names that clients ask for.
+    /// The best certificate for each server name.
     choice: Choice<Arc<HostCertificate>>,
-    /// Shown to clients that name no host.
+    /// Presented to clients that send no server name.
     default: Option<Arc<HostCertificate>>,
-    /// Hosts in ASCII form where client certificates log in.
+    /// The hosts, in ASCII form, that allow login with a client certificate.
     external: HashSet<String>,
-    /// The files of the directory as they were before they were read.
+    /// The directory listing from just before the files were read, for detecting changes.
     seen: Vec<Listed>,
-    /// Files of the directory that are of no use, and need not be.
+    /// Files in the directory that are ignored and that no host needs.
     pub(super) idle: Vec<PassedOver>,
 }
 
@@ -35,8 +35,8 @@ pub(crate) fn ascii(domain: &str) -> String {
 }
 
 impl CertificateSet {
-    /// Reads the directory and completes it by what a public authority was asked for, then from the local one; returns
-    /// with the set what is wrong in it. `old` is what stays for broken files.
+    /// Loads the directory, adds the `ordered` (ACME) certificates, and fills the remaining gaps from the local CA. Returns
+    /// the set and its problems. Certificates from `old` stay in use if their files are now broken.
     pub(super) fn load(
         config: &Config,
         factory: &ConfigFactory,
@@ -54,16 +54,17 @@ impl CertificateSet {
             idle,
             ..CertificateSet::default()
         };
-        // What a public authority will give comes soon, and what was shown before is no surprise.
+        // An unreadable file blocks the local CA, unless ACME will soon replace the local certificate or the name already had
+        // a certificate before this load.
         let unread = faults.iter().find(|file| file.is_unread);
         let unread = unread.filter(|_| !config.acme.agree_terms).cloned();
         let mut findings = Vec::new();
         for usable in found.usable {
             let one = HostCertificate::new(usable, Origin::File, factory)?;
-            set.show(Arc::new(one), now);
+            set.add(Arc::new(one), now);
         }
         for one in ordered {
-            set.show(one.clone(), now);
+            set.add(one.clone(), now);
         }
         let files = old.all.iter().filter(|one| one.origin == Origin::File);
         set.keep(files, &hosts, &faults, now, &mut findings);
@@ -81,7 +82,7 @@ impl CertificateSet {
                     .is_some_and(|one| one.origin != Origin::Local);
                 let made = match set.find(&name) {
                     Some(_) => continue,
-                    // Shown its host's, a service is believed by more servers than with one that nobody knows.
+                    // More remote servers accept the host's certificate for a service than one from an unknown CA.
                     None if is_certified && services.contains(&name) => continue,
                     None if config.tls.local_authority => match &unread {
                         Some(file) if old.find(&name).is_none() => Err(Error::Unread {
@@ -94,7 +95,7 @@ impl CertificateSet {
                     None => Err(Error::NoCertificate { host: name }),
                 };
                 match made {
-                    Ok(certificate) => set.show(Arc::new(certificate), now),
+                    Ok(certificate) => set.add(Arc::new(certificate), now),
                     Err(error) => findings.push(error),
                 }
             }
@@ -106,7 +107,7 @@ impl CertificateSet {
         Ok((set, findings))
     }
 
-    /// Those that hosts show though their time is over.
+    /// Reports the hosts' certificates that are in use although they are outside their validity period.
     fn expired(&self, hosts: &[String], now: SystemTime) -> Vec<Error> {
         let shown = hosts.iter().filter_map(|host| self.find(host));
         let refused = shown.filter(|one| !one.is_valid_at(now));
@@ -117,16 +118,16 @@ impl CertificateSet {
             .collect()
     }
 
-    /// Adds a certificate; of two for one name the better is shown.
-    fn show(&mut self, certificate: Arc<HostCertificate>, now: SystemTime) {
+    /// Adds a certificate. If two cover the same name, the better one is presented.
+    fn add(&mut self, certificate: Arc<HostCertificate>, now: SystemTime) {
         let worth = certificate.worth(now);
         self.choice.offer(&certificate.names, worth, &certificate);
         self.all.push(certificate);
     }
 
-    /// Keeps of the certificates before what a file should still hold that is broken now, or whose key is gone, and
-    /// what a host would be without: a directory that is not mounted, a file between deleting and writing, half a
-    /// renewal are no reason to show clients another's, or one that has ended.
+    /// Keeps a previously loaded certificate if its file is now broken or lacks its key, or if a host would otherwise have no
+    /// valid one. An unmounted directory, a file that is being replaced or a half-finished renewal must not make the server
+    /// present a wrong or expired certificate.
     fn keep<'a>(
         &mut self,
         old: impl Iterator<Item = &'a Arc<HostCertificate>>,
@@ -152,15 +153,15 @@ impl CertificateSet {
                 let path = one.source.clone();
                 findings.push(Error::Vanished { path });
             }
-            self.show(one.clone(), now);
+            self.add(one.clone(), now);
         }
     }
 
-    /// Whether the directory is no longer as it was when it was read.
+    /// Whether the directory has changed since it was loaded.
     pub(super) fn is_stale(&self, config: &Config) -> bool {
         match listing::list(config) {
             Ok(now) => now != self.seen,
-            // To be found out, and reported, by reading it again.
+            // The reload that follows will report the error.
             Err(_) => true,
         }
     }
@@ -175,7 +176,7 @@ impl CertificateSet {
         self.find(&ascii(domain))
     }
 
-    /// The same for a domain that other servers speak to: a service that has none is shown its host's.
+    /// The certificate for a domain in federation. A service without its own certificate uses its host's.
     pub(super) fn for_servers(&self, domain: &str) -> Option<&Arc<HostCertificate>> {
         let above = || self.for_domain(domain.split_once('.')?.1);
         self.for_domain(domain).or_else(above)
@@ -185,7 +186,7 @@ impl CertificateSet {
         self.choice.find(name).map(|(_, certificate)| certificate)
     }
 
-    /// The certificate of `tls.default_host`, for clients that name no host.
+    /// The certificate of `tls.default_host`, for clients that send no server name.
     pub fn default_certificate(&self) -> Option<&Arc<HostCertificate>> {
         self.default.as_ref()
     }
@@ -196,7 +197,7 @@ impl CertificateSet {
     }
 }
 
-/// The certificate of the local authority for a host in ASCII form.
+/// Loads or issues the local CA's certificate for a host name in ASCII form.
 fn local_certificate(
     data_directory: &Path,
     host: &str,

@@ -1,4 +1,5 @@
-//! RFC 6066 §3: which of several certificates is shown for a name. The server and `eider check` both ask here.
+//! RFC 6066 §3: selects the certificate to present for a name if several cover it. The server and `eider check` share this
+//! code, so they always agree.
 
 use std::collections::HashMap;
 use std::time::SystemTime;

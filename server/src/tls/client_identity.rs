@@ -1,4 +1,4 @@
-//! RFC 6120 §13.7.1: the XMPP addresses and services that a certificate states (XEP-0178)
+//! RFC 6120 §13.7.1, XEP-0178: extracts the XMPP addresses and service names from a certificate.
 
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;

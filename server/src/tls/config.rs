@@ -1,4 +1,4 @@
-//! RFC 9325: rustls configurations: versions, suites, tickets, ALPN, client certificates
+//! RFC 9325: builds the rustls configurations, with protocol versions, cipher suites, tickets, ALPN and client certificates.
 
 mod clients;
 mod resumption;

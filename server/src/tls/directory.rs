@@ -1,5 +1,4 @@
-//! The certificate directory sorted out: which key fits which certificate, who signed it, and why a file is
-//! passed over
+//! Interprets the certificate directory: matches keys to certificates, builds the chains, and explains why a file is ignored.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -164,7 +163,7 @@ pub(super) fn read_bytes(path: &Path, bytes: &[u8], now: SystemTime) -> Result<U
     let (mut usable, _) = pool.usable(path.parent().unwrap_or(path), now);
     match usable.is_empty() {
         false => Ok(usable.swap_remove(0)),
-        true => Err("no certificate in it has its key beside it".to_owned()),
+        true => Err("it contains no certificate with a matching private key".to_owned()),
     }
 }
 
@@ -228,9 +227,9 @@ impl Pool {
             .to_string_lossy()
             .to_lowercase();
         let idle = match &file.state {
-            Ok(state) if state.is_too_long() => Some("it is longer than certificates are"),
+            Ok(state) if state.is_too_long() => Some("it is too large to be a certificate"),
             Ok(_) if LEFTOVERS.iter().any(|end| name.ends_with(end)) => {
-                Some("by its name it is a leftover")
+                Some("its name marks it as a backup or temporary file")
             }
             _ => None,
         };
@@ -300,7 +299,7 @@ impl Pool {
             return Ok(known);
         }
         let (_, parsed) =
-            X509Certificate::from_der(&der).map_err(|error| format!("it is damaged: {error}"))?;
+            X509Certificate::from_der(&der).map_err(|error| format!("it is corrupt: {error}"))?;
         self.certificates.push(Certificate {
             subject: parsed.subject().as_raw().to_vec(),
             issuer: parsed.issuer().as_raw().to_vec(),
@@ -404,17 +403,17 @@ impl Pool {
             let signed = |at: &&usize| is_signed(&child.der, &self.certificates[**at].der);
             let is_root =
                 |at: &usize| self.certificates[*at].issuer == self.certificates[*at].subject;
-            let beside = || file.certificates.iter().filter(fits);
-            let elsewhere = by_subject.get(&child.issuer[..]).into_iter().flatten();
-            let elsewhere = elsewhere
+            let same_file = || file.certificates.iter().filter(fits);
+            let other_files = by_subject.get(&child.issuer[..]).into_iter().flatten();
+            let other_files = other_files
                 .filter(fits)
                 .filter(|at| !is_root(at))
                 .filter(signed);
-            let next = beside()
+            let next = same_file()
                 .find(signed)
-                .or_else(|| elsewhere.max_by_key(|at| self.certificates[**at].not_after))
+                .or_else(|| other_files.max_by_key(|at| self.certificates[**at].not_after))
                 // Signed in a way that is not checked here, as with SHA-1.
-                .or_else(|| beside().next());
+                .or_else(|| same_file().next());
             match next {
                 Some(&next) => chain.push(next),
                 None => break,
@@ -469,7 +468,7 @@ impl Pool {
     /// Why a good file is of no use, and whether a host would need it.
     fn unused(&self, file: &Content, shown: &InUse<'_>, is_one_unserved: bool) -> (String, bool) {
         let Some(&at) = file.certificates.first() else {
-            let what = "no certificate here fits its key: put the one there that was made for it";
+            let what = "no certificate matches its private key; add the certificate to the directory";
             return (what.to_owned(), is_one_unserved);
         };
         let one = &self.certificates[at];
@@ -479,12 +478,12 @@ impl Pool {
                 let better = shown.choice.find(&facts.names[0]);
                 let better = better.map(|(_, at)| shown.usable[*at].source.display().to_string());
                 let (better, names) = (better.unwrap_or_default(), facts.names.join(", "));
-                (format!("{better} is shown for {names}"), false)
+                (format!("{better} is used for {names}"), false)
             }
             Ok(facts) => (without_key(facts), false),
             Err(reason) if has_key => (reason.clone(), is_one_unserved),
             Err(_) => (
-                "it signed none of the certificates that are shown".to_owned(),
+                "it signed none of the certificates in use".to_owned(),
                 false,
             ),
         }
@@ -493,14 +492,14 @@ impl Pool {
 
 fn without_key(facts: &CertificateInfo) -> String {
     let names = facts.names.join(", ");
-    format!("no key here fits its certificate for {names}: put its key there too")
+    format!("no private key matches its certificate for {names}; add the key to the directory")
 }
 
 /// What a file is by what it holds, before others are looked at.
 fn verdict(path: &Path, contents: &pem::Contents) -> Verdict {
     if contents.is_encrypted() {
-        let what = "its key is encrypted, and nobody is there at a start to type the passphrase: type openssl pkey \
-                    -in OLD -out NEW";
+        let what = "its key is encrypted, and the server cannot ask for a passphrase; decrypt it with \
+                    `openssl pkey -in OLD -out NEW`";
         return Verdict::Withheld(what.to_owned());
     }
     if !contents.is_empty() {
@@ -512,17 +511,17 @@ fn verdict(path: &Path, contents: &pem::Contents) -> Verdict {
         .unwrap_or_default();
     match &contents.other {
         Some(other) if other == "PKCS12" => {
-            let what = "it is PKCS#12, whose key is encrypted: type openssl pkcs12 -nodes -in OLD -out NEW.pem";
+            let what = "it is PKCS#12, whose key is encrypted; convert it with `openssl pkcs12 -nodes -in OLD -out NEW.pem`";
             Verdict::Withheld(what.to_owned())
         }
         Some(other) if other == "PKCS7" => Verdict::Withheld(
-            "it is PKCS#7: type openssl pkcs7 -print_certs -in OLD -out NEW.pem".to_owned(),
+            "it is PKCS#7; convert it with `openssl pkcs7 -print_certs -in OLD -out NEW.pem`".to_owned(),
         ),
-        Some(other) => Verdict::Idle(format!("it holds no certificate and no key, but {other}")),
+        Some(other) => Verdict::Idle(format!("it contains no certificate or key, only {other}")),
         None if ENDINGS.contains(&ending.to_lowercase().as_str()) => {
-            Verdict::Broken("it holds no certificate and no key".to_owned())
+            Verdict::Broken("it contains no certificate or key".to_owned())
         }
-        None => Verdict::Idle("it holds no certificate and no key".to_owned()),
+        None => Verdict::Idle("it contains no certificate or key".to_owned()),
     }
 }
 

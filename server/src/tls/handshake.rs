@@ -1,4 +1,4 @@
-//! RFC 8446 and RFC 5246: the server's handshake, with the certificate chosen by name
+//! RFC 8446, RFC 5246: the server side of a client's TLS handshake, with the certificate selected by server name (SNI).
 
 mod alpn_challenge;
 
@@ -20,22 +20,22 @@ use crate::clock;
 
 /// Plaintext of a fatal `unrecognized_name` alert record (RFC 6066 §3).
 const UNRECOGNIZED_NAME: [u8; 7] = [0x15, 0x03, 0x03, 0x00, 0x02, 0x02, 0x70];
-/// Bytes rustls may hold back for a client that does not read.
+/// The maximum number of bytes that rustls buffers for a client that does not read.
 pub(super) const WRITE_BUFFER_BYTES: usize = 16 * 1024;
 
-/// Why there is no TLS connection.
+/// Why a handshake did not result in a TLS connection.
 #[derive(Debug, thiserror::Error)]
 pub enum HandshakeError {
-    /// The client asked for a name without certificate here.
+    /// The client requested a name for which there is no certificate.
     #[error("no certificate for the name {0:?}")]
     UnknownName(String),
-    /// The client named no host and there is no default certificate.
+    /// The client sent no server name, and there is no default certificate.
     #[error("no default certificate")]
     NoDefault,
-    /// It was no client, but an authority that wanted a proof, and has it.
-    #[error("an authority has looked for its proof for {0}")]
+    /// The peer was a CA validating a `tls-alpn-01` challenge, and has received the response.
+    #[error("answered a tls-alpn-01 challenge for {0}")]
     Proven(String),
-    /// The handshake failed; rustls has told the client why.
+    /// The handshake failed. rustls has sent the client an alert with the reason.
     #[error("TLS handshake: {0}")]
     Io(#[from] io::Error),
 }
@@ -48,31 +48,31 @@ pub enum TlsKind<'a> {
         /// The prepared domain of the stream header's `to`.
         host: &'a str,
     },
-    /// From the first byte (XEP-0368).
+    /// Direct TLS, from the first byte (XEP-0368).
     Direct,
-    /// From the first byte, for browsers and XMPP clients alike.
+    /// Direct TLS on a web listener, which serves both browsers and XMPP clients.
     Web,
 }
 
-/// What later steps need to know of a finished handshake.
+/// The properties of a completed handshake that authentication and later steps need.
 #[derive(Clone, Debug)]
 pub struct TlsFacts {
     /// Negotiated version.
     pub version: ProtocolVersion,
-    /// Name of the negotiated suite, as `TLS13_AES_256_GCM_SHA384`.
+    /// The name of the negotiated cipher suite, for example `TLS13_AES_256_GCM_SHA384`.
     pub suite: &'static str,
-    /// The name the client asked for (SNI).
+    /// The server name that the client requested (SNI).
     pub server_name: Option<String>,
-    /// The client's certificate, where it showed one that an authority for them vouches for.
+    /// The client's certificate, if it presented one from a CA that is trusted for clients.
     pub client_certificate: Option<CertificateDer<'static>>,
-    /// What is wrong with the one it showed else.
+    /// Why the client's certificate was rejected, if it was.
     pub client_certificate_error: Option<rustls::Error>,
-    /// Whether a client of this process began TLS with `<starttls/>`.
+    /// Whether the client is connected to this process and started TLS with `<starttls/>`.
     pub by_starttls: bool,
 }
 
 impl TlsFacts {
-    /// Of a connection whose TLS ends at a proxy.
+    /// The values for a connection whose TLS is terminated by a proxy.
     pub fn unknown() -> Self {
         TlsFacts {
             version: ProtocolVersion::Unknown(0),
@@ -85,12 +85,12 @@ impl TlsFacts {
     }
 }
 
-/// Does the handshake. The certificate is the one for the server name; a client
-/// that sends none gets the one for the stream's host, else the default one; a
-/// name without certificate is answered with the alert `unrecognized_name`.
+/// Performs the handshake with the certificate for the requested server name. A client that sends no name gets the
+/// certificate for the stream's host, or else the default one. A name without a certificate gets the alert
+/// `unrecognized_name`.
 ///
 /// # Errors
-/// [`HandshakeError`]; the connection is over then.
+/// [`HandshakeError`], after which the connection is closed.
 pub async fn accept(
     context: &TlsContext,
     socket: TcpStream,
@@ -106,7 +106,7 @@ pub async fn accept(
     if !matches!(kind, TlsKind::Starttls { .. }) && alpn_challenge::is_wanted(&hello) {
         return Err(alpn_challenge::give(context, start, name).await);
     }
-    // Browsers would ask their users for the certificate that an XMPP client may log in with.
+    // Only XMPP clients are asked for a client certificate, because a browser would prompt its user for one.
     let kind = match kind {
         TlsKind::Web if offers_xmpp => TlsKind::Direct,
         kind => kind,
@@ -143,7 +143,7 @@ pub async fn accept(
     Ok((stream, facts, bindings))
 }
 
-/// Ends a handshake with an alert.
+/// Aborts a handshake with the alert `unrecognized_name`.
 pub(super) async fn refuse<T: AsyncRead + AsyncWrite + Unpin>(
     mut start: StartHandshake<T>,
     name: Option<String>,
@@ -188,14 +188,14 @@ fn facts(
     }
 }
 
-/// The name of the negotiated suite.
+/// The name of the negotiated cipher suite.
 pub(super) fn suite(connection: &CommonState) -> &'static str {
     let suite = connection.negotiated_cipher_suite();
     let name = suite.and_then(|suite| suite.suite().as_str());
     name.unwrap_or("unknown")
 }
 
-/// What the client showed, if anything, and whether it is good for a login now.
+/// The client's certificate, if it presented one. Fails if the certificate is not currently valid for a login.
 fn client_certificate(
     context: &TlsContext,
     connection: &ServerConnection,
@@ -211,9 +211,9 @@ fn client_certificate(
     Ok(chain.first().map(|shown| shown.clone().into_owned()))
 }
 
-/// Channel binding data, on TLS 1.3 only. Clients that speak no newer TLS than 1.2 bind with `tls-unique` (RFC 5802
-/// §6.1), which rustls does not give, and fail where they see any binding offered; RFC 9266 §4.2 asks of the exporter
-/// there more than can be seen here.
+/// Channel binding data, for TLS 1.3 only. Clients limited to TLS 1.2 bind with `tls-unique` (RFC 5802 §6.1), which rustls
+/// does not provide, and they fail if any binding is offered. For `tls-exporter` on TLS 1.2, RFC 9266 §4.2 sets conditions
+/// that cannot be verified here.
 fn bindings(stream: &TlsStream<ClientSocket>, end_point: Option<Vec<u8>>) -> ChannelBindings {
     let connection = stream.get_ref().1;
     if connection.protocol_version() != Some(ProtocolVersion::TLSv1_3) {

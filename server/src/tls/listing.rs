@@ -1,4 +1,4 @@
-//! The files of the certificate directory and one folder below, and what tells that one has changed
+//! Lists the files in the certificate directory and its direct subdirectories, with the metadata that reveals a change.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _};
@@ -38,7 +38,7 @@ pub(super) fn list(config: &Config) -> Result<Vec<Listed>, Error> {
         Err(error) if error.kind() == ErrorKind::NotFound => {
             if config.tls.certificate_directory.is_some() {
                 let state =
-                    Err("tls.certificate_directory names it, and it is not there".to_owned());
+                    Err("it is set as tls.certificate_directory, but does not exist".to_owned());
                 listed.push(Listed {
                     path: directory,
                     state,
@@ -82,14 +82,14 @@ fn visit(directory: &Path, listed: &mut Vec<Listed>, folders: bool) -> io::Resul
             Ok(_) => continue,
             Err(error) => match fs::read_link(&path) {
                 Ok(target) if error.kind() == ErrorKind::NotFound => Err(format!(
-                    "it is a link to {}, which is not there: copy files with cp -L",
+                    "it is a link to {}, which does not exist; copy the files with `cp -L`",
                     target.display()
                 )),
                 _ => Err(refusal(&error)),
             },
         };
         if listed.len() >= FILES_MAX {
-            let what = format!("more than {FILES_MAX} files: this is no directory of certificates");
+            let what = format!("more than {FILES_MAX} files; check tls.certificate_directory");
             return Err(io::Error::other(what));
         }
         listed.push(Listed { path, state });
@@ -113,7 +113,7 @@ pub(super) fn read(path: &Path) -> Result<Vec<u8>, String> {
     let read = File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes));
     read.map_err(|error| refusal(&error))?;
     if bytes.len() as u64 > BYTES_MAX {
-        return Err("it grew while it was read".to_owned());
+        return Err("it grew beyond the size limit while being read".to_owned());
     }
     Ok(bytes)
 }
@@ -122,7 +122,7 @@ pub(super) fn read(path: &Path) -> Result<Vec<u8>, String> {
 fn refusal(error: &io::Error) -> String {
     match error.kind() {
         ErrorKind::PermissionDenied => {
-            "the server's user may not read it: chown it to that user, or use setfacl -m u:USER:rX"
+            "the server's user may not read it; chown it to that user, or use `setfacl -m u:USER:rX`"
                 .to_owned()
         }
         _ => format!("it cannot be read: {error}"),

@@ -1,7 +1,7 @@
-//! RFC 5280: the server's own certificate authority, for hosts without a certificate
+//! RFC 5280: the server's local CA, which issues certificates for hosts that have no other.
 //!
-//! Everything lies in the data directory: `ca.pem` to be trusted by clients,
-//! `local-authority/ca.key` (mode 0600), `local-authority/<host>.pem` (0600).
+//! Its files are in the data directory: `ca.pem` for clients to trust, and `local-authority/ca.key` and
+//! `local-authority/<host>.pem`, both with mode 0600.
 
 use std::fs;
 use std::io::Write as _;

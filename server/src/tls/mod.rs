@@ -1,7 +1,7 @@
-//! TLS of streams: certificates with hot swap, configurations, handshakes (RFC 7590, RFC 9325)
+//! TLS for all connections: reloadable certificates, rustls configurations and handshakes (RFC 7590, RFC 9325).
 //!
-//! [`TlsContext`] is shared by all listeners. A handshake takes one snapshot of
-//! it, so that the certificate named in the channel binding is the one shown.
+//! All listeners share one [`TlsContext`]. Each handshake takes a single snapshot of it, so that channel binding refers to
+//! the certificate that was presented, even if a reload happens meanwhile.
 
 pub mod acme;
 mod certificate;
@@ -48,18 +48,18 @@ pub use config::ALPN_HTTP;
 use acme::{Issued, Published};
 use config::ConfigFactory;
 
-/// What can be wrong with certificates and keys.
+/// A problem with certificates or keys.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A file or directory cannot be read or written.
     #[error("{}: {source}", path.display())]
     Io {
-        /// What was read or written.
+        /// The file or directory.
         path: PathBuf,
-        /// Why not.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// A file of the certificate directory is unusable; the one loaded before, if any, stays in use.
+    /// A file in the certificate directory is unusable. The certificate previously loaded from it, if any, stays in use.
     #[error("{}: {reason}", path.display())]
     BadFile {
         /// The file with the certificate.
@@ -67,30 +67,30 @@ pub enum Error {
         /// What is wrong with it.
         reason: String,
     },
-    /// The certificate in use is no longer valid, or not yet.
+    /// The certificate in use has expired or is not valid yet.
     #[error("{}: the certificate is outside its validity period", path.display())]
     Expired {
         /// The file with the certificate.
         path: PathBuf,
     },
-    /// A certificate in use is no longer where it was; it stays until the server ends.
-    #[error("{}: the certificate that was there is gone; it is shown until the next start", path.display())]
+    /// A certificate in use has disappeared from the directory. It stays in use until the server exits.
+    #[error("{}: the certificate is gone from this file; it stays in use until the next restart", path.display())]
     Vanished {
-        /// The file that was there.
+        /// The file that contained it.
         path: PathBuf,
     },
-    /// A host that is served has no certificate and may not have a local one.
+    /// A host has no certificate, and the local CA is disabled.
     #[error("no certificate for the host {host}")]
     NoCertificate {
         /// The host as configured.
         host: String,
     },
-    /// A host may have a certificate that cannot be read: it is not given one of the local authority without a word.
-    #[error("{}: {reason}; it may hold the certificate of {host}, which gets none of the server's own authority in its place", path.display())]
+    /// An unreadable file may contain a host's certificate, so the server does not silently substitute one from the local CA.
+    #[error("{}: {reason}; it may contain the certificate for {host}, so the local CA does not issue one", path.display())]
     Unread {
         /// The host as configured.
         host: String,
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// Why it cannot be read.
         reason: String,
@@ -98,10 +98,10 @@ pub enum Error {
     /// The local certificate authority failed.
     #[error("local certificate authority: {0}")]
     Local(#[from] rcgen::Error),
-    /// rustls refuses the configuration.
+    /// rustls rejects the configuration.
     #[error("TLS configuration: {0}")]
     Rustls(#[from] rustls::Error),
-    /// A file with authorities is unusable.
+    /// A file of trusted CA certificates is unusable.
     #[error("{}: {reason}", path.display())]
     Authorities {
         /// The configured file.
@@ -117,23 +117,23 @@ impl From<PassedOver> for Error {
     }
 }
 
-/// Files of no use that are named in the log after one reading; `eider check` names them all.
-const IDLE_NAMED: usize = 20;
+/// The maximum number of ignored files logged for one load. `eider check` lists them all.
+const IGNORED_FILES_LOGGED: usize = 20;
 
-/// Says of files that nobody misses why they are passed over, unless it was said before.
-fn tell_idle(old: &CertificateSet, new: &CertificateSet) {
-    let untold = new.idle.iter().filter(|file| !old.idle.contains(file));
-    for (count, file) in untold.enumerate() {
-        if count == IDLE_NAMED {
-            tracing::info!("more files are passed over; eider check names them");
+/// Logs why unneeded files are ignored, except for files that the previous load already reported.
+fn log_ignored(old: &CertificateSet, new: &CertificateSet) {
+    let unlogged = new.idle.iter().filter(|file| !old.idle.contains(file));
+    for (count, file) in unlogged.enumerate() {
+        if count == IGNORED_FILES_LOGGED {
+            tracing::info!("more certificate files are ignored; `eider check` lists them");
             break;
         }
-        tracing::info!("{} is passed over: {}", file.path.display(), file.reason);
+        tracing::info!("{} is ignored: {}", file.path.display(), file.reason);
     }
 }
 
-/// Makes the certificate directory in its default place, where people are told to put files. A failure is no matter: the
-/// directory may be missing.
+/// Creates the default certificate directory, because the documentation tells operators to put files there. Errors are
+/// ignored, since the directory is optional.
 fn make_directory(config: &Config) {
     use std::os::unix::fs::DirBuilderExt as _;
     if config.tls.certificate_directory.is_none() {
@@ -142,14 +142,14 @@ fn make_directory(config: &Config) {
     }
 }
 
-/// The certificates and configurations valid now, replaced whole on reload.
+/// The current certificates and TLS configurations. A reload replaces them atomically.
 pub struct TlsContext {
     factory: ConfigFactory,
     current: RwLock<Arc<CertificateSet>>,
-    /// Certificates of a public authority, by the host that they were ordered for.
+    /// Certificates obtained with ACME, by the host that they were ordered for.
     ordered: RwLock<BTreeMap<String, Vec<Arc<HostCertificate>>>>,
     server_authorities: RwLock<Arc<ServerAuthorities>>,
-    /// Answers that authority, once there is anything to answer.
+    /// Provides the responses to ACME challenges. It is unset until the ACME records are available.
     pub(crate) published: OnceLock<Arc<Published>>,
 }
 
@@ -160,12 +160,11 @@ impl std::fmt::Debug for TlsContext {
 }
 
 impl TlsContext {
-    /// Loads the certificate directory, makes what the local authority owes, and
-    /// returns with the context what is wrong though the server can run.
+    /// Loads the certificate directory and issues missing certificates from the local CA. Returns the context, and the
+    /// problems that do not prevent the server from running.
     ///
     /// # Errors
-    /// [`Error`] where no host at all would have a certificate, or the
-    /// configuration cannot be used.
+    /// [`Error`] if no host would have a certificate, or the configuration is unusable.
     pub fn load(config: &Config, now: SystemTime) -> Result<(Self, Vec<Error>), Error> {
         let factory = ConfigFactory::new(config)?;
         let authorities = ServerAuthorities::load(config)?;
@@ -177,7 +176,7 @@ impl TlsContext {
         {
             return Err(finding);
         }
-        tell_idle(&empty, &set);
+        log_ignored(&empty, &set);
         Ok((
             Self {
                 factory,
@@ -190,12 +189,11 @@ impl TlsContext {
         ))
     }
 
-    /// Reads the directory again. Handshakes from now on use the result; broken
-    /// files keep what was loaded from them before. `min_version`, client
-    /// authorities and the session cache stay as they were at the start.
+    /// Reloads the certificate directory for all later handshakes. If a file is broken, the certificate previously loaded
+    /// from it stays in use. `min_version`, the CAs for client certificates and the session cache change only on restart.
     ///
     /// # Errors
-    /// [`Error`] where the directory cannot be read: everything stays as it was.
+    /// [`Error`] if the directory cannot be read. Nothing changes in that case.
     pub fn reload(&self, config: &Config, now: SystemTime) -> Result<Vec<Error>, Error> {
         let authorities = ServerAuthorities::load(config)?;
         let old = self.current();
@@ -203,16 +201,16 @@ impl TlsContext {
         let ordered = ordered.filter(|(host, _)| config.host(host).is_some());
         let ordered: Vec<_> = ordered.flat_map(|(_, all)| all).collect();
         let (set, findings) = CertificateSet::load(config, &self.factory, (&old, &ordered), now)?;
-        tell_idle(&old, &set);
+        log_ignored(&old, &set);
         *self.current.write() = Arc::new(set);
         *self.server_authorities.write() = Arc::new(authorities);
         Ok(findings)
     }
 
-    /// Shows the certificates that a public authority has given for a host, wherever no file comes before them.
+    /// Installs the certificates obtained with ACME for a host. A valid file in the certificate directory takes precedence.
     ///
     /// # Errors
-    /// [`Error`] where one of them cannot be used: everything stays as it was.
+    /// [`Error`] if one of them is unusable. Nothing changes in that case.
     pub fn take(
         &self,
         config: &Config,
@@ -235,13 +233,13 @@ impl TlsContext {
         self.reload(config, now)
     }
 
-    /// Whether files of the certificate directory have changed since they were
-    /// read. Looks at the files: not for an async worker thread.
+    /// Whether the certificate directory has changed since it was loaded. This blocks on file I/O, so do not call it on an
+    /// async worker thread.
     pub fn is_stale(&self, config: &Config) -> bool {
         self.current().is_stale(config)
     }
 
-    /// Whom certificates of other servers may be from.
+    /// The CAs that are trusted for the certificates of remote servers.
     pub fn server_authorities(&self) -> Arc<ServerAuthorities> {
         self.server_authorities.read().clone()
     }

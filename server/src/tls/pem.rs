@@ -1,4 +1,5 @@
-//! RFC 7468: certificates and keys in one file, as people have them: joined, marked, in DER
+//! RFC 7468: reads certificates and keys from a file in the forms found in practice: concatenated, with a byte order mark, or
+//! in DER.
 
 use rustls::pki_types::pem::{PemObject as _, SectionKind};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -38,7 +39,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<Contents, String> {
             Ok((kind, der)) => contents.keys.extend(PrivateKeyDer::from_pem(kind, der)),
             // A key in OpenSSL's older encrypted form is no base64 to the parser.
             Err(_) if contents.is_encrypted() => {}
-            Err(error) => return Err(format!("it is damaged: {error}")),
+            Err(error) => return Err(format!("it is corrupt: {error}")),
         }
     }
     Ok(contents)

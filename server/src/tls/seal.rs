@@ -1,4 +1,4 @@
-//! Secrets that lie where others may read them: sealed under a key that only this server, or its cluster, has
+//! Encrypts secrets that are stored where others might read them, with a key that only this server or its cluster has.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::hkdf::{HKDF_SHA256, Salt};

@@ -1,4 +1,4 @@
-//! RFC 6120 §13.7: TLS with other servers, and what their certificates prove (RFC 9525, XEP-0178)
+//! RFC 6120 §13.7: TLS with remote servers, and validation of their certificates for a domain (RFC 9525, XEP-0178).
 
 use std::fmt;
 use std::io;
@@ -189,10 +189,10 @@ pub enum Unproven {
     #[error("self-signed certificate")]
     SelfSigned,
     /// Nobody here trusts its authority, or the server does not show how it depends on one that is trusted.
-    #[error("certificate of an unknown authority: {0}")]
+    #[error("certificate from an unknown CA: {0}")]
     Authority(String),
     /// It is for clients, or for signing mail.
-    #[error("the certificate is not for servers")]
+    #[error("the certificate is not valid for server authentication")]
     Use,
     /// It names others.
     #[error("the certificate is for {0}")]

@@ -1,4 +1,4 @@
-//! Certificates: local authority, directory, hot swap, choice by name
+//! Tests of the local CA, the certificate directory, reloading, and certificate selection by name.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -247,7 +247,7 @@ fn half_a_renewal_leaves_what_was_shown() {
             assert_eq!(shown(), before, "{leftover_ends}, {first_written}");
             let is_named = |found: &Error| {
                 matches!(found, Error::BadFile { path, reason }
-                    if path.ends_with("one.example.crt") && reason.contains("no key here fits"))
+                    if path.ends_with("one.example.crt") && reason.contains("no private key matches"))
             };
             assert!(findings.iter().any(is_named), "{findings:?}");
         }

@@ -1,7 +1,8 @@
-//! RFC 8555 §7.3: the account with an authority
+//! RFC 8555 §7.3: the ACME account with a CA.
 //!
-//! The library makes the key of an account with a binding itself and gives it away only afterwards: who dies in between has
-//! used up a binding that serves once. Here the key is there before, and the same key always gives the same account.
+//! With external account binding, the library generates the account key itself and returns it only after registration, so a
+//! crash in between would waste a single-use binding. This module creates the key first, and the same key always yields the
+//! same account.
 
 use aws_lc_rs::hmac;
 use aws_lc_rs::rand::SystemRandom;
@@ -47,7 +48,7 @@ impl Directory {
         let url = &config.authority;
         let asked = ask(http, Method::GET, url, Vec::new()).await?;
         let read = serde_json::from_slice(&body(asked).await?);
-        read.map_err(|_| Refusal::away(format!("{url} is not the directory of an authority")))
+        read.map_err(|_| Refusal::away(format!("{url} is not an ACME directory")))
     }
 }
 
@@ -88,7 +89,7 @@ impl Identity {
     pub async fn register(&self, config: &Acme, http: &Http) -> Result<String, Refusal> {
         let directory = Directory::read(config, http).await?;
         let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &self.pkcs8());
-        let key = key.map_err(|error| Refusal::away(format!("the key of the account: {error}")))?;
+        let key = key.map_err(|error| Refusal::away(format!("invalid ACME account key: {error}")))?;
         let (x, y) = key.public_key().as_ref()[1..].split_at(32);
         let public = json!({
             "crv": "P-256", "kty": "EC", "x": BASE64_URL.encode(x), "y": BASE64_URL.encode(y),
@@ -102,7 +103,7 @@ impl Identity {
         for _ in 0..3 {
             let nonce = ask(http, Method::HEAD, &directory.new_nonce, Vec::new()).await?;
             let nonce = text_of(&nonce, "replay-nonce")
-                .ok_or_else(|| Refusal::away("the authority gives no nonce"))?;
+                .ok_or_else(|| Refusal::away("the CA sent no nonce"))?;
             let head = json!({ "alg": "ES256", "jwk": public, "nonce": nonce, "url": url });
             let signed = signed(&head, &wanted, |bytes| {
                 let signature = key.sign(&SystemRandom::new(), bytes);
@@ -114,15 +115,15 @@ impl Identity {
             let answer = ask(http, Method::POST, url, signed.to_string().into_bytes()).await?;
             let place = text_of(&answer, "location");
             if answer.parts.status.is_success() {
-                return place.ok_or_else(|| Refusal::away("the authority names no account"));
+                return place.ok_or_else(|| Refusal::away("the CA sent no account URL"));
             }
             let problem: Problem = serde_json::from_slice(&body(answer).await?)
-                .map_err(|error| Refusal::away(format!("the authority's answer: {error}")))?;
+                .map_err(|error| Refusal::away(format!("invalid response from the CA: {error}")))?;
             if super::client::kind(&problem) != "badNonce" {
                 return Err(http.refusal(problem.into()));
             }
         }
-        Err(Refusal::away("the authority refuses its own nonces"))
+        Err(Refusal::away("the CA keeps rejecting its own nonces"))
     }
 }
 

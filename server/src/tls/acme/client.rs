@@ -1,4 +1,4 @@
-//! RFC 8555 §6: talking to the authority, which may be slow, far away, or out of patience
+//! RFC 8555 §6: the HTTP client for a CA, which may be slow, unreachable or rate limiting.
 
 use std::path::Path;
 use std::pin::Pin;
@@ -20,7 +20,7 @@ use crate::clock;
 use crate::https::{self, Https};
 
 /// How long one answer may take, its body included.
-const ANSWER: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const AGENT: &str = concat!("eider/", env!("CARGO_PKG_VERSION"));
 
 /// Why the authority has not done what was asked.
@@ -87,7 +87,7 @@ impl Http {
                 Refusal::away(format!("acme.trusted_authorities, {path}: {why}"))
             })?,
         };
-        let https = Https::new(roots, ANSWER, false).map_err(Refusal::away)?;
+        let https = Https::new(roots, REQUEST_TIMEOUT, false).map_err(Refusal::away)?;
         let https = Arc::new(https);
         let retry_after = Arc::default();
         Ok(Http { https, retry_after })
@@ -115,7 +115,7 @@ impl Http {
                 let problem = serde_json::from_slice::<Problem>(answer.body());
                 let why =
                     problem.map_or_else(|_| String::new(), |one| format!(": {}", words(&one)));
-                Err(format!("{place} answers {status}{why}"))
+                Err(format!("{place} responded with {status}{why}"))
             }
         }
     }
@@ -170,7 +170,7 @@ fn authorities(path: &Path) -> Result<RootCertStore, String> {
     let read: Result<Vec<_>, _> = read.collect();
     let (added, _) = roots.add_parsable_certificates(read.map_err(|error| error.to_string())?);
     match added {
-        0 => Err("no certificate in it".to_owned()),
+        0 => Err("the file contains no certificate".to_owned()),
         _ => Ok(roots),
     }
 }

@@ -1,4 +1,4 @@
-//! RFC 8555 §8.4: proof by a record in the DNS, which a command of the operator puts there, or a service that keeps the DNS
+//! RFC 8555 §8.4: the `dns-01` challenge. Its TXT record is set by the operator's command, or through Route 53.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::aws::records::{self, Change};
 use crate::config::Acme;
 
 /// How long it may take: name servers are told of a record one after another.
-const LASTS: Duration = Duration::from_secs(5 * 60);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// Pauses before a failed change is attempted again. A failure costs the certificate that name, and DNS APIs throttle often.
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
@@ -46,15 +46,15 @@ pub async fn change(config: &Acme, change: Change, answers: &[Answer]) -> Result
 async fn attempt(config: &Acme, change: Change, record: &str, text: &str) -> Result<(), String> {
     match &config.dns_zone {
         Some(zone) => {
-            let changed = timeout(LASTS, records::change(zone, change, record, text)).await;
-            changed.unwrap_or_else(|_| Err(format!("not done after {} s", LASTS.as_secs())))
+            let changed = timeout(CHANGE_TIMEOUT, records::change(zone, change, record, text)).await;
+            changed.unwrap_or_else(|_| Err(format!("timeout after {} s", CHANGE_TIMEOUT.as_secs())))
         }
         None => {
             let word = match change {
                 Change::Set => "set",
                 Change::Remove => "remove",
             };
-            dns_command::call(&config.dns_command, &[word, record, text], LASTS).await
+            dns_command::call(&config.dns_command, &[word, record, text], CHANGE_TIMEOUT).await
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A command of the operator that puts records into the DNS and takes them out
+//! Runs the operator's `acme.dns_command`, which sets and removes DNS records for challenges.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -52,17 +52,17 @@ pub async fn call(command: &[String], more: &[&str], lasts: Duration) -> Result<
     });
     let how = match ended.await {
         Ok(Ok(status)) if status.success() => return Ok(()),
-        Ok(Ok(status)) => format!("ended with {status}"),
+        Ok(Ok(status)) => format!("failed with {status}"),
         Ok(Err(error)) => error.to_string(),
         Err(_) => {
             let _ = child.wait().await;
-            format!("was ended after {} s", lasts.as_secs())
+            format!("timed out after {} s", lasts.as_secs())
         }
     };
     let said = [said.0, said.1].concat();
     let said = String::from_utf8_lossy(&said).trim().replace('\n', "; ");
     Err(match said.is_empty() {
-        true => format!("{called} {how} and said nothing"),
+        true => format!("{called} {how} and printed nothing"),
         false => format!("{called} {how}: {said}"),
     })
 }
@@ -110,7 +110,7 @@ mod tests {
     async fn a_command_that_hangs_is_ended_with_its_children() {
         let script = "echo waits for the zone; sleep 1000 & echo $!; wait";
         let error = shell(script, Duration::from_millis(500)).await.unwrap_err();
-        assert!(error.contains("was ended"), "{error}");
+        assert!(error.contains("timed out"), "{error}");
         assert!(error.contains("waits for the zone; "), "{error}");
         let child: i32 = error.rsplit("; ").next().unwrap().parse().unwrap();
         let child = Pid::from_raw(child).unwrap();

@@ -1,7 +1,8 @@
-//! RFC 8555: certificates of a public authority
+//! RFC 8555: obtains certificates from a public CA with ACME.
 //!
-//! `orders` says what comes next, `orderer` does it, and every step lies in `records` before the next begins. One process
-//! orders; all that serve the hosts show what [`Published`] reads there: certificates, and answers to the authority.
+//! `orders` decides the next step, `orderer` performs it, and `records` stores each step before the next begins. Only one
+//! process orders certificates. Every member reads the records through [`Published`], to present the certificates and to
+//! respond to the CA's challenges.
 
 mod account;
 mod client;

@@ -1,7 +1,7 @@
-//! Orders, renews and keeps the certificates of all hosts: does what `orders` says comes next, one step after another
+//! Orders, renews and stores the certificates of all hosts, by performing the steps that `orders` decides on.
 //!
-//! Each step begins with what is kept, so that it does not matter which process did the one before. A host waits for no
-//! other.
+//! Each step starts from the stored record, so it does not matter which process performed the previous one. Hosts do not wait
+//! for each other.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -21,16 +21,16 @@ use crate::clock;
 use crate::config::{Acme, Config, ConfigWatch, Proof};
 use crate::fault::{self, Point};
 
-/// Between two looks at an order, at first and at most.
-const LOOKS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+/// The initial and the maximum interval for polling an order.
+const POLL_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 /// After records could not be read or written.
 const RETRY: Duration = Duration::from_secs(5);
 /// The longest sleep: clocks are set.
 const SLEEP: Duration = Duration::from_secs(60 * 60);
 /// How soon, in seconds, the authority is asked again for the best moment to renew, whatever it says (RFC 9773 §4.3).
-const ASK_AGAIN: (u64, u64) = (60, 86_400);
+const RENEWAL_INFO_SECONDS: (u64, u64) = (60, 86_400);
 /// The same where it said nothing.
-const ASK_AGAIN_ELSE: u64 = 6 * 60 * 60;
+const RENEWAL_INFO_DEFAULT_SECONDS: u64 = 6 * 60 * 60;
 
 /// Orders for every host until it is dropped.
 pub async fn run(vault: Vault, mut config: ConfigWatch) {
@@ -92,8 +92,8 @@ struct Host {
     session: Option<Session>,
     /// Tokens that the authority has been told of by this process.
     told: HashSet<String>,
-    /// Until the next look at an order.
-    look: Duration,
+    /// The time until the order is polled again.
+    poll_interval: Duration,
 }
 
 /// What is kept of the host, with its version.
@@ -110,7 +110,7 @@ impl Host {
             config,
             session: None,
             told: HashSet::new(),
-            look: LOOKS.0,
+            poll_interval: POLL_INTERVALS.0,
         }
     }
 
@@ -123,7 +123,7 @@ impl Host {
                 Ok(wait) => wait,
                 Err(records::Error::Changed) => Duration::ZERO,
                 Err(records::Error::Away(what)) => {
-                    tracing::warn!(host = self.name, "no certificates are ordered now: {what}");
+                    tracing::warn!(host = self.name, "certificate orders are paused: {what}");
                     RETRY
                 }
             };
@@ -186,7 +186,7 @@ impl Host {
             Step::Begin(names) => {
                 tracing::info!(
                     host = self.name,
-                    "orders a certificate for {}",
+                    "ordering a certificate for {}",
                     names.join(", ")
                 );
                 kept.record.order = Some(Order {
@@ -277,12 +277,12 @@ impl Host {
         let seen = seen.map_err(|error| http.refusal(error))?;
         let next = order.next(&seen, now);
         if next != Next::Wait {
-            self.look = LOOKS.0;
+            self.poll_interval = POLL_INTERVALS.0;
         }
         match next {
             Next::Wait => {
-                let wait = http.wanted_wait().unwrap_or(self.look);
-                self.look = (self.look * 2).min(LOOKS.1);
+                let wait = http.wanted_wait().unwrap_or(self.poll_interval);
+                self.poll_interval = (self.poll_interval * 2).min(POLL_INTERVALS.1);
                 return Ok(wait);
             }
             Next::Answer(answers) => {
@@ -307,7 +307,7 @@ impl Host {
                 let (chain, answers) = (chain.unwrap_or_default(), order.answers.clone());
                 let issued = protocol::issued(chain, order.key.clone(), now)?;
                 let names = issued.names.join(", ");
-                tracing::info!(host = self.name, "has a new certificate for {names}");
+                tracing::info!(host = self.name, "obtained a new certificate for {names}");
                 kept.record.issue(issued, now);
                 self.save(kept).await?;
                 fault::reached(Point::CertificateKept);
@@ -354,7 +354,7 @@ impl Host {
         if acme.proof() == Proof::Dns01
             && let Err(error) = dns::change(acme, Change::Remove, answers).await
         {
-            tracing::warn!(host = self.name, "{error}");
+            tracing::warn!(host = self.name, "cannot remove the DNS record: {error}");
         }
     }
 
@@ -368,13 +368,13 @@ impl Host {
         for (name, what) in &names {
             tracing::warn!(
                 host = self.name,
-                "the certificate goes without {name}, which is tried again: {what}"
+                "validation of {name} failed; it is left out of the certificate and retried later: {what}"
             );
         }
         if names.is_empty() {
             tracing::warn!(
                 host = self.name,
-                "the order has failed, and is made again later: {what}"
+                "the certificate order failed and is retried later: {what}"
             );
         }
         kept.record.give_up(names, what, now);
@@ -422,7 +422,7 @@ impl Host {
             let seconds = refused.pause.seconds;
             tracing::warn!(
                 host = self.name,
-                "no new certificate yet, next try in {seconds} s: {}",
+                "no new certificate yet, next attempt in {seconds} s: {}",
                 refused.what
             );
         }
@@ -498,8 +498,8 @@ impl Host {
         let Some(newest) = kept.record.certificates.first_mut() else {
             return Ok(());
         };
-        let mut seconds = ASK_AGAIN_ELSE;
-        if let Some((info, again)) = asked {
+        let mut seconds = RENEWAL_INFO_DEFAULT_SECONDS;
+        if let Some((info, interval)) = asked {
             let at = |time: time::OffsetDateTime| time.unix_timestamp().max(0).unsigned_abs();
             let window = info.suggested_window;
             let (start, end) = (at(window.start), at(window.end));
@@ -509,11 +509,11 @@ impl Host {
                 tracing::info!(
                     host = self.name,
                     why,
-                    "the authority wants the certificate renewed now"
+                    "the CA asks for the certificate to be renewed now"
                 );
             }
             newest.renewed_at = moment;
-            seconds = again.as_secs().clamp(ASK_AGAIN.0, ASK_AGAIN.1);
+            seconds = interval.as_secs().clamp(RENEWAL_INFO_SECONDS.0, RENEWAL_INFO_SECONDS.1);
         }
         newest.asked_at = Pause {
             began: now,

@@ -1,8 +1,7 @@
-//! RFC 8555 §7.1.6: what comes next for the certificate of a host, told from what is kept of it and from what the authority
-//! says
+//! RFC 8555 §7.1.6: decides the next step for a host's certificate, from its stored record and the CA's response.
 //!
-//! Pure: the time is a parameter, in seconds since 1970. Whatever cannot be repeated is kept before it is used, so that
-//! whoever goes on after a crash, on this member or another, goes on with the same key and the same order.
+//! This module does no I/O, and takes the time as a parameter (Unix time in seconds). Anything that cannot be repeated is
+//! stored before it is used, so that after a crash any member continues with the same key and the same order.
 
 use std::collections::BTreeMap;
 
@@ -377,10 +376,10 @@ impl Order {
             OrderStatus::Ready => Next::Finalise,
             OrderStatus::Invalid => Next::End(
                 failed.collect(),
-                problem().unwrap_or_else(|| "the authority has given the order up".to_owned()),
+                problem().unwrap_or_else(|| "the CA marked the order as invalid".to_owned()),
             ),
             _ if is_over => {
-                let what = "the authority has not come to an end with the order for hours";
+                let what = "the CA has not completed the order after several hours";
                 Next::End(failed.collect(), what.to_owned())
             }
             OrderStatus::Processing => Next::Wait,

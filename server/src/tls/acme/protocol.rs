@@ -1,4 +1,4 @@
-//! What the authority has of an order, and what it is sent: between its forms and ours
+//! Converts between the ACME library's types and Eider's: an order's state at the CA, challenges, and certificate requests.
 
 use std::collections::HashSet;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -54,7 +54,7 @@ pub fn leaf(issued: &Issued) -> Option<CertificateDer<'static>> {
 /// The certificate that the authority has given, to be renewed when its time comes.
 pub fn issued(chain: String, key: String, now: u64) -> Result<Issued, Refusal> {
     let leaf = CertificateDer::from_pem_slice(chain.as_bytes());
-    let leaf = leaf.map_err(|error| Refusal::away(format!("the certificate is none: {error}")))?;
+    let leaf = leaf.map_err(|error| Refusal::away(format!("the CA sent an invalid certificate: {error}")))?;
     let facts = CertificateInfo::read(&leaf).map_err(Refusal::away)?;
     let (begins, ends) = (seconds(facts.not_before), seconds(facts.not_after));
     Ok(Issued {
@@ -116,11 +116,11 @@ fn proven<'a>(
         AuthorizationStatus::Valid => return Proven::Yes,
         AuthorizationStatus::Pending => {}
         _ => {
-            return Proven::No(error.unwrap_or_else(|| "the authority has given it up".to_owned()));
+            return Proven::No(error.unwrap_or_else(|| "the CA rejected the authorization".to_owned()));
         }
     }
     let Some(challenge) = one.challenge(challenge(proof)) else {
-        return Proven::No(format!("the authority takes no {proof} for it"));
+        return Proven::No(format!("the CA offers no {proof} challenge for this name"));
     };
     let token = challenge.token.clone();
     match challenge.status {

@@ -1,10 +1,9 @@
-//! What every member shows of the records: certificates to clients, answers to the authority
+//! Serves the stored ACME records on every member: certificates to clients, and challenge responses to the CA.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::Mutex as Turn;
 
 use super::host_key;
 use super::orders::{Answer, Issued, Record};
@@ -14,14 +13,14 @@ use crate::config::ConfigWatch;
 /// After records could not be read.
 const RETRY: Duration = Duration::from_secs(5);
 
-/// See the module's documentation.
+/// This member's view of the ACME records, refreshed whenever they change.
 pub struct Published {
     vault: Vault,
     config: ConfigWatch,
     /// The answers of each host, with the version of the record that they are from.
     answers: Mutex<HashMap<String, (u64, Vec<Answer>)>>,
     /// Certificates are taken up by one at a time, in the order of their records.
-    turn: Turn<HashMap<String, Vec<Issued>>>,
+    presented: tokio::sync::Mutex<HashMap<String, Vec<Issued>>>,
     take: Take,
 }
 
@@ -39,7 +38,7 @@ impl Published {
             vault,
             config,
             answers: Mutex::default(),
-            turn: Turn::default(),
+            presented: tokio::sync::Mutex::default(),
             take: Box::new(take),
         }
     }
@@ -51,7 +50,7 @@ impl Published {
 
     /// Reads the records of all hosts that have changed.
     pub async fn refresh(&self) -> Result<(), Error> {
-        let mut shown = self.turn.lock().await;
+        let mut shown = self.presented.lock().await;
         let config = self.config.borrow().clone();
         for host in &config.hosts {
             let key = host_key(&host.name);
@@ -105,7 +104,7 @@ impl Published {
             self.refresh().await
         };
         if let Err(error) = fresh.await {
-            tracing::warn!("an authority cannot be answered: {error}");
+            tracing::warn!("cannot look up the response to an ACME challenge: {error}");
         }
         self.find(&fits)
     }

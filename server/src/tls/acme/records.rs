@@ -1,6 +1,6 @@
-//! What is kept of accounts, orders and certificates, wherever that is
+//! Storage for ACME accounts, orders and certificates.
 //!
-//! A single server has rows of its database, a cluster the store that all members share. Both get sealed bytes.
+//! A single server uses rows in its database, and a cluster uses the Raft store. Records are encrypted in both cases.
 
 use std::collections::HashMap;
 use std::fs;
@@ -20,7 +20,7 @@ use super::super::{Error as TlsError, Seal, local};
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Somebody else has written it since it was read: to be read again.
-    #[error("another member has changed it")]
+    #[error("another member changed the ACME record")]
     Changed,
     /// The database or the cluster gives no answer.
     #[error("{0}")]
@@ -75,7 +75,7 @@ impl Vault {
         if read.is_none() && version > 0 {
             tracing::warn!(
                 key,
-                "certificates were kept under another secret: they are ordered anew"
+                "the stored certificates were encrypted with another secret; ordering new ones"
             );
         }
         Ok((read.unwrap_or_default(), version))

@@ -1,4 +1,4 @@
-//! RFC 9773: when a certificate is renewed
+//! RFC 9773: chooses the time at which a certificate is renewed.
 
 /// A span of time, in seconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,8 +1,8 @@
-//! RFC 5280: client certificates, which are asked for and never demanded
+//! RFC 5280: client certificates, which are requested but never required.
 //!
-//! Who shows one that is expired, or of an authority nobody here trusts, has a password like who shows none. So the
-//! handshake takes any, as long as the client has its key, and [`ClientAuthorities::check`] looks at it afterwards: also
-//! at one from before, which a resumed connection brings along.
+//! A client whose certificate is expired or from an untrusted CA can still log in with a password, like a client without one.
+//! The handshake therefore accepts any certificate whose key the client holds, and [`ClientAuthorities::check`] validates it
+//! afterwards. That also covers the certificate that a resumed connection inherits from an earlier handshake.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
-//! RFC 8446 §4.6.1 and RFC 5246 §7.3: a resumed connection stands on the certificate that its client saw
+//! RFC 8446 §4.6.1, RFC 5246 §7.3: ties TLS session resumption to the certificate that the client originally saw.
 //!
-//! rustls resumes by server name alone. Tickets and cached sessions are therefore marked with the certificate they were
-//! made for: who comes with an older one does a full handshake, sees the certificate of today, and binds its login to
-//! that (RFC 5929 §4). Whether a client certificate was asked for is part of the mark, else a client that was not asked
-//! once would never be.
+//! rustls resumes by server name alone, so tickets and cached sessions are tagged with the certificate they were created for.
+//! A client with an outdated tag does a full handshake, sees the current certificate, and binds its login to that one
+//! (RFC 5929 §4). The tag also records whether a client certificate was requested; otherwise a client that was once not asked
+//! for one would never be asked.
 
 use std::fmt;
 use std::sync::Arc;

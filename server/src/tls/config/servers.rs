@@ -1,9 +1,10 @@
-//! RFC 6120 §13.7.2: TLS between servers, in either role
+//! RFC 6120 §13.7.2: rustls configurations for federation, for both inbound and outbound connections.
 //!
-//! Who is told apart by its certificate and who by dialback shows only once TLS stands, and rustls' own check of a client's
-//! certificate asks for one that is for clients, as hardly any authority gives to servers any more. So the handshake takes
-//! any certificate whose key the other side has, and [`PeerChain::proves`](crate::tls::Shown::proves) judges it afterwards.
-//! Nothing is resumed: each connection brings the certificate that it is judged by.
+//! Whether a remote server authenticates by certificate or by dialback is known only after the handshake. Also, rustls
+//! requires a client certificate to allow client authentication, which few CAs still include in server certificates. The
+//! handshake therefore accepts any certificate whose key the peer holds, and
+//! [`PeerChain::proves`](crate::tls::PeerChain::proves) validates it afterwards. Sessions are never resumed, so each
+//! connection presents the certificate that is validated.
 
 use std::sync::Arc;
 

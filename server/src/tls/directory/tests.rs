@@ -1,4 +1,4 @@
-//! Certificate directories as people and their programs leave them
+//! Tests with certificate directories as operators and their tools leave them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -231,7 +231,7 @@ fn a_valid_wildcard_comes_before_an_expired_name() {
     assert_eq!(shown(&folder), folder.0.join("wildcard.pem"));
     let (reason, is_fault) = &folder.passed_over()["chat.example.pem"];
     assert!(
-        reason.contains("wildcard.pem is shown") && !is_fault,
+        reason.contains("wildcard.pem is used") && !is_fault,
         "{reason}"
     );
     let (named, key) = authority.leaf(HOST, 10);
@@ -252,7 +252,7 @@ fn a_new_certificate_without_its_key_is_a_fault() {
     ]);
     let told = folder.passed_over();
     let (reason, is_fault) = &told["new.crt"];
-    assert!(reason.contains("no key here fits") && *is_fault, "{reason}");
+    assert!(reason.contains("no private key matches") && *is_fault, "{reason}");
 }
 
 #[test]
@@ -271,7 +271,7 @@ fn the_first_forms_come_before_others_of_the_same_time() {
     assert_eq!(told.len(), 2, "{told:?}");
     let (reason, is_fault) = &told["old.pem"];
     assert!(
-        reason.contains("chat.example.pem is shown for chat.example") && !is_fault,
+        reason.contains("chat.example.pem is used for chat.example") && !is_fault,
         "{reason}"
     );
     folder.write(&[
@@ -285,7 +285,7 @@ fn the_first_forms_come_before_others_of_the_same_time() {
 const CAUSES: &[(&str, &str, bool)] = &[
     (
         "a.crt",
-        "no key here fits its certificate for chat.example",
+        "no private key matches its certificate for chat.example",
         true,
     ),
     ("a.key", "no certificate here fits its key", true),
@@ -373,7 +373,7 @@ fn what_cannot_be_looked_into_is_no_absence() {
     assert!(read(folder.0.join("file")).is_err());
     let missing = read(folder.0.join("missing")).expect("it is told");
     assert!(
-        missing[0].is_unread && missing[0].reason.contains("is not there"),
+        missing[0].is_unread && missing[0].reason.contains("does not exist"),
         "{missing:?}"
     );
 }

@@ -1,4 +1,4 @@
-//! RFC 8737: an authority connects to see whether a name leads here (`tls-alpn-01`)
+//! RFC 8737: responds to the `tls-alpn-01` challenge, with which a CA validates that a name points to this server.
 
 use std::io;
 use std::sync::Arc;

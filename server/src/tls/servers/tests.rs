@@ -1,4 +1,4 @@
-//! What certificates of other servers prove, and handshakes in both roles
+//! Tests of the validation of remote servers' certificates, and of inbound and outbound handshakes.
 
 use std::sync::Arc;
 

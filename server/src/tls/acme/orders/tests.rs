@@ -1,4 +1,4 @@
-//! All states of an order, with an authority that does what it likes, crashes at any moment, and a clock that jumps
+//! Tests of all states of an order, with an unpredictable CA, crashes at any point, and a clock that jumps.
 
 use std::collections::BTreeMap;
 
