@@ -93,7 +93,7 @@ impl Follower {
     pub async fn start(self: Arc<Self>) {
         let mut config = self.config.clone();
         config.mark_unchanged();
-        self.look().await;
+        self.apply_config().await;
         let this = self.clone();
         self.tasks.spawn(async move {
             loop {
@@ -101,13 +101,13 @@ impl Follower {
                     changed = config.changed() => if changed.is_err() { return },
                     () = this.closing.cancelled() => return,
                 }
-                this.look().await;
+                this.apply_config().await;
             }
         });
     }
 
     /// Goes by the lists that are named now, and by no others.
-    async fn look(self: &Arc<Self>) {
+    async fn apply_config(self: &Arc<Self>) {
         let wanted = wanted(&self.config.borrow());
         let mut known = HashMap::new();
         for list in wanted {
@@ -157,7 +157,7 @@ impl Follower {
                         tracing::warn!(
                             list,
                             condition,
-                            "a ban list cannot be read; it is tried again"
+                            "cannot read a ban list; keeping its known entries and retrying"
                         );
                     }
                     RETRY_PAUSE
@@ -211,7 +211,7 @@ impl Follower {
     async fn restored(&self, list: &Source) -> Hashes {
         let stored = self.storage.meta_get(&key(list)).await;
         let stored = stored.unwrap_or_else(|error| {
-            tracing::warn!(%error, list = list.name(), "what a ban list said is not known");
+            tracing::warn!(%error, list = list.name(), "cannot load the stored copy of a ban list");
             None
         });
         restored(&stored.unwrap_or_default())
@@ -224,7 +224,9 @@ impl Follower {
         };
         match self.storage.meta_set(&key(list), &now).await {
             Ok(()) => *stored = now,
-            Err(error) => tracing::warn!(%error, list = list.name(), "a ban list is stored later"),
+            Err(error) => {
+                tracing::warn!(%error, list = list.name(), "cannot store a ban list; will retry")
+            }
         }
     }
 
@@ -267,7 +269,11 @@ impl Follower {
             if count > max {
                 self.metrics.refused("ban_list_entries");
                 let list = list.name();
-                tracing::warn!(list, max, "a ban list is longer than it may be");
+                tracing::warn!(
+                    list,
+                    max,
+                    "a ban list exceeds ban_list_entries; ignoring the excess"
+                );
                 return Ok(banned.into_iter().take(max).collect());
             }
             // A service that knows no pages says all at once.
@@ -303,12 +309,16 @@ impl Follower {
     /// Nobody goes by the list any more.
     async fn leave(&self, list: &Source) {
         if let Err(error) = self.storage.meta_set(&key(list), &[]).await {
-            tracing::warn!(%error, list = list.name(), "a ban list is still stored");
+            tracing::warn!(%error, list = list.name(), "cannot delete the stored copy of a ban list");
         }
         let left = self.unsubscribe(list);
         if let Some(Err(error)) = self.closing.run_until_cancelled(left).await {
             let (list, condition) = (list.name(), error.condition.as_str());
-            tracing::info!(list, condition, "a ban list is still subscribed to");
+            tracing::info!(
+                list,
+                condition,
+                "cannot unsubscribe from a ban list that is no longer used"
+            );
         }
     }
 }

@@ -15,30 +15,30 @@ use crate::config::Host;
 use crate::spec::Component;
 
 /// Within this time clients of a server that was killed enter again.
-const FIRST_PAUSE: Duration = Duration::from_secs(5 * 60);
+const FIRST_SWEEP_DELAY: Duration = Duration::from_secs(5 * 60);
 /// Between two looks.
-const PAUSE: Duration = Duration::from_secs(60 * 60);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// Rooms read in one step.
 const PAGE: u32 = 100;
 
 /// Looks at temporary rooms now and then, until the server stops.
 pub async fn run(shared: Arc<Shared>) {
-    let mut pause = FIRST_PAUSE;
+    let mut pause = FIRST_SWEEP_DELAY;
     loop {
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
             () = shared.closing.cancelled() => return,
         }
-        pause = PAUSE;
-        let looked = shared.closing.run_until_cancelled(look(&shared)).await;
-        if let Some(Err(error)) = looked {
-            tracing::warn!(%error, "deserted rooms are looked for again in an hour");
+        pause = SWEEP_INTERVAL;
+        let swept = shared.closing.run_until_cancelled(sweep(&shared)).await;
+        if let Some(Err(error)) = swept {
+            tracing::warn!(%error, "cannot check for abandoned rooms; retrying in an hour");
         }
     }
 }
 
 /// Has every temporary room look whether anybody is inside: else it ends.
-pub async fn look(shared: &Arc<Shared>) -> Result<(), eider_storage::Error> {
+pub async fn sweep(shared: &Arc<Shared>) -> Result<(), eider_storage::Error> {
     let config = shared.config.borrow().clone();
     let hosts = config.hosts.iter();
     let hosts = hosts.filter(|host| Component::Rooms.is_served(&config, host));
@@ -52,13 +52,13 @@ pub async fn look(shared: &Arc<Shared>) -> Result<(), eider_storage::Error> {
             after = Some(last.name.clone());
             let rooms = page.iter();
             for room in rooms.filter_map(|room| BareJid::new(Some(&room.name), &service).ok()) {
-                let (done, looked) = oneshot::channel();
+                let (done, swept) = oneshot::channel();
                 let job = Job {
                     what: What::Event(Event::Tick),
                     done: Some(done),
                 };
                 shared.tell(&room, job).await;
-                let _ = looked.await;
+                let _ = swept.await;
             }
         }
     }

@@ -23,7 +23,7 @@ pub struct Missed<'a> {
     /// The message as everybody inside got it.
     pub message: &'a Stanza,
     /// Where it lies in the room's archive; 0: it does not.
-    #[expect(dead_code, reason = "push notifications are to stand on it")]
+    #[expect(dead_code, reason = "reserved for push notifications")]
     pub position: i64,
     /// When it was said.
     pub at: Timestamp,
@@ -38,7 +38,7 @@ impl<'a> Missed<'a> {
     /// Every account that was away, of whatever server, and whether the message mentions it.
     #[cfg_attr(
         not(test),
-        expect(dead_code, reason = "push notifications are to stand on it")
+        expect(dead_code, reason = "reserved for push notifications")
     )]
     pub fn accounts(&self) -> impl Iterator<Item = (&'a str, bool)> {
         let mut away: BTreeSet<&str> = self.room.affiliations.members().collect();
@@ -78,15 +78,15 @@ impl Task {
             at,
         };
         let who = self.shared.who_was_away.iter();
-        let letters: Vec<Notification> = who.flat_map(|one| one.said(&missed)).collect();
+        let notifications: Vec<Notification> = who.flat_map(|one| one.said(&missed)).collect();
         let mut out = Effects::default();
-        for letter in letters {
-            let account = letter.to.bare();
+        for notification in notifications {
+            let account = notification.to.bare();
             let known = self.shared.facts.load(&account).await.unwrap_or_default();
             let blocks =
                 known.is_some_and(|facts| message.from().is_some_and(|by| facts.blocks(by)));
             if !blocks && self.shared.banned(&account, self.jid.domain()).is_none() {
-                out.0.push(Effect::Post(Box::new(letter)));
+                out.0.push(Effect::Post(Box::new(notification)));
             }
         }
         out

@@ -4,7 +4,7 @@ use eider_storage::RoomAffiliation;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
-use eider_xmpp::payload::muc::admin::{self, Entry as Shown, List};
+use eider_xmpp::payload::muc::admin::{self, Entry as ListEntry, List};
 use eider_xmpp::payload::muc::{Affiliation, Role};
 
 use super::affiliation::{self, Entry};
@@ -48,7 +48,7 @@ impl Room {
                 }
                 let all = self.occupants.iter().map(|(_, occupant)| occupant);
                 let shown = all.filter(|occupant| occupant.role == role);
-                let answer = admin::answer(shown.map(|occupant| Shown {
+                let answer = admin::answer(shown.map(|occupant| ListEntry {
                     jid: Some(occupant.newest().handle.full.as_str()),
                     affiliation: occupant.affiliation,
                     role: Some(role),
@@ -64,7 +64,7 @@ impl Room {
                 // A reserved nick would tie a real JID to messages that were sent anonymously.
                 let shows_nicks = self.visible_senders(ask) == Senders::All;
                 let shown = self.affiliations.list(affiliation);
-                let answer = admin::answer(shown.map(|(jid, entry)| Shown {
+                let answer = admin::answer(shown.map(|(jid, entry)| ListEntry {
                     jid: Some(jid),
                     affiliation,
                     role: None,
@@ -123,8 +123,9 @@ impl Room {
                     affiliation::may_change(asker.affiliation, own, was, affiliation)
                         .map_err(refuse)?;
                     if was != affiliation {
-                        let letter = self.tell_absent(&account, affiliation, ask);
-                        let post = letter.map(|letter| Effect::Post(Box::new(letter)));
+                        let notification = self.tell_absent(&account, affiliation, ask);
+                        let post =
+                            notification.map(|notification| Effect::Post(Box::new(notification)));
                         ranks.then.extend(post);
                     }
                     ranks.affiliations.push(new);
@@ -141,7 +142,9 @@ impl Room {
             return Ok(());
         }
         if self.affiliations.lose_the_last_owner(&ranks.affiliations) {
-            return Err(refuse(StanzaCondition::Conflict).text("a room has an owner"));
+            return Err(
+                refuse(StanzaCondition::Conflict).text("a room must keep at least one owner")
+            );
         }
         let change = Change::Set(None, ranks.affiliations.clone());
         let lasting = Box::new(Lasting::Ranks(ranks));
@@ -191,7 +194,9 @@ impl Room {
         let holder = nick.as_deref().and_then(nick::key);
         let holder = holder.and_then(|key| self.affiliations.holder(&key));
         if holder.is_some_and(|holder| holder != account.as_str()) {
-            return Err(refuse(StanzaCondition::Conflict).text("the nick is somebody else's"));
+            return Err(
+                refuse(StanzaCondition::Conflict).text("this nickname is reserved by another user")
+            );
         }
         let entry = Entry {
             affiliation,

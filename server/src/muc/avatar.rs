@@ -32,7 +32,7 @@ impl Room {
             return Ok(());
         }
         if self.affiliations.of(&ask.from.bare) != Affiliation::Owner {
-            return Err(forbidden().text("only owners set the avatar"));
+            return Err(forbidden().text("only the room's owners can change its avatar"));
         }
         // §5.1: one image may be there in several formats.
         let photos = card.children().filter(|child| child.is("PHOTO", ns::VCARD));

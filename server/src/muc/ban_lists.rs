@@ -100,7 +100,7 @@ impl Shared {
 impl Task {
     /// Who is banned gets nothing from a room; who is inside is put outside by [`Event::Banned`].
     pub(super) fn refuse_banned(&self, what: &What) -> Option<Effects> {
-        let (What::Event(Event::Asked(ask, _)) | What::Again(ask, ..)) = what else {
+        let (What::Event(Event::Received(ask, _)) | What::MaybeResent(ask, ..)) = what else {
             return None;
         };
         let is_inside = match &self.known {
@@ -119,7 +119,7 @@ impl Task {
 
 impl Room {
     /// Puts those outside who are banned from now on. No affiliation changes: who is off the list again may enter again.
-    pub(super) fn put_outside(&mut self, banned: &Hashes, list: &str, out: &mut Effects) {
+    pub(super) fn remove_banned(&mut self, banned: &Hashes, list: &str, out: &mut Effects) {
         let all = self.occupants.iter();
         let found = all.filter(|(_, occupant)| has(banned, &occupant.account));
         let roles: Vec<NewRole> = found

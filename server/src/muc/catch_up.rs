@@ -11,7 +11,7 @@ use eider_xmpp::stanza::Stanza;
 
 use super::delivery::{self, Late};
 use super::presence::not_inside;
-use super::read_position::{Heard, Hearing};
+use super::read_position::{DeliveryState, ReadPosition};
 use super::room::{Effects, Event, Frame};
 use super::task::{Job, Known, Task, What};
 use crate::sessions::SessionHandle;
@@ -24,7 +24,7 @@ const PAGE_BYTES: u64 = 64 * 1024;
 const RETRY: Duration = Duration::from_secs(2);
 
 /// A page of archived messages that a client has missed.
-pub struct Lacked {
+pub struct MissedPage {
     rows: Vec<ArchivedRow>,
     /// Messages up to this position may have been deleted.
     floor: Position,
@@ -40,7 +40,11 @@ enum Told {
     Nothing,
 }
 
-async fn read(storage: &dyn Storage, room: AccountId, after: Position) -> Result<Lacked, Error> {
+async fn read(
+    storage: &dyn Storage,
+    room: AccountId,
+    after: Position,
+) -> Result<MissedPage, Error> {
     let page = PageRequest {
         direction: Direction::Forward,
         anchor: Some(after),
@@ -60,35 +64,43 @@ async fn read(storage: &dyn Storage, room: AccountId, after: Position) -> Result
         // Read after the rows, so that it covers everything that was deleted before they were read.
         false => storage.archive_floor(room).await?,
     };
-    Ok(Lacked { rows, floor })
+    Ok(MissedPage { rows, floor })
 }
 
 impl Task {
     /// Handles a client that did not get `frame` with the others. `before` is the position before that frame.
-    pub(super) async fn tell_late(&mut self, late: Late, frame: &Frame, before: Heard) -> Effects {
+    pub(super) async fn tell_late(
+        &mut self,
+        late: Late,
+        frame: &Frame,
+        before: ReadPosition,
+    ) -> Effects {
         let Late {
             to,
             stanza,
             refused,
         } = late;
-        let Some((room, hearing)) = self.room().and_then(|room| {
-            let hearing = room.hearing(to.key)?;
-            Some((room, hearing))
+        let Some((room, delivery_state)) = self.room().and_then(|room| {
+            let delivery_state = room.delivery_state(to.key)?;
+            Some((room, delivery_state))
         }) else {
             return Effects::default();
         };
         // A message that is not archived cannot be sent later.
         let is_lost = delivery::is_only_live(frame);
-        match (hearing, refused) {
-            (Hearing::Live, None) => room.hear(to.key, Hearing::Dozing(before.step)),
-            (Hearing::Live, Some(Refused::Full | Refused::Owed)) | (Hearing::Behind(_), _)
+        match (delivery_state, refused) {
+            (DeliveryState::Live, None) => {
+                room.set_delivery_state(to.key, DeliveryState::Inactive(before.step));
+            }
+            (DeliveryState::Live, Some(Refused::Full | Refused::Owed))
+            | (DeliveryState::Behind(_), _)
                 if is_lost =>
             {
                 return self.apply(Event::Lost(to));
             }
-            (Hearing::Live, Some(refused)) => self.fall_behind(&to, before, refused),
-            (Hearing::Dozing(step), _) if delivery::wakes(frame) => {
-                let heard = Heard { step, ..before };
+            (DeliveryState::Live, Some(refused)) => self.fall_behind(&to, before, refused),
+            (DeliveryState::Inactive(step), _) if delivery::wakes(frame) => {
+                let heard = ReadPosition { step, ..before };
                 let told = self
                     .tell_news(&to, heard, Some((stanza, frame.position)))
                     .await;
@@ -105,14 +117,14 @@ impl Task {
     pub(super) async fn tell_client(&mut self, what: What) -> Effects {
         match what {
             What::Awake(client) => self.wake(&client).await,
-            What::Read(client, lacked) => self.tell_read(&client, lacked).await,
+            What::Read(client, missed) => self.tell_read(&client, missed).await,
             What::Back(client, address, position) => {
                 delivery::note_blocks(&self.shared.facts, &client).await;
                 self.come_back(&client, &address, position)
             }
             What::Absent => self.give_up_absent(),
             What::Missed(visitors) => self.lose_visitors(&visitors),
-            What::Event(_) | What::Again(..) | What::Close => Effects::default(),
+            What::Event(_) | What::MaybeResent(..) | What::Close => Effects::default(),
         }
     }
 
@@ -120,10 +132,10 @@ impl Task {
     pub(super) async fn wake(&mut self, client: &Arc<SessionHandle>) -> Effects {
         let known = self
             .room()
-            .map(|room| (room.hearing(client.key), room.now()));
+            .map(|room| (room.delivery_state(client.key), room.now()));
         match known {
-            Some((Some(Hearing::Dozing(step)), now)) => {
-                let heard = Heard { step, ..now };
+            Some((Some(DeliveryState::Inactive(step)), now)) => {
+                let heard = ReadPosition { step, ..now };
                 if self.tell_news(client, heard, None).await == Told::Nothing {
                     return self.apply(Event::Lost(client.clone()));
                 }
@@ -131,10 +143,10 @@ impl Task {
             Some((Some(_), _)) => {}
             Some((None, _)) | None => {
                 let directed = client.directed();
-                let mut here = directed
+                let mut in_room = directed
                     .iter()
                     .filter(|to| to.bare_str() == self.jid.as_str());
-                let address: Option<&Jid> = here.next();
+                let address: Option<&Jid> = in_room.next();
                 let mut out = Effects::default();
                 // Without a record of the room, the session was still joining when its home failed. Its client resends the join.
                 let is_member = self.shared.sessions.peers.is_member();
@@ -162,7 +174,7 @@ impl Task {
     async fn tell_news(
         &mut self,
         to: &Arc<SessionHandle>,
-        mut heard: Heard,
+        mut heard: ReadPosition,
         then: Option<(Stanza, i64)>,
     ) -> Told {
         let known = self
@@ -181,7 +193,7 @@ impl Task {
             heard.step = step;
         }
         if let Some(room) = self.room() {
-            room.hear(to.key, Hearing::Live);
+            room.set_delivery_state(to.key, DeliveryState::Live);
         }
         Told::All
     }
@@ -189,20 +201,22 @@ impl Task {
     /// Defers an update of an inactive client's own presence.
     pub(super) fn put_off(&mut self, to: &SessionHandle) {
         if let Some(room) = self.room()
-            && room.hearing(to.key) == Some(Hearing::Live)
+            && room.delivery_state(to.key) == Some(DeliveryState::Live)
         {
             let step = room.now().step;
-            room.hear(to.key, Hearing::Dozing(step));
+            room.set_delivery_state(to.key, DeliveryState::Inactive(step));
         }
     }
 
     /// Handles a client whose mailbox refused a stanza that was meant only for it.
     pub(super) fn missed(&mut self, to: &Arc<SessionHandle>, refused: Refused) {
-        let heard = self.room().and_then(|room| match room.hearing(to.key)? {
-            Hearing::Live => Some(room.now()),
-            Hearing::Dozing(step) => Some(Heard { step, ..room.now() }),
-            Hearing::Behind(_) => None,
-        });
+        let heard = self
+            .room()
+            .and_then(|room| match room.delivery_state(to.key)? {
+                DeliveryState::Live => Some(room.now()),
+                DeliveryState::Inactive(step) => Some(ReadPosition { step, ..room.now() }),
+                DeliveryState::Behind(_) => None,
+            });
         if let Some(heard) = heard {
             self.fall_behind(to, heard, refused);
         }
@@ -210,7 +224,7 @@ impl Task {
 
     /// Marks a client as behind, and starts catching up once its mailbox has space. If its session has been closed, it catches up
     /// when the session is resumed after a restart.
-    fn fall_behind(&mut self, to: &Arc<SessionHandle>, heard: Heard, refused: Refused) {
+    fn fall_behind(&mut self, to: &Arc<SessionHandle>, heard: ReadPosition, refused: Refused) {
         if refused == Refused::Closed {
             self.lose(to);
         }
@@ -218,7 +232,7 @@ impl Task {
             self.await_absent();
         }
         if let Some(room) = self.room() {
-            room.hear(to.key, Hearing::Behind(heard));
+            room.set_delivery_state(to.key, DeliveryState::Behind(heard));
         }
         if refused != Refused::Closed {
             self.read_on(to.clone(), heard, Duration::ZERO);
@@ -226,7 +240,7 @@ impl Task {
     }
 
     /// Reads the next page of missed messages in the background, after `pause` and once the client's mailbox is half empty.
-    pub(super) fn read_on(&self, to: Arc<SessionHandle>, heard: Heard, pause: Duration) {
+    pub(super) fn read_on(&self, to: Arc<SessionHandle>, heard: ReadPosition, pause: Duration) {
         let Known::Room(room) = &self.known else {
             return;
         };
@@ -237,18 +251,18 @@ impl Task {
                 to.mailbox.half_empty().await;
                 loop {
                     match read(&*shared.storage, id, Position(heard.position)).await {
-                        Ok(lacked) => return lacked,
+                        Ok(missed) => return missed,
                         Err(error) => {
-                            tracing::warn!(room = %jid, %error, "what a client lacks is read later");
+                            tracing::warn!(room = %jid, %error, "cannot read a client's missed room messages; retrying");
                             tokio::time::sleep(RETRY).await;
                         }
                     }
                 }
             };
             // This task holds references that a shutdown waits for, so it must be cancellable.
-            if let Some(lacked) = shared.closing.run_until_cancelled(reading).await {
+            if let Some(missed) = shared.closing.run_until_cancelled(reading).await {
                 let job = Job {
-                    what: What::Read(to, lacked),
+                    what: What::Read(to, missed),
                     done: None,
                 };
                 shared.tell(&jid, job).await;
@@ -258,19 +272,23 @@ impl Task {
 
     /// Sends a client the page that was read for it. Rows that the room has not announced yet are left out: their commits are
     /// still pending here, and the client gets them with everybody else or from the next page.
-    pub(super) async fn tell_read(&mut self, to: &Arc<SessionHandle>, lacked: Lacked) -> Effects {
+    pub(super) async fn tell_read(
+        &mut self,
+        to: &Arc<SessionHandle>,
+        missed: MissedPage,
+    ) -> Effects {
         let Known::Room(room) = &mut self.known else {
             return Effects::default();
         };
-        let Some(Hearing::Behind(mut heard)) = room.hearing(to.key) else {
+        let Some(DeliveryState::Behind(mut heard)) = room.delivery_state(to.key) else {
             return Effects::default();
         };
         let had = heard.position;
-        if lacked.floor.0 > had {
+        if missed.floor.0 > had {
             return self.apply(Event::Lost(to.clone()));
         }
         let (mut refused, announced) = (None, room.now().position);
-        for row in lacked.rows.iter().filter(|row| row.pos.0 > had) {
+        for row in missed.rows.iter().filter(|row| row.pos.0 > had) {
             if row.pos.0 > announced {
                 heard.position = heard.position.max(announced);
                 break;
@@ -295,7 +313,7 @@ impl Task {
                 Told::Part | Told::All => Effects::default(),
             };
         }
-        room.hear(to.key, Hearing::Behind(heard));
+        room.set_delivery_state(to.key, DeliveryState::Behind(heard));
         if refused != Some(Refused::Closed) {
             let pause = if heard.position > had {
                 Duration::ZERO

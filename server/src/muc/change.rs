@@ -15,7 +15,7 @@ use super::affiliation::Entry;
 use super::config::RoomConfig;
 use super::hats::Fitting;
 use super::occupant::{Forms, Occupant, Remark};
-use super::presence::OUTSIDE;
+use super::presence::NOT_AN_OCCUPANT;
 use super::role;
 use super::room::{Ask, Effect, Effects, Room};
 
@@ -65,7 +65,7 @@ pub enum Lasting {
     /// A subject: as it is reflected, and with its delay.
     Subject(Stanza, Stanza, Ask),
     /// The room is no more.
-    End {
+    Destroyed {
         /// What people are told.
         destroy: Option<Destroy>,
         /// Who has asked for it.
@@ -81,7 +81,7 @@ impl Lasting {
             Lasting::AnonymousUpTo(_) => None,
             Lasting::Hats(fitting) => Some(&fitting.by),
             Lasting::Subject(.., by) => Some(by),
-            Lasting::End { by, .. } => by.as_ref(),
+            Lasting::Destroyed { by, .. } => by.as_ref(),
         }
     }
 }
@@ -118,7 +118,7 @@ impl Room {
                 self.subject = Some(delayed);
                 out.tell_all(reflected);
             }
-            Lasting::End { destroy, by } => self.ended(destroy.as_ref(), by.as_ref(), out),
+            Lasting::Destroyed { destroy, by } => self.ended(destroy.as_ref(), by.as_ref(), out),
         }
     }
 
@@ -207,7 +207,7 @@ impl Room {
         let item = Item {
             affiliation,
             jid: Some(jid),
-            ..OUTSIDE
+            ..NOT_AN_OCCUPANT
         };
         let x = user::x(Some(&item), &[], None);
         let message = Stanza::empty(Kind::Message);

@@ -9,14 +9,14 @@ use eider_storage::{AccountId, Position, RoomOccupant};
 use eider_xmpp::jid::Jid;
 
 use super::change::Change;
-use super::read_position::{Heard, Hearing};
+use super::read_position::{DeliveryState, ReadPosition};
 use super::room::Room;
 use super::task::{Known, Task};
 use crate::sessions::SessionHandle;
 
 /// How often and after what time a write is tried again.
-const TRIES: u32 = 20;
-const PAUSE: Duration = Duration::from_millis(300);
+const ATTEMPTS_MAX: u32 = 20;
+const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Who is inside a room, as it is stored.
 pub(super) struct Inside {
@@ -101,12 +101,12 @@ impl Task {
         };
         let storage = &self.shared.storage;
         // Every room writes at once: there may be no place for it yet.
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS_MAX {
             match storage.room_occupants_set(room, &occupants).await {
                 Ok(()) => return,
                 Err(error) => {
-                    tracing::warn!(room = %self.jid, %error, "who is inside is not noted yet");
-                    tokio::time::sleep(PAUSE).await;
+                    tracing::warn!(room = %self.jid, %error, "cannot store the occupants of a closing room");
+                    tokio::time::sleep(RETRY_INTERVAL).await;
                 }
             }
         }
@@ -115,7 +115,7 @@ impl Task {
 
 impl Inside {
     /// `now`: how far those are who hear all as it happens.
-    pub(super) fn of(room: &Room, now: Heard) -> Inside {
+    pub(super) fn of(room: &Room, now: ReadPosition) -> Inside {
         let clients = Inside::clients(room, now).chain(room.gone_unheard());
         Inside {
             room: room.id(),
@@ -124,18 +124,19 @@ impl Inside {
     }
 
     /// Of that, the clients that are inside.
-    pub(super) fn clients(room: &Room, now: Heard) -> impl Iterator<Item = RoomOccupant> {
+    pub(super) fn clients(room: &Room, now: ReadPosition) -> impl Iterator<Item = RoomOccupant> {
         let clients = room.occupants().clients();
         clients.map(move |(occupant, client)| RoomOccupant {
             jid: client.handle.full.as_str().to_owned(),
             nick: occupant.nick().to_owned(),
             role: occupant.role.as_str().to_owned(),
             presence: client.presence.clone(),
-            heard: Position(match client.hearing {
-                Hearing::Behind(heard) => heard.position,
-                Hearing::Live | Hearing::Dozing(_) => now.position,
+            heard: Position(match client.delivery_state {
+                DeliveryState::Behind(heard) => heard.position,
+                DeliveryState::Live | DeliveryState::Inactive(_) => now.position,
             }),
-            live: client.hearing == Hearing::Live && client.handle.mailbox.lost_since().is_none(),
+            live: client.delivery_state == DeliveryState::Live
+                && client.handle.mailbox.lost_since().is_none(),
         })
     }
 }

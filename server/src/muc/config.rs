@@ -240,14 +240,10 @@ const TEXTS: [Text; 4] = [
     ("muc#roomconfig_roomdesc", "Description", |c| {
         &mut c.description
     }),
-    ("muc#roomconfig_lang", "Language of discussions", |c| {
-        &mut c.language
+    ("muc#roomconfig_lang", "Language", |c| &mut c.language),
+    ("muc#roomconfig_pubsub", "Associated pubsub node", |c| {
+        &mut c.pubsub
     }),
-    (
-        "muc#roomconfig_pubsub",
-        "Pubsub node that belongs to it",
-        |c| &mut c.pubsub,
-    ),
 ];
 
 const SWITCHES: [Switch; 11] = [
@@ -256,20 +252,22 @@ const SWITCHES: [Switch; 11] = [
         "Public log: if the room is open, anyone may read its archive without joining",
         |c| &mut c.public_log,
     ),
-    ("muc#roomconfig_publicroom", "Listed for everyone", |c| {
-        &mut c.public
-    }),
+    (
+        "muc#roomconfig_publicroom",
+        "Show the room in the public room list",
+        |c| &mut c.public,
+    ),
     (
         "muc#roomconfig_persistentroom",
-        "Stays when the last one leaves",
+        "Persistent: keep the room when the last occupant leaves",
         |c| &mut c.persistent,
     ),
-    ("muc#roomconfig_membersonly", "For members only", |c| {
+    ("muc#roomconfig_membersonly", "Only members may join", |c| {
         &mut c.members_only
     }),
     (
         "muc#roomconfig_moderatedroom",
-        "Who is no member needs voice to speak",
+        "Moderated: non-members need permission to speak",
         |c| &mut c.moderated,
     ),
     (
@@ -284,22 +282,22 @@ const SWITCHES: [Switch; 11] = [
     ),
     (
         "x-muc#roomconfig_reservednick",
-        "Who has reserved a nick is known by that alone",
+        "Users with a reserved nickname must use it",
         |c| &mut c.reserved_nicks,
     ),
     (
         "x-muc#roomconfig_canchangenick",
-        "Occupants may change their nicks",
+        "Occupants may change their nicknames",
         |c| &mut c.nick_changes,
     ),
     (
         "x-muc#roomconfig_registration",
-        "People may ask to become members",
+        "Users may request membership",
         |c| &mut c.registration,
     ),
     (
         "muc#roomconfig_forwardmentions",
-        "Members who are away get messages that mention them",
+        "Notify absent members when they are mentioned",
         |c| &mut c.forwards_mentions,
     ),
 ];
@@ -344,7 +342,7 @@ impl RoomConfig {
         let mut this = self.clone();
         let mut form = Form::typed(FormKind::Form, ns::MUC_ROOM_CONFIG)
             .title(format!("Configuration of {room}"))
-            .instructions("What is left out stays as it is.");
+            .instructions("Settings that you leave out keep their current values.");
         for (var, label, get) in TEXTS {
             let field = Field::new(var, FieldKind::TextSingle).label(label);
             form = form.with(field.value(get(&mut this).clone()));
@@ -358,33 +356,41 @@ impl RoomConfig {
         }
         form = form.with(switch(ARCHIVE[0], "Archive messages", self.archived));
         let is_protected = self.password.is_some();
-        form.with(switch(PASSWORD_PROTECTED, "Needs a password", is_protected))
-            .with(
-                Field::new(SECRET, FieldKind::TextPrivate)
-                    .label("Password")
-                    .values(self.password.clone()),
-            )
-            .with(self.whois())
-            .with(self.speakers())
-            .with(roles(BROADCAST, "Whose presence is shown", self.broadcast))
-            .with(roles(
-                MEMBER_LIST,
-                "Who may ask for the list of members",
-                self.member_list,
-            ))
-            .with(occupants(self.occupants_max))
-            .with(number(
-                HISTORY,
-                "Messages shown to who enters",
-                self.history_max,
-            ))
-            .with(number(
-                slow_mode::FIELD,
-                "Seconds between two messages of one person; 0: any number of messages",
-                Some(self.slow_mode_seconds),
-            ))
-            .with(jids(ADMINS, "Admins", admins))
-            .with(jids(OWNERS, "Owners", owners))
+        form.with(switch(
+            PASSWORD_PROTECTED,
+            "Require a password",
+            is_protected,
+        ))
+        .with(
+            Field::new(SECRET, FieldKind::TextPrivate)
+                .label("Password")
+                .values(self.password.clone()),
+        )
+        .with(self.whois())
+        .with(self.speakers())
+        .with(roles(
+            BROADCAST,
+            "Roles that are visible in the occupant list",
+            self.broadcast,
+        ))
+        .with(roles(
+            MEMBER_LIST,
+            "Roles that may view the member list",
+            self.member_list,
+        ))
+        .with(occupants(self.occupants_max))
+        .with(number(
+            HISTORY,
+            "Number of recent messages shown on joining",
+            self.history_max,
+        ))
+        .with(number(
+            slow_mode::FIELD,
+            "Slow mode: seconds between a user's messages (0 turns it off)",
+            Some(self.slow_mode_seconds),
+        ))
+        .with(jids(ADMINS, "Admins", admins))
+        .with(jids(OWNERS, "Owners", owners))
     }
 
     fn whois(&self) -> Field {
@@ -394,7 +400,7 @@ impl RoomConfig {
             "moderators"
         };
         Field::new(WHOIS, FieldKind::ListSingle)
-            .label("Who sees real JIDs")
+            .label("Who may see occupants' real addresses (JIDs)")
             .value(now)
             .option("moderators")
             .option("anyone")
@@ -417,7 +423,7 @@ impl RoomConfig {
             .form_type()
             .is_some_and(|kind| kind != ns::MUC_ROOM_CONFIG)
         {
-            return Err(refuse("not the configuration of a room"));
+            return Err(refuse("this is not a room configuration form"));
         }
         let mut new = Submitted {
             config: self.clone(),
@@ -428,7 +434,7 @@ impl RoomConfig {
         for field in &form.fields {
             let var = field.var.as_deref().unwrap_or_default();
             if !self.take(var, field, &mut new)? {
-                return Err(refuse(format!("{var} cannot have this value")));
+                return Err(refuse(format!("invalid value for {var}")));
             }
         }
         if new.config.shows_jids && !self.shows_jids {
@@ -449,7 +455,9 @@ impl RoomConfig {
             .or(current)
             .filter(|secret| !secret.is_empty());
         let password = match form.boolean(PASSWORD_PROTECTED) {
-            Some(true) if secret.is_none() => return Err(refuse("the password is missing")),
+            Some(true) if secret.is_none() => {
+                return Err(refuse("enter a password, or switch the password off"));
+            }
             Some(false) if secret.is_none() || secret == current => None,
             Some(false) if current.is_some() => {
                 return Err(refuse(
@@ -544,14 +552,14 @@ fn bare_jids(values: &[String]) -> Result<Vec<BareJid>, StanzaError> {
         let jid = jid
             .map(|jid| jid.bare())
             .filter(|jid| jid.localpart().is_some());
-        jid.ok_or_else(|| refuse(format!("{text} is no account")))
+        jid.ok_or_else(|| refuse(format!("{text} is not a valid account address")))
     };
     let jids: Vec<BareJid> = filled
         .take(JIDS_MAX + 1)
         .map(parse)
         .collect::<Result<_, _>>()?;
     if jids.len() > JIDS_MAX {
-        return Err(refuse("too many owners or admins at once"));
+        return Err(refuse("the form lists too many owners or admins"));
     }
     Ok(jids)
 }
@@ -568,7 +576,7 @@ fn roles(var: &'static str, label: &str, now: Roles) -> Field {
 fn occupants(now: Option<u32>) -> Field {
     let mut numbers = vec![10, 20, 50, 100, 200, 500, 1_000, 5_000];
     numbers.extend(now.filter(|now| !numbers.contains(now)));
-    let mut field = number(MAX_USERS, "Occupants at most", now);
+    let mut field = number(MAX_USERS, "Maximum number of occupants", now);
     field.kind = Some(FieldKind::ListSingle);
     let options = numbers.iter().map(u32::to_string);
     let field = options.fold(field, |field, number| field.option(number));

@@ -8,7 +8,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza, error_reply};
 
-use super::read_position::Hearing;
+use super::read_position::DeliveryState;
 use super::room::{Ask, Event, Frame, Room};
 use crate::account::cache::AccountCache;
 use crate::fault::{self, Point};
@@ -65,7 +65,7 @@ pub fn request(to: &Arc<SessionHandle>, stanza: Stanza) -> Option<Event> {
     let error = StanzaError::new(StanzaCondition::ServiceUnavailable);
     let stanza = error_reply(&stanza, &error)?;
     let from = to.clone();
-    Some(Event::Asked(Ask { from, stanza }, None))
+    Some(Event::Received(Ask { from, stanza }, None))
 }
 
 /// A client that did not get a broadcast together with the others.
@@ -103,10 +103,10 @@ pub async fn tell(
     let (wakes, is_only_live) = (wakes(frame), is_only_live(frame));
     for (client, stanza) in room.audience(frame) {
         // A client that can wait gets this frame later, when it catches up.
-        let can_wait = match client.hearing {
-            Hearing::Live => false,
-            Hearing::Dozing(_) => !wakes,
-            Hearing::Behind(_) => !is_only_live,
+        let can_wait = match client.delivery_state {
+            DeliveryState::Live => false,
+            DeliveryState::Inactive(_) => !wakes,
+            DeliveryState::Behind(_) => !is_only_live,
         };
         if can_wait {
             continue;
@@ -115,7 +115,7 @@ pub async fn tell(
         if handle.may_block() && blocks(facts, handle, stanza).await {
             continue;
         }
-        let is_live = client.hearing == Hearing::Live && (wakes || handle.is_awake());
+        let is_live = client.delivery_state == DeliveryState::Live && (wakes || handle.is_awake());
         let delivery = is_live.then(|| Delivery::room(stanza.clone(), frame.position));
         let pushed = delivery.map(|delivery| batch.push(&handle.mailbox, delivery));
         if let Some(Ok(())) = pushed {

@@ -40,11 +40,11 @@ const LIST_ASSIGNED: &str = "urn:xmpp:hats:commands:list-assigned";
 /// Each command, and what people read.
 const COMMANDS: [(&str, &str); 6] = [
     (CREATE, "Create or change a hat"),
-    (DESTROY, "Destroy a hat"),
+    (DESTROY, "Delete a hat"),
     (LIST, "List all hats"),
-    (ASSIGN, "Give somebody a hat"),
-    (UNASSIGN, "Take a hat from somebody"),
-    (LIST_ASSIGNED, "List who wears which hat"),
+    (ASSIGN, "Assign a hat to a user"),
+    (UNASSIGN, "Remove a hat from a user"),
+    (LIST_ASSIGNED, "List assigned hats"),
 ];
 
 const JID: &str = "hats#jid";
@@ -81,15 +81,17 @@ impl Hat {
         let text = |var| form.value(var).unwrap_or_default().trim();
         let (uri, title, hue) = (text(URI), text(TITLE), text(HUE));
         if !uri.contains(':') || uri.contains(char::is_whitespace) {
-            return Err(malformed("the hat has no URI"));
+            return Err(malformed("the hat needs a valid URI"));
         }
         if title.is_empty() || uri.len().max(title.len()) > TEXT_BYTES_MAX {
-            return Err(malformed("the title is missing, or something is too long"));
+            return Err(malformed(
+                "the title is missing, or the title or URI is too long",
+            ));
         }
         let is_angle = |hue: f64| (0.0..=360.0).contains(&hue);
         let is_long = hue.len() > HUE_BYTES_MAX;
         if !hue.is_empty() && (is_long || !hue.parse().is_ok_and(is_angle)) {
-            return Err(malformed("the hue is no angle from 0 to 360"));
+            return Err(malformed("the hue must be a number from 0 to 360"));
         }
         Ok(Hat {
             uri: uri.to_owned(),
@@ -275,7 +277,7 @@ impl Room {
                 rows.push(row);
             }
         }
-        table("Who wears which hat", &[JID, TITLE, URI, HUE], rows)
+        table("Assigned hats", &[JID, TITLE, URI, HUE], rows)
     }
 
     fn hat(&self, uri: &str) -> Option<&Hat> {
@@ -297,7 +299,7 @@ impl Room {
                 Some(at) => config.hats[at] = hat,
                 None if config.hats.len() < HATS_MAX => config.hats.push(hat),
                 None => {
-                    let text = format!("a room has {HATS_MAX} hats at most");
+                    let text = format!("a room can have at most {HATS_MAX} hats");
                     return Err(StanzaError::over("room_hats").text(text));
                 }
             }
@@ -314,12 +316,13 @@ impl Room {
         let jid = form.value(JID).and_then(|jid| Jid::parse(jid.trim()).ok());
         let account = jid.map(|jid| jid.bare());
         let account = account.filter(|account| account.localpart().is_some());
-        let account = account.ok_or_else(|| malformed("whose hat it is to be is not said"))?;
+        let account =
+            account.ok_or_else(|| malformed("the account address is missing or invalid"))?;
         let entry = self.affiliations.get(account.as_str());
         let entry = entry.cloned().unwrap_or_default();
         let entry = entry.fitted(uri, command == ASSIGN);
         if entry.worn().count() > WORN_MAX {
-            let text = format!("an account wears {WORN_MAX} hats at most");
+            let text = format!("a user can have at most {WORN_MAX} hats");
             return Err(StanzaError::over("room_hats").text(text));
         }
         Ok((config, vec![entry.stored(account.as_str())]))

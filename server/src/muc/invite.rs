@@ -18,7 +18,12 @@ use super::room::{Ask, Effect, Effects, Notification, Room};
 
 impl Room {
     /// A message of the room itself for somebody.
-    pub(super) fn letter(&self, to: Jid, id: Option<&str>, payload: &Fragment) -> Notification {
+    pub(super) fn notification(
+        &self,
+        to: Jid,
+        id: Option<&str>,
+        payload: &Fragment,
+    ) -> Notification {
         let message = Stanza::empty(Kind::Message);
         let mut message = message.rewrite().from(self.jid.clone()).to(to.clone());
         if let Some(id) = id {
@@ -44,10 +49,10 @@ impl Room {
         let request = request
             .map_err(|error| refuse(StanzaCondition::JidMalformed).text(error.to_string()))?;
         match request.flatten() {
-            Some(Request::Invite(letters)) => self.invite(ask, &letters, out),
-            Some(Request::Decline(letter)) => self.decline(ask, &letter, out),
+            Some(Request::Invite(invites)) => self.invite(ask, &invites, out),
+            Some(Request::Decline(declined)) => self.decline(ask, &declined, out),
             None => {
-                let text = "send messages of type groupchat to speak to all";
+                let text = "messages to the whole room must have the type groupchat";
                 Err(refuse(StanzaCondition::BadRequest).text(text))
             }
         }
@@ -57,7 +62,7 @@ impl Room {
     fn invite(
         &self,
         ask: &Ask,
-        letters: &[user::Notification],
+        invites: &[user::Notification],
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
         let inviter = self.speaker(ask)?;
@@ -74,12 +79,12 @@ impl Room {
             ..Ranks::default()
         };
         let from = self.inviter(ask);
-        for letter in letters {
-            let account = letter.jid.bare();
+        for invite in invites {
+            let account = invite.jid.bare();
             let affiliation = self.affiliations.of(&account);
             if affiliation == Affiliation::Outcast {
                 return Err(
-                    refuse(StanzaCondition::NotAllowed).text("who is banned cannot be invited")
+                    refuse(StanzaCondition::NotAllowed).text("banned users cannot be invited")
                 );
             }
             // Only an admin's explicit request admits a whole domain.
@@ -91,8 +96,9 @@ impl Room {
                 };
                 ranks.affiliations.push(member.stored(account.as_str()));
             }
-            let x = letter.to_element("invite", from, self.config.password.as_deref());
-            let invitation = self.letter(letter.jid.clone(), ask.stanza.id().as_deref(), &x.into());
+            let x = invite.to_element("invite", from, self.config.password.as_deref());
+            let invitation =
+                self.notification(invite.jid.clone(), ask.stanza.id().as_deref(), &x.into());
             ranks.then.push(Effect::Post(Box::new(Notification {
                 by: Some(ask.clone()),
                 ..invitation
@@ -123,14 +129,14 @@ impl Room {
     fn decline(
         &self,
         ask: &Ask,
-        letter: &user::Notification,
+        declined: &user::Notification,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
         if self.affiliations.of(&ask.from.bare) == Affiliation::Outcast {
             return Err(refuse(StanzaCondition::Forbidden));
         }
-        let inviter = letter.jid.bare();
-        let occupant = match letter.jid.resource() {
+        let inviter = declined.jid.bare();
+        let occupant = match declined.jid.resource() {
             Some(nick) if inviter == self.jid => {
                 nick::key(nick).and_then(|key| self.occupants.get(&key))
             }
@@ -141,8 +147,8 @@ impl Room {
             None if self.knows(&inviter) => inviter.to_jid(),
             None => return Ok(()),
         };
-        let x = letter.to_element("decline", ask.from.bare.as_str(), None);
-        let answer = self.letter(to, ask.stanza.id().as_deref(), &x.into());
+        let x = declined.to_element("decline", ask.from.bare.as_str(), None);
+        let answer = self.notification(to, ask.stanza.id().as_deref(), &x.into());
         out.0.push(Effect::Post(Box::new(answer)));
         Ok(())
     }
@@ -187,6 +193,6 @@ impl Room {
             };
             user::x(Some(&item), &[101], None)
         };
-        Some(self.letter(account.to_jid(), None, &x))
+        Some(self.notification(account.to_jid(), None, &x))
     }
 }

@@ -106,9 +106,9 @@ impl WhoWasAway for Notices {
         }
         let said = missed.message.rewrite().to(missed.room().clone()).build();
         let notice = mentions::fragment(&said, missed.at.0);
-        let letters = accounts.iter();
-        letters
-            .map(|account| missed.room.letter(account.to_jid(), None, &notice))
+        let recipients = accounts.iter();
+        recipients
+            .map(|account| missed.room.notification(account.to_jid(), None, &notice))
             .collect()
     }
 }

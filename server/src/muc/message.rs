@@ -107,13 +107,15 @@ impl Room {
             return self.set_subject(ask, speaker, now, out);
         }
         if speaker.role < Role::Participant {
-            let text = "you need voice to speak here; a moderator can give it to you";
+            let text = "this room is moderated; ask a moderator for permission to speak (voice)";
             return Err(refuse(StanzaCondition::Forbidden).text(text));
         }
         let said = self.reflected(speaker, &ask.stanza);
         if let Some(retraction) = self.retraction(ask, &said, now) {
             if said.id().is_none() {
-                return Err(refuse(StanzaCondition::BadRequest).text("a retraction has an id"));
+                return Err(
+                    refuse(StanzaCondition::BadRequest).text("a retraction must have an id")
+                );
             }
             out.0.push(Effect::Retract(Box::new(retraction)));
             return Ok(());
@@ -180,14 +182,14 @@ impl Room {
             self.whispered.note(client.key, &ask.stanza);
         }
         let first = clients.remove(0);
-        let letter = Notification {
+        let notification = Notification {
             stanza: said,
             to: first.full.clone(),
             copies: clients,
             by: Some(ask.clone()),
             own,
         };
-        out.0.push(Effect::Post(Box::new(letter)));
+        out.0.push(Effect::Post(Box::new(notification)));
         Ok(())
     }
 

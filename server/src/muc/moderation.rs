@@ -123,12 +123,12 @@ impl Room {
         let moderator = self.occupants.of(ask.from.key);
         let moderator = moderator.filter(|occupant| occupant.role == Role::Moderator);
         let moderator = moderator.ok_or_else(|| {
-            let text = "only moderators take back what others have said";
+            let text = "only moderators can retract other users' messages";
             refuse(StanzaCondition::Forbidden, text)
         })?;
         let asked = retraction::Request::parse(moderate);
         let asked = asked.ok_or_else(|| {
-            let text = "messages can be retracted, and nothing else";
+            let text = "the only supported moderation is retracting a message";
             refuse(StanzaCondition::BadRequest, text)
         })?;
         let moderated = Moderated {
@@ -224,12 +224,12 @@ impl Task {
                 .children()
                 .any(|child| child.bytes == own.as_str().as_bytes());
         if !retraction.is_moderated && !is_own {
-            let text = "somebody else has said this; moderators can take it back";
+            let text = "this is another user's message; only moderators can retract it";
             return Err(refuse(StanzaCondition::Forbidden, text));
         }
         // Nobody takes back that something was taken back.
         if said.has("retract", ns::RETRACTION) {
-            let text = "a retraction is not to be retracted";
+            let text = "a retraction cannot be retracted";
             return Err(refuse(StanzaCondition::NotAllowed, text));
         }
         // Who has said it cannot take a moderator's words away.

@@ -27,42 +27,54 @@ const NEWEST: PageRequest = PageRequest {
     count_max: 0,
 };
 
-/// Letters that share a commit, and who waits for them.
+/// Notifications that share a commit, and the job that waits for them.
 pub struct Post {
-    letters: Vec<Notification>,
+    notifications: Vec<Notification>,
     done: Option<oneshot::Sender<Stored>>,
 }
 
 impl Task {
-    /// Posts a letter and those that follow it, behind all that were posted before.
+    /// Queues a notification and those that follow it in `queue`, after all earlier ones.
     pub(super) fn post_all(
         &mut self,
         first: Notification,
         queue: &mut VecDeque<Effect>,
         done: Option<oneshot::Sender<Stored>>,
     ) {
-        let mut letters = vec![first];
-        while letters.len() < COMMITTING_MAX
+        let mut notifications = vec![first];
+        while notifications.len() < COMMITTING_MAX
             && let Some(Effect::Post(next)) =
                 queue.pop_front_if(|next| matches!(next, Effect::Post(_)))
         {
-            letters.push(*next);
+            notifications.push(*next);
         }
         // A panic has ended the last one.
-        self.postman.take_if(|way| way.is_closed());
-        let way = self.postman.get_or_insert_with(|| {
-            let (way, posts) = mpsc::unbounded_channel();
+        self.notifier.take_if(|sender| sender.is_closed());
+        let sender = self.notifier.get_or_insert_with(|| {
+            let (sender, posts) = mpsc::unbounded_channel();
             self.shared.tasks.spawn(carry(self.shared.clone(), posts));
-            way
+            sender
         });
         // It ends with the room's task. Each sender's session bounds what waits of it.
-        let _ = way.send(Post { letters, done });
+        let _ = sender.send(Post {
+            notifications,
+            done,
+        });
     }
 }
 
 async fn carry(shared: Arc<Shared>, mut posts: mpsc::UnboundedReceiver<Post>) {
-    while let Some(Post { letters, done }) = posts.recv().await {
-        join_all(letters.into_iter().map(|letter| post(&shared, letter))).await;
+    while let Some(Post {
+        notifications,
+        done,
+    }) = posts.recv().await
+    {
+        join_all(
+            notifications
+                .into_iter()
+                .map(|notification| post(&shared, notification)),
+        )
+        .await;
         if let Some(done) = done {
             let _ = done.send(Ok(0));
         }
@@ -70,16 +82,19 @@ async fn carry(shared: Arc<Shared>, mut posts: mpsc::UnboundedReceiver<Post>) {
 }
 
 /// Posts a message; who asked for it is told where nobody gets it.
-async fn post(shared: &Shared, letter: Notification) {
-    let posted = shared.post.send(&letter.stanza, &letter.to).await;
+async fn post(shared: &Shared, notification: Notification) {
+    let posted = shared
+        .post
+        .send(&notification.stanza, &notification.to)
+        .await;
     let Err(error) = posted else {
-        if let Some(first) = letter.copies.first() {
-            let copy = copy_for(shared, first, &letter.stanza).await;
-            for client in &letter.copies {
+        if let Some(first) = notification.copies.first() {
+            let copy = copy_for(shared, first, &notification.stanza).await;
+            for client in &notification.copies {
                 let _ = delivery::send(client, copy.clone());
             }
         }
-        let kept = letter
+        let kept = notification
             .own
             .filter(|own| !own.rows.is_empty() || own.carbons.sent);
         if let Some(own) = kept {
@@ -87,10 +102,10 @@ async fn post(shared: &Shared, letter: Notification) {
         }
         return;
     };
-    let Some(by) = &letter.by else {
+    let Some(by) = &notification.by else {
         return;
     };
-    let is_invitation = letter.own.is_none();
+    let is_invitation = notification.own.is_none();
     let is_nobody = error.condition == StanzaCondition::ServiceUnavailable;
     // §7.8.2.
     let error = if is_invitation && is_nobody {

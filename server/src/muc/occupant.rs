@@ -14,7 +14,7 @@ use eider_xmpp::stanza::{Fragment, Kind, Stanza};
 use foldhash::fast::RandomState;
 use smallvec::SmallVec;
 
-use super::read_position::Hearing;
+use super::read_position::DeliveryState;
 use super::role::Rank;
 use crate::sessions::SessionHandle;
 
@@ -26,7 +26,7 @@ pub struct Client {
     /// Its last presence, `from` the occupant and without what only the room says. See [`Client::said`].
     pub presence: Bytes,
     /// How far it has been told what happens.
-    pub hearing: Hearing,
+    pub delivery_state: DeliveryState,
     /// Whether its session has come back from another home, or the room has: it has missed nothing.
     pub is_back: bool,
 }
@@ -281,13 +281,13 @@ impl Occupants {
     }
 
     /// A session takes the place of the client of its full JID by this nick; how that was told things.
-    pub fn replace(&mut self, key: &str, session: &Arc<SessionHandle>) -> Option<Hearing> {
+    pub fn replace(&mut self, key: &str, session: &Arc<SessionHandle>) -> Option<DeliveryState> {
         let mut clients = self.by_nick.get_mut(key)?.clients.iter_mut();
         let client = clients.find(|client| client.handle.full == session.full)?;
         self.by_session.remove(&client.handle.key);
         self.by_session.insert(session.key, key.to_owned());
         (client.handle, client.is_back) = (session.clone(), true);
-        Some(client.hearing)
+        Some(client.delivery_state)
     }
 
     /// A client leaves.

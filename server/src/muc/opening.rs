@@ -19,7 +19,7 @@ use super::delivery;
 use super::history;
 use super::nick;
 use super::presence::not_inside;
-use super::read_position::{Heard, Hearing};
+use super::read_position::{DeliveryState, ReadPosition};
 use super::room::{Ask, Effect, Effects, Event, Room};
 use super::task::{Known, Task};
 use crate::clock;
@@ -160,7 +160,7 @@ impl Task {
         let mut news = Effects::default();
         for was in self.survivors() {
             if let Some(handle) = self.session(&was, None) {
-                self.tell_outside(&handle, &was, &mut news);
+                self.tell_removed(&handle, &was, &mut news);
             }
         }
         self.known = Known::Nothing(gone);
@@ -188,10 +188,10 @@ impl Task {
                 let role = Role::from_name(&was.role);
                 let ask = Ask { from, stanza };
                 room.place(&ask, &was.nick, &key, role);
-                room.show_again(&key);
+                room.mark_changed(&key);
                 back.push((ask.from, was));
             } else {
-                self.tell_outside(&from, was, &mut news);
+                self.tell_removed(&from, was, &mut news);
                 missing.insert(key, was);
             }
         }
@@ -200,7 +200,7 @@ impl Task {
         room.notes.mark();
         let now = room.now();
         for (client, was) in back {
-            let heard = Heard {
+            let heard = ReadPosition {
                 position: was.heard.0,
                 step: if was.live { now.step } else { 0 },
             };
@@ -209,12 +209,12 @@ impl Task {
                 self.seat(&client, &address, heard.position);
             }
             if client.mailbox.lost_since().is_some() {
-                room.hear(client.key, Hearing::Behind(heard));
+                room.set_delivery_state(client.key, DeliveryState::Behind(heard));
             } else if heard.position < now.position || is_waiting {
-                room.hear(client.key, Hearing::Behind(heard));
+                room.set_delivery_state(client.key, DeliveryState::Behind(heard));
                 news.0.push(Effect::Read(client, heard));
             } else if !was.live {
-                room.hear(client.key, Hearing::Dozing(0));
+                room.set_delivery_state(client.key, DeliveryState::Inactive(0));
             }
         }
         missing.retain(|key, _| room.occupants.get(key).is_none());
@@ -237,17 +237,17 @@ impl Task {
             .given_up
             .get(&full.to_jid())
             .filter(|one| one.mailbox.home().is_some());
-        let here = sessions.find(&full).filter(|handle| {
+        let local = sessions.find(&full).filter(|handle| {
             // One that has a seat says by itself how far it has heard, where the room comes from another home.
             let is_told = self.given_up.is_empty() && handle.is_seated(room);
             (handle.has_directed(room) || leaver == Some(handle.key)) && !is_told
         });
         let may_come = sessions.peers.is_member() && !was.presence.is_empty();
         let absent = || may_come.then(|| Arc::new(absent(full.to_jid())));
-        known.cloned().or(here).or_else(absent)
+        known.cloned().or(local).or_else(absent)
     }
 
-    fn tell_outside(&self, handle: &Arc<SessionHandle>, was: &RoomOccupant, news: &mut Effects) {
+    fn tell_removed(&self, handle: &Arc<SessionHandle>, was: &RoomOccupant, news: &mut Effects) {
         let address = self.jid.with_resource(&was.nick).ok();
         let address = address.map(|address| address.to_jid());
         news.send(handle, not_inside(address.as_ref()));
@@ -256,7 +256,7 @@ impl Task {
     /// What is answered where there is no room: who wants to enter makes one (§7.2.11).
     pub(super) async fn without_room(&mut self, event: Event) -> Effects {
         let mut out = Effects::default();
-        let Event::Asked(ask, own) = event else {
+        let Event::Received(ask, own) = event else {
             return out;
         };
         if ask.stanza.kind() != Kind::Presence {
@@ -272,7 +272,7 @@ impl Task {
             return out;
         }
         match self.create(&ask).await {
-            Ok(()) => self.apply(Event::Asked(ask, own)),
+            Ok(()) => self.apply(Event::Received(ask, own)),
             Err(error) => {
                 out.refuse(&ask, &error.by(self.jid.to_jid()));
                 out
@@ -301,11 +301,11 @@ impl Task {
         }
         let nick = ask.stanza.to().and_then(Jid::resource);
         let text = match (self.jid.localpart(), nick.and_then(nick::key)) {
-            (None, _) => "the name of the room is missing",
+            (None, _) => "the room name is missing",
             (Some(name), _) if prepare_localpart(name).is_err() => {
-                "the name of the room has characters that are not allowed"
+                "the room name contains characters that are not allowed"
             }
-            (_, None) => "the nick is missing, or nobody sees it",
+            (_, None) => "the nickname is missing or has no visible characters",
             _ => "",
         };
         if !text.is_empty() {
@@ -333,7 +333,9 @@ impl Task {
         made.await.map_err(|error| match error {
             eider_storage::Error::Full(_) => StanzaError::over("rooms_per_account")
                 .kind(ErrorType::Wait)
-                .text(format!("an account has {rooms_max} rooms at most")),
+                .text(format!(
+                    "you can have at most {rooms_max} rooms; delete one first"
+                )),
             other => storage_error(&other),
         })?;
         self.load(None)

@@ -45,7 +45,7 @@ fn result(
             let names: Vec<&str> = vars.iter().map(|var| short(var)).collect();
             let names = names.join(", ");
             return Err(refuse(format!(
-                "{name} is no field of a room; there are {names}"
+                "{name} is not a room setting; the settings are {names}"
             )));
         };
         let mut taken = form.fields.iter_mut();
@@ -60,7 +60,8 @@ fn result(
     let mut affiliations = Vec::new();
     for (jid, affiliation) in &change.affiliations {
         let affiliation = Affiliation::from_name(affiliation).unwrap_or_default();
-        let jid = BareJid::parse(jid).map_err(|_| refuse(format!("{jid} is no account")))?;
+        let jid = BareJid::parse(jid)
+            .map_err(|_| refuse(format!("{jid} is not a valid account address")))?;
         check_holder(&jid, affiliation)?;
         let old = known.get(jid.as_str());
         let nick = old.and_then(|entry| entry.nick.clone());
@@ -72,7 +73,7 @@ fn result(
         affiliations.push(entry.stored(jid.as_str()));
     }
     if known.lose_the_last_owner(&affiliations) {
-        return Err(refuse("a room has an owner"));
+        return Err(refuse("a room must keep at least one owner"));
     }
     Ok((config, affiliations))
 }

@@ -68,7 +68,7 @@ impl Room {
         out: &mut Effects,
     ) {
         let gone = gone.filter(|_| self.config.lasts());
-        let end = Lasting::End {
+        let end = Lasting::Destroyed {
             destroy: Some(destroy),
             by: by.cloned(),
         };
@@ -106,7 +106,9 @@ impl Room {
             self.listed(admin, admins, &mut affiliations);
         }
         if self.affiliations.lose_the_last_owner(&affiliations) {
-            return Err(refuse(StanzaCondition::Conflict).text("a room has an owner"));
+            return Err(
+                refuse(StanzaCondition::Conflict).text("a room must keep at least one owner")
+            );
         }
         if submitted.config == self.config && affiliations.is_empty() {
             out.result(ask, None);

@@ -16,7 +16,7 @@ use super::change::{Lasting, Ranks};
 use super::config::RoomConfig;
 use super::history::no_subject;
 use super::occupant::{Client, Left, Occupant, Remark};
-use super::read_position::Hearing;
+use super::read_position::DeliveryState;
 use super::room::{Ask, Effect, Effects, Room};
 use super::{change::Change, nick, role};
 use crate::sessions::SessionHandle;
@@ -48,8 +48,9 @@ impl Room {
         match stanza.presence_type() {
             Ok(PresenceType::Available) => {
                 let nick = stanza.to().and_then(Jid::resource);
-                let nick = nick.ok_or_else(|| malformed("the nick is missing"))?;
-                let key = nick::key(nick).ok_or_else(|| malformed("nobody sees this nick"))?;
+                let nick = nick.ok_or_else(|| malformed("the nickname is missing"))?;
+                let key = nick::key(nick)
+                    .ok_or_else(|| malformed("the nickname has no visible characters"))?;
                 match stanza.child("x", ns::MUC) {
                     Some(x) => self.enter(ask, &Join::parse(&x), (nick, key), now, out),
                     None if is_inside => self.present(ask, (nick, key), out),
@@ -95,11 +96,11 @@ impl Room {
         }
         let before = self.occupants.of(ask.from.key).cloned();
         // Some clients say with each presence that they enter: who has a nick here keeps it.
-        let is_elsewhere = self.occupants.key_of(ask.from.key) != Some(&key);
-        if is_elsewhere && before.is_some() && !may_change {
+        let is_new_nick = self.occupants.key_of(ask.from.key) != Some(&key);
+        if is_new_nick && before.is_some() && !may_change {
             return Err(nick_is_fixed());
         }
-        if is_elsewhere {
+        if is_new_nick {
             self.check_nick(ask, &key)?;
         }
         if before.is_none() && self.occupants.get(&key).is_none() {
@@ -107,7 +108,7 @@ impl Room {
         }
         let role = before.as_ref().map(|before| before.role);
         let role = role.or_else(|| self.take_granted(&ask.from.bare));
-        let before = before.filter(|_| is_elsewhere);
+        let before = before.filter(|_| is_new_nick);
         let left = before.and_then(|before| self.rename(ask, &before, &nick, out));
         let was = self.occupants.get(&key).map(|there| there.shown(true));
         self.place(ask, &nick, &key, role);
@@ -147,7 +148,7 @@ impl Room {
             handle: ask.from.clone(),
             // What was made of another stanza has room for what was left out of that.
             presence: Bytes::copy_from_slice(said.rewrite().from(from).build().as_bytes()),
-            hearing: Hearing::Live,
+            delivery_state: DeliveryState::Live,
             is_back: false,
         };
         self.occupants.enter(key, client, |client| Occupant {
@@ -231,7 +232,7 @@ impl Room {
         {
             return Ok(());
         }
-        let text = "somebody else has this nick, or one that looks like it";
+        let text = "another user has this nickname or a similar one; choose a different one";
         Err(StanzaError::new(StanzaCondition::Conflict).text(text))
     }
 
@@ -245,7 +246,7 @@ impl Room {
         let Some(before) = self.occupants.of(ask.from.key).cloned() else {
             return Ok(());
         };
-        let hearing = self.hearing(ask.from.key).unwrap_or_default();
+        let delivery_state = self.delivery_state(ask.from.key).unwrap_or_default();
         let (mut role, mut codes, mut left) = (None, &[][..], None);
         let is_shared = before.clients.len() > 1;
         if before.nick() != nick && is_shared && self.occupants.key_of(ask.from.key) == Some(&key) {
@@ -260,7 +261,7 @@ impl Room {
             left = self.rename(ask, &before, nick, out);
         }
         self.place(ask, nick, &key, role);
-        self.hear(ask.from.key, hearing);
+        self.set_delivery_state(ask.from.key, delivery_state);
         if let Some(occupant) = self.occupants.get(&key) {
             let remark = Remark {
                 codes,
@@ -366,7 +367,7 @@ impl Room {
         if !is_hidden {
             let item = Item {
                 affiliation: self.affiliations.of(&real.bare()),
-                ..OUTSIDE
+                ..NOT_AN_OCCUPANT
             };
             let x = user::x(Some(&item), &[], None);
             let id = self.occupant_id(&real.bare());
@@ -419,12 +420,12 @@ pub(super) fn is_unreachable(stanza: &Stanza) -> bool {
 }
 
 fn nick_is_fixed() -> StanzaError {
-    let text = "nicks are not to be changed here";
+    let text = "you cannot change your nickname in this room";
     StanzaError::new(StanzaCondition::NotAcceptable).text(text)
 }
 
 /// Somebody who is not inside.
-pub(super) const OUTSIDE: Item<'static> = Item {
+pub(super) const NOT_AN_OCCUPANT: Item<'static> = Item {
     affiliation: Affiliation::None,
     role: Role::None,
     jid: None,
@@ -437,7 +438,7 @@ pub(super) const OUTSIDE: Item<'static> = Item {
 pub(super) fn not_inside(address: Option<&Jid>) -> Stanza {
     let item = Item {
         reason: Some("You are not in the room."),
-        ..OUTSIDE
+        ..NOT_AN_OCCUPANT
     };
     let x = user::x(Some(&item), &[110, 307, 333], None);
     let gone = Stanza::empty(Kind::Presence);

@@ -53,7 +53,7 @@ impl Pace {
         Err(StanzaError::over("rooms.changes_per_minute")
             .kind(ErrorType::Wait)
             .text(format!(
-                "one account makes {max} changes within a minute at most"
+                "too many joins or other changes (at most {max} per minute); try again later"
             )))
     }
 }

@@ -21,7 +21,7 @@ const NOTES_MAX: usize = 2_000;
 
 /// The point up to which a client has received everything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Heard {
+pub struct ReadPosition {
     /// The archive position of the last message.
     pub position: i64,
     /// The number of the last broadcast. Each broadcast is one step, whether or not it is archived.
@@ -30,14 +30,14 @@ pub struct Heard {
 
 /// Whether a client gets broadcasts as they happen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Hearing {
+pub enum DeliveryState {
     /// The client is up to date.
     #[default]
     Live,
     /// The client is inactive. It gets the joins and leaves since this step before the next message, or when it becomes active.
-    Dozing(u64),
+    Inactive(u64),
     /// The client's mailbox was full, and it catches up from this position.
-    Behind(Heard),
+    Behind(ReadPosition),
 }
 
 /// A broadcast that is not archived: a departure, a subject change, or a message from the room itself.
@@ -53,7 +53,7 @@ struct Note {
 /// The recent broadcasts that are not archived, kept for clients that catch up.
 #[derive(Default)]
 pub struct Notes {
-    now: Heard,
+    now: ReadPosition,
     /// The step of the newest note that was dropped.
     forgotten: u64,
     kept: VecDeque<Note>,
@@ -65,7 +65,7 @@ impl Notes {
     /// Empty notes for a room whose archive ends at `position`.
     pub fn from(position: i64) -> Notes {
         Notes {
-            now: Heard { position, step: 0 },
+            now: ReadPosition { position, step: 0 },
             ..Notes::default()
         }
     }
@@ -92,12 +92,12 @@ impl Notes {
 
 impl Room {
     /// The position of a client that is up to date.
-    pub fn now(&self) -> Heard {
+    pub fn now(&self) -> ReadPosition {
         self.notes.now
     }
 
     /// Marks an occupant who was readmitted on loading as changed, so that clients that were behind get its presence.
-    pub fn show_again(&mut self, key: &str) {
+    pub fn mark_changed(&mut self, key: &str) {
         self.notes.now.step += 1;
         let step = self.notes.now.step;
         if let Some(occupant) = self.occupants.get_mut(key) {
@@ -127,7 +127,7 @@ impl Room {
     }
 
     /// Records a frame that is about to be broadcast. Returns the position before it.
-    pub fn note(&mut self, frame: &Frame) -> Heard {
+    pub fn note(&mut self, frame: &Frame) -> ReadPosition {
         let before = self.notes.now;
         self.notes.now.step += 1;
         let step = self.notes.now.step;
@@ -200,28 +200,28 @@ impl Room {
     }
 
     /// A client's delivery state, or `None` if it is not in the room.
-    pub fn hearing(&self, session: u64) -> Option<Hearing> {
+    pub fn delivery_state(&self, session: u64) -> Option<DeliveryState> {
         let occupant = self.occupants.of(session)?;
         let mut clients = occupant.clients.iter();
         let client = clients.find(|one| one.handle.key == session)?;
-        Some(client.hearing)
+        Some(client.delivery_state)
     }
 
     /// The archive position up to which a client has been sent all messages.
     pub fn position_of(&self, session: u64) -> i64 {
-        match self.hearing(session) {
-            Some(Hearing::Behind(heard)) => heard.position,
+        match self.delivery_state(session) {
+            Some(DeliveryState::Behind(heard)) => heard.position,
             _ => self.notes.now.position,
         }
     }
 
     /// Sets a client's delivery state.
-    pub fn hear(&mut self, session: u64, hearing: Hearing) {
+    pub fn set_delivery_state(&mut self, session: u64, delivery_state: DeliveryState) {
         let key = self.occupants.key_of(session).cloned();
         let occupant = key.and_then(|key| self.occupants.get_mut(&key));
         let mut clients = occupant.into_iter().flat_map(|one| &mut one.clients);
         if let Some(client) = clients.find(|one| one.handle.key == session) {
-            client.hearing = hearing;
+            client.delivery_state = delivery_state;
         }
     }
 
@@ -230,9 +230,10 @@ impl Room {
     pub fn gone_unheard(&self) -> impl Iterator<Item = RoomOccupant> {
         let clients = self.occupants.clients();
         let heard = clients.map(|(_, client)| {
-            let step = match client.hearing {
-                Hearing::Live => u64::MAX,
-                Hearing::Dozing(step) | Hearing::Behind(Heard { step, .. }) => step,
+            let step = match client.delivery_state {
+                DeliveryState::Live => u64::MAX,
+                DeliveryState::Inactive(step)
+                | DeliveryState::Behind(ReadPosition { step, .. }) => step,
             };
             // The last stanzas sent to a session that has left its home may not have arrived.
             match client.handle.mailbox.lost_since() {

@@ -77,7 +77,7 @@ impl Rooms {
 
 impl Task {
     /// Tells the heir if this frame announces that an occupant has come or gone.
-    pub(super) fn inform_heir(&self, frame: &Frame) {
+    pub(super) fn inform_successor(&self, frame: &Frame) {
         let (peers, stanza) = (&self.shared.sessions.peers, &frame.forms.open);
         let is_arrival = stanza.kind() == Kind::Presence && frame.since == 0;
         if (is_arrival || is_farewell(stanza))

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::nick;
 use super::presence::not_inside;
-use super::read_position::{Heard, Hearing};
+use super::read_position::{DeliveryState, ReadPosition};
 use super::room::{Ask, Effect, Effects, Event, Room};
 use super::service::{Rooms, Shared};
 use super::stored_occupants::Visitors;
@@ -25,11 +25,11 @@ use crate::cluster::slots::Slots;
 use crate::sessions::SessionHandle;
 
 /// How long an occupant stays in the room after its session's home has failed.
-const KEPT: Duration = Duration::from_secs(15);
+const GRACE_PERIOD: Duration = Duration::from_secs(15);
 /// Timers for the grace period are combined within this interval, which extends the period by up to twice as much.
-const SLACK: Duration = Duration::from_secs(1);
+const TIMER_SLACK: Duration = Duration::from_secs(1);
 /// For this long after a room is loaded on a new home, a session that it does not know can rejoin. The report may be delayed.
-const LATEST: Duration = Duration::from_secs(120);
+const REJOIN_WINDOW: Duration = Duration::from_secs(120);
 
 impl Room {
     /// Readmits a session that reports this occupant address and archive position. With `may_be_unknown`, the report is accepted
@@ -55,19 +55,21 @@ impl Room {
         }
         let now = self.now();
         let step = match was {
-            Some(Hearing::Dozing(step) | Hearing::Behind(Heard { step, .. })) => step,
-            Some(Hearing::Live) | None => now.step,
+            Some(
+                DeliveryState::Inactive(step) | DeliveryState::Behind(ReadPosition { step, .. }),
+            ) => step,
+            Some(DeliveryState::Live) | None => now.step,
         };
         // Stanzas that were in transit to the previous home are sent again. Duplicates of them are harmless.
         let step = step.min(self.notes.lately());
         if position < now.position || (step < now.step && session.is_awake()) {
-            let heard = Heard { position, step };
-            self.hear(session.key, Hearing::Behind(heard));
+            let heard = ReadPosition { position, step };
+            self.set_delivery_state(session.key, DeliveryState::Behind(heard));
             out.0.push(Effect::Read(session.clone(), heard));
         } else if step < now.step {
-            self.hear(session.key, Hearing::Dozing(step));
+            self.set_delivery_state(session.key, DeliveryState::Inactive(step));
         } else {
-            self.hear(session.key, Hearing::Live);
+            self.set_delivery_state(session.key, DeliveryState::Live);
         }
         out
     }
@@ -114,7 +116,7 @@ impl Task {
         }
         self.visitors_changed();
         // After the window, an unknown session is one that was removed from the room while it had no home.
-        let may_be_unknown = self.loaded_at.elapsed() < LATEST
+        let may_be_unknown = self.loaded_at.elapsed() < REJOIN_WINDOW
             && self
                 .shared
                 .banned(&session.bare, self.jid.domain())
@@ -165,7 +167,7 @@ impl Task {
         let handles = room.occupants().clients().map(|(_, one)| &one.handle);
         let is_absent = |handle: &&Arc<SessionHandle>| {
             let since = handle.mailbox.lost_since();
-            since.is_some_and(|since| since.elapsed() >= KEPT)
+            since.is_some_and(|since| since.elapsed() >= GRACE_PERIOD)
         };
         let absent: Vec<_> = handles.filter(is_absent).cloned().collect();
         let left = absent.into_iter().map(|one| self.apply(Event::Lost(one)).0);
@@ -177,7 +179,7 @@ impl Task {
         // One timer serves all occupants that are lost at about the same time.
         if self
             .awaits_absent
-            .is_none_or(|since| since.elapsed() >= SLACK)
+            .is_none_or(|since| since.elapsed() >= TIMER_SLACK)
         {
             self.awaits_absent = Some(Instant::now());
             self.shared.await_absent(vec![self.jid.clone()]);
@@ -189,7 +191,7 @@ impl Shared {
     fn await_absent(self: &Arc<Self>, rooms: Vec<BareJid>) {
         let shared = self.clone();
         tokio::spawn(async move {
-            let time = sleep(KEPT + SLACK * 2);
+            let time = sleep(GRACE_PERIOD + TIMER_SLACK * 2);
             shared.closing.run_until_cancelled(time).await;
             for room in rooms {
                 let what = What::Absent;
@@ -232,21 +234,21 @@ impl Rooms {
     /// Stops the tasks of the rooms in these slots, which must be closed already. Each stores its occupants for the next home.
     pub async fn close_slots(&self, slots: &Slots) {
         let peers = &self.0.sessions.peers;
-        let ways = self
+        let queues = self
             .0
-            .take_ways(|room| slots.contains(&peers.slot(room.as_str())));
-        join_all(ways.into_iter().map(close)).await;
+            .take_queues(|room| slots.contains(&peers.slot(room.as_str())));
+        join_all(queues.into_iter().map(close)).await;
     }
 }
 
 /// Asks a room's task to stop, and waits until it has.
-async fn close(way: mpsc::Sender<Job>) {
+async fn close(queue: mpsc::Sender<Job>) {
     let (done, closed) = oneshot::channel();
     let job = Job {
         what: What::Close,
         done: Some(done),
     };
-    if way.send(job).await.is_ok() {
+    if queue.send(job).await.is_ok() {
         let _ = closed.await;
     }
 }

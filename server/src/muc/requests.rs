@@ -56,7 +56,8 @@ impl Room {
         }
         if query.has("remove", ns::REGISTER) {
             if affiliation > Affiliation::Member {
-                let text = "admins and owners are taken off their lists";
+                let text =
+                    "admins and owners cannot unregister; ask an owner to change your affiliation";
                 return Err(refuse(StanzaCondition::NotAllowed).text(text));
             }
             self.store_entry(ask, account.as_str(), &Entry::none_of(entry), out);
@@ -66,8 +67,8 @@ impl Room {
         let form = form.and_then(|form| Form::parse(form).ok());
         let form = form.filter(|form| form.kind == FormKind::Submit);
         let nick = form.as_ref().and_then(|form| form.value(NICK));
-        let nick =
-            nick.ok_or_else(|| refuse(StanzaCondition::BadRequest).text("the nick is missing"))?;
+        let nick = nick
+            .ok_or_else(|| refuse(StanzaCondition::BadRequest).text("the nickname is missing"))?;
         let key = nick::key(nick).ok_or_else(|| refuse(StanzaCondition::NotAcceptable))?;
         let holder = self.affiliations.holder(&key);
         if holder.is_some_and(|holder| holder != account.as_str()) {
@@ -97,8 +98,8 @@ impl Room {
             let admins = self.occupants.clients();
             let admins = admins.filter(|(who, _)| who.affiliation >= Affiliation::Admin);
             for (_, client) in admins {
-                let letter = self.membership_request(jid, entry, &client.handle);
-                ranks.then.push(letter);
+                let notification = self.membership_request(jid, entry, &client.handle);
+                ranks.then.push(notification);
             }
         }
         let lasting = Box::new(Lasting::Ranks(ranks));
@@ -111,13 +112,18 @@ impl Room {
         let field = |var, kind, label, value: &str| Field::new(var, kind).label(label).value(value);
         let nick = entry.nick.as_deref().unwrap_or_default();
         let form = registration(FormKind::Form)
-            .title("Somebody asks to become a member")
+            .title("Membership request")
             .with(field(REAL_JID, FieldKind::JidSingle, "Account", jid))
-            .with(field(NICK, FieldKind::TextSingle, "Desired nick", nick))
+            .with(field(
+                NICK,
+                FieldKind::TextSingle,
+                "Requested nickname",
+                nick,
+            ))
             .with(field(
                 ALLOW_MEMBER,
                 FieldKind::Boolean,
-                "Let this person in?",
+                "Approve this membership request?",
                 "0",
             ));
         self.form_to(&form, to)
@@ -125,8 +131,8 @@ impl Room {
 
     fn form_to(&self, form: &Form, to: &Arc<SessionHandle>) -> Effect {
         let form = Fragment::new(&form.to_element());
-        let letter = self.letter(to.full.clone(), None, &form);
-        Effect::Send(to.clone(), letter.stanza)
+        let notification = self.notification(to.full.clone(), None, &form);
+        Effect::Send(to.clone(), notification.stanza)
     }
 
     /// Requests that wait are shown to an admin who enters.
@@ -172,19 +178,19 @@ impl Room {
         let field = |var, kind, label, value: &str| Field::new(var, kind).label(label).value(value);
         let (role, jid) = (Role::Participant.as_str(), ask.from.full.as_str());
         let form = Form::typed(FormKind::Form, ns::MUC_REQUEST)
-            .title("Somebody asks for voice")
+            .title("Request for permission to speak")
             .with(field(ROLE, FieldKind::ListSingle, "Requested role", role))
             .with(field(REAL_JID, FieldKind::JidSingle, "User ID", jid))
             .with(field(
                 ROOM_NICK,
                 FieldKind::TextSingle,
-                "Room nick",
+                "Nickname",
                 asker.nick(),
             ))
             .with(field(
                 ALLOW_VOICE,
                 FieldKind::Boolean,
-                "Grant voice to this person?",
+                "Allow this user to speak?",
                 "0",
             ));
         let moderators = self.occupants.clients();
@@ -250,8 +256,9 @@ impl Room {
         };
         let new = entry.stored(jid);
         let account = BareJid::parse(jid).ok();
-        let letter = account.and_then(|account| self.tell_absent(&account, entry.affiliation, ask));
-        let then = letter.map(|letter| Effect::Post(Box::new(letter)));
+        let notification =
+            account.and_then(|account| self.tell_absent(&account, entry.affiliation, ask));
+        let then = notification.map(|notification| Effect::Post(Box::new(notification)));
         let ranks = Ranks {
             affiliations: vec![new.clone()],
             by: Some(ask.clone()),
@@ -273,11 +280,11 @@ fn form_for(is_registered: bool, nick: Option<&str>) -> Element {
         let nick = nick.map(|nick| part("username").with_text(nick));
         return query.with_child(part("registered")).with_children(nick);
     }
-    let nick = Field::new(NICK, FieldKind::TextSingle).label("Desired nick");
+    let nick = Field::new(NICK, FieldKind::TextSingle).label("Requested nickname");
     let form = registration(FormKind::Form)
         .title("Membership")
         .with(nick.required());
     let instructions =
-        part("instructions").with_text("Say by which nick you want to be known here.");
+        part("instructions").with_text("Choose the nickname that you want to use in this room.");
     query.with_child(instructions).with_child(form.to_element())
 }

@@ -29,7 +29,7 @@ use super::message::Whispered;
 use super::moderation::Retraction;
 use super::occupant::{Client, Forms, Occupant, Occupants};
 use super::rate_limit::Pace;
-use super::read_position::{Heard, Notes};
+use super::read_position::{Notes, ReadPosition};
 use crate::account::message::Message;
 use crate::account::presence::RoomOrder;
 use crate::account::stanza_ids::StanzaIds;
@@ -49,7 +49,7 @@ pub struct Ask {
 /// An input to the room's state machine.
 pub enum Event {
     /// A client sent a stanza. A private message comes with the copy for the sender's own archive and carbons.
-    Asked(Ask, Option<Box<Message>>),
+    Received(Ask, Option<Box<Message>>),
     /// A persistent change has been stored and can be applied.
     Stored(Box<Lasting>),
     /// A message has been committed at this archive position, or at 0 if it is not archived.
@@ -105,7 +105,7 @@ pub enum Effect {
     /// Broadcasts to all occupants.
     Tell(Frame),
     /// Sends a client what it has missed since this position.
-    Read(Arc<SessionHandle>, Heard),
+    Read(Arc<SessionHandle>, ReadPosition),
     /// Commits a message from this real JID. If the flag is false, the message is only ordered and not archived.
     Commit(Stanza, Jid, bool),
     /// Stores a change, which then returns to the room as [`Event::Stored`].
@@ -248,7 +248,7 @@ impl Room {
     ) -> Room {
         let settings = &record.settings;
         let config = serde_json::from_slice(&settings.config).unwrap_or_else(|error| {
-            tracing::error!(room = %jid, %error, "a configuration cannot be read; the default is taken");
+            tracing::error!(room = %jid, %error, "invalid stored room configuration; using the defaults");
             RoomConfig::default()
         });
         let subject = Stanza::parse_stored(settings.subject.clone()).ok();
@@ -279,7 +279,7 @@ impl Room {
         let mut out = Effects::default();
         let clients = self.occupants.clients_len();
         match event {
-            Event::Asked(ask, own) => {
+            Event::Received(ask, own) => {
                 let (account, changes) = (&ask.from.bare, self.changes(&ask));
                 let max = self.bounds.changes;
                 let may = match changes {
@@ -302,7 +302,7 @@ impl Room {
             Event::Committed(stanza, position) => self.committed(&stanza, position, now, &mut out),
             Event::Lost(handle) => self.lost(&handle, &mut out),
             Event::AccountGone(account) => self.account_gone(&account, &mut out),
-            Event::Banned(hashes, list) => self.put_outside(&hashes, &list, &mut out),
+            Event::Banned(hashes, list) => self.remove_banned(&hashes, &list, &mut out),
             Event::Ordered(RoomOrder::Set(change)) => self.ordered(&change, &mut out),
             Event::Ordered(RoomOrder::End(gone)) => {
                 let destroy = Destroy {
@@ -455,7 +455,7 @@ impl Room {
     /// §10.1.3, §7.14: destroys an empty room if it is temporary, or if its creator left without configuring it.
     pub(super) fn end_if_deserted(&mut self, out: &mut Effects) {
         if self.occupants.is_empty() && !self.config.lasts() && !self.is_over {
-            let end = Box::new(Lasting::End {
+            let end = Box::new(Lasting::Destroyed {
                 destroy: None,
                 by: None,
             });

@@ -23,7 +23,7 @@ const PAGE_ROOMS: u32 = 100;
 /// Rooms that one search looks at.
 const LOOKED_AT_MAX: usize = 10_000;
 /// Only one search runs at a time. Others wait this long for their turn.
-const PATIENCE: Duration = Duration::from_secs(5);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Rooms {
     /// What answers searches.
@@ -60,8 +60,8 @@ impl Rooms {
         };
         let after = after.and_then(|jid| jid.localpart().map(str::to_owned));
         let limit = set.max.unwrap_or(PAGE_ROOMS).min(PAGE_ROOMS) as usize;
-        let busy = || Error::Busy(PATIENCE.as_secs() as u32).to_error();
-        let turn = tokio::time::timeout(PATIENCE, turn.acquire()).await;
+        let busy = || Error::Busy(QUEUE_TIMEOUT.as_secs() as u32).to_error();
+        let turn = tokio::time::timeout(QUEUE_TIMEOUT, turn.acquire()).await;
         let _turn = turn.map_err(|_| busy())?;
         let found = self.find(request.to.as_str(), &query, after, limit).await;
         let found = found.map_err(|error| storage_error(&error))?;

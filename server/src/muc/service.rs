@@ -191,19 +191,19 @@ impl Rooms {
         };
         let message = Some(Box::new(message));
         let what = match failed {
-            Some(failed) => What::Again(ask, message, failed),
-            None => What::Event(Event::Asked(ask, message)),
+            Some(failed) => What::MaybeResent(ask, message, failed),
+            None => What::Event(Event::Received(ask, message)),
         };
         let job = Job {
             what,
             done: Some(done),
         };
-        match self.0.way(&room).try_send(job) {
+        match self.0.queue(&room).try_send(job) {
             Ok(()) => Ok(answer),
             Err(mpsc::error::TrySendError::Full(job) | mpsc::error::TrySendError::Closed(job)) => {
                 match job.what {
-                    What::Event(Event::Asked(_, Some(message)))
-                    | What::Again(_, Some(message), _)
+                    What::Event(Event::Received(_, Some(message)))
+                    | What::MaybeResent(_, Some(message), _)
                         if !self.0.closing.is_cancelled() =>
                     {
                         Err(message)
@@ -217,8 +217,8 @@ impl Rooms {
 
     /// Waits until the room's queue has space. Returns false if this member no longer serves the room.
     pub async fn wait(&self, room: &BareJid) -> bool {
-        let way = self.0.way(room);
-        drop(way.reserve().await);
+        let queue = self.0.queue(room);
+        drop(queue.reserve().await);
         self.0.is_served(room)
     }
 
@@ -242,7 +242,7 @@ impl Rooms {
             from: from.clone(),
             stanza,
         };
-        let what = What::Event(Event::Asked(ask, None));
+        let what = What::Event(Event::Received(ask, None));
         self.0.tell(&room, Job { what, done }).await;
     }
 
@@ -310,21 +310,24 @@ impl Shared {
     }
 
     /// Unregisters the matching rooms and returns their job queues.
-    pub(super) fn take_ways(&self, is_taken: impl Fn(&BareJid) -> bool) -> Vec<mpsc::Sender<Job>> {
+    pub(super) fn take_queues(
+        &self,
+        is_taken: impl Fn(&BareJid) -> bool,
+    ) -> Vec<mpsc::Sender<Job>> {
         let mut rooms = self.rooms.lock();
         let taken = rooms.extract_if(|room, _| is_taken(room));
-        taken.map(|(_, way)| way).collect()
+        taken.map(|(_, queue)| queue).collect()
     }
 
     /// Returns a room's job queue, and starts its task if necessary. The queue is closed if this member does not serve the room.
-    fn way(self: &Arc<Self>, room: &BareJid) -> mpsc::Sender<Job> {
+    fn queue(self: &Arc<Self>, room: &BareJid) -> mpsc::Sender<Job> {
         let mut rooms = self.rooms.lock();
-        if let Some(way) = rooms.get(room).filter(|way| !way.is_closed()) {
-            return way.clone();
+        if let Some(queue) = rooms.get(room).filter(|queue| !queue.is_closed()) {
+            return queue.clone();
         }
-        let (way, jobs) = mpsc::channel(JOBS_MAX);
+        let (queue, jobs) = mpsc::channel(JOBS_MAX);
         if self.is_served(room) {
-            rooms.insert(room.clone(), way.clone());
+            rooms.insert(room.clone(), queue.clone());
             let (shared, jid) = (self.clone(), room.clone());
             let task = Task::new(shared.clone(), jid.clone(), jobs);
             let counted = Counted::new(&self.metrics.rooms);
@@ -333,12 +336,12 @@ impl Shared {
                 drop(counted);
             });
         }
-        way
+        queue
     }
 
     pub(super) async fn tell(self: &Arc<Self>, room: &BareJid, mut job: Job) {
         while self.is_served(room) {
-            match self.way(room).send(job).await {
+            match self.queue(room).send(job).await {
                 Ok(()) => return,
                 // The task was idle and has just exited. The next attempt starts a new one.
                 Err(mpsc::error::SendError(back)) => job = back,

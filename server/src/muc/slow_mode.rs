@@ -54,7 +54,7 @@ impl Room {
         if !is_limited || self.history.waits.allows(account, seconds, now) {
             return Ok(());
         }
-        let text = format!("everybody waits {seconds} seconds between two messages here");
+        let text = format!("slow mode is on: wait {seconds} seconds between messages");
         let error = StanzaError::new(StanzaCondition::PolicyViolation);
         Err(error.kind(ErrorType::Wait).text(text))
     }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::closing::Inside;
 use super::delivery;
-use super::read_position::Hearing;
+use super::read_position::DeliveryState;
 use super::room::{Effects, Event};
 use super::task::{Job, Known, Task, What};
 use crate::cluster::slots::Slots;
@@ -86,7 +86,7 @@ impl Task {
         noted.extend_from_slice(&self.noted_roles);
         let storage = &self.shared.storage;
         if let Err(error) = storage.room_occupants_set(room.id(), &noted).await {
-            tracing::warn!(room = %self.jid, %error, "visitors are noted later");
+            tracing::warn!(room = %self.jid, %error, "cannot store a room's occupants; will retry");
             self.visitors_changed();
         }
     }
@@ -136,13 +136,13 @@ impl Task {
             return;
         };
         if !matches!(
-            room.hearing(client.key),
-            Some(Hearing::Live | Hearing::Dozing(_))
+            room.delivery_state(client.key),
+            Some(DeliveryState::Live | DeliveryState::Inactive(_))
         ) {
             return;
         }
         // It is told nothing more until then, and is not lost a second time.
-        room.hear(client.key, Hearing::Behind(room.now()));
+        room.set_delivery_state(client.key, DeliveryState::Behind(room.now()));
         let (shared, jid, client) = (self.shared.clone(), self.jid.clone(), client.clone());
         tokio::spawn(async move {
             let room = shared

@@ -18,13 +18,13 @@ use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
-use super::catch_up::Lacked;
+use super::catch_up::MissedPage;
 use super::closing::Inside;
 use super::delivery;
 use super::duplicates::{Earlier, Sayer, sayer};
 use super::moderation::Burial;
 use super::notifications::Post;
-use super::read_position::Heard;
+use super::read_position::ReadPosition;
 use super::room::{Ask, Effect, Effects, Event, Frame, Room};
 use super::service::Shared;
 use super::stored_occupants::Visitors;
@@ -39,11 +39,11 @@ use crate::sessions::resumable::Lineage;
 /// Maximum number of messages that wait for their commit at once.
 pub(super) const COMMITTING_MAX: usize = 256;
 /// After this long without a job, an empty room is unloaded and an occupied one gets an [`Event::Tick`].
-const PAUSE: Duration = Duration::from_secs(30);
+const IDLE_INTERVAL: Duration = Duration::from_secs(30);
 /// Time between attempts to load a room that has occupants.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 /// How long after the last message a client may still resend one. The archive must keep it that long to detect the duplicate.
-const SENT_AGAIN: Duration = Duration::from_secs(5 * 60);
+const RESEND_WINDOW: Duration = Duration::from_secs(5 * 60);
 /// A room without an archive deletes the rows that its history no longer needs after this many messages.
 const TRIM_AFTER: u32 = 100;
 
@@ -52,11 +52,11 @@ pub enum What {
     /// An event for the room's state machine.
     Event(Event),
     /// A message that may be a duplicate, with the sessions that its sender could not resume.
-    Again(Ask, Option<Box<Message>>, Lineage),
+    MaybeResent(Ask, Option<Box<Message>>, Lineage),
     /// A client is active again (XEP-0352), and gets the presence that was held back.
     Awake(Arc<SessionHandle>),
     /// A page of messages that a client has missed, read from the archive.
-    Read(Arc<SessionHandle>, Lacked),
+    Read(Arc<SessionHandle>, MissedPage),
     /// A session reports its occupant address and the last archive position that it received (see `rejoin.rs`).
     Back(Arc<SessionHandle>, Jid, i64),
     /// The grace period of occupants whose home has failed may have expired.
@@ -104,7 +104,7 @@ enum Next {
 /// What the task does after a step.
 enum Step {
     On,
-    End,
+    Unload,
     /// Stores the occupants and exits, then notifies the requester.
     Close(Option<oneshot::Sender<Stored>>),
 }
@@ -126,11 +126,11 @@ pub struct Task {
     /// When the last message was stored.
     said_at: Instant,
     /// The queue for messages to accounts, created on first use.
-    pub(super) postman: Option<mpsc::UnboundedSender<Post>>,
+    pub(super) notifier: Option<mpsc::UnboundedSender<Post>>,
     /// The host's group chat service has been disabled.
     is_off: bool,
     /// During a broadcast, the position before it. After a panic, the occupants continue from there.
-    pub(super) telling: Option<Heard>,
+    pub(super) telling: Option<ReadPosition>,
     /// Recent messages of clients that may resend them, for duplicate detection.
     pub(super) earlier: HashMap<Sayer, Vec<Earlier>>,
     /// When the occupant list must be stored next.
@@ -159,7 +159,7 @@ impl Task {
             held: None,
             since_trim: 0,
             said_at: Instant::now(),
-            postman: None,
+            notifier: None,
             is_off: false,
             telling: None,
             earlier: HashMap::new(),
@@ -177,13 +177,13 @@ impl Task {
         loop {
             match AssertUnwindSafe(self.step()).catch_unwind().await {
                 Ok(Step::On) => {}
-                Ok(Step::End) => return,
+                Ok(Step::Unload) => return,
                 Ok(Step::Close(done)) => {
                     self.close().await;
                     return drop(done);
                 }
                 Err(_) => {
-                    tracing::error!(room = %self.jid, "a room has panicked; it is loaded again");
+                    tracing::error!(room = %self.jid, "a room's task panicked; reloading the room");
                     self.shared.metrics.panics.inc();
                     self.give_up();
                 }
@@ -203,7 +203,7 @@ impl Task {
             Next::Job(job) => self.held = Some(job),
             Next::Committed(answer) => self.committed(answer).await,
             Next::Visitors => self.note_visitors().await,
-            Next::Pause if self.pause().await => return Step::End,
+            Next::Pause if self.pause().await => return Step::Unload,
             Next::Pause => {}
             Next::Close => return Step::Close(None),
         }
@@ -215,8 +215,10 @@ impl Task {
     /// original may be among the pending ones. A page for a client that is behind never waits: see [`Task::tell_read`].
     fn overlaps(&self, what: &What) -> bool {
         let ask = match what {
-            What::Event(Event::Asked(ask, _)) => ask,
-            What::Again(ask, _, failed) if self.earlier.contains_key(&sayer(ask, failed)) => ask,
+            What::Event(Event::Received(ask, _)) => ask,
+            What::MaybeResent(ask, _, failed) if self.earlier.contains_key(&sayer(ask, failed)) => {
+                ask
+            }
             What::Read(..) => return true,
             _ => return false,
         };
@@ -248,7 +250,7 @@ impl Task {
         let is_waiting = !self.committing.is_empty();
         let pause = match self.known {
             Known::Unread(Some(_)) => RELOAD_INTERVAL,
-            _ => PAUSE,
+            _ => IDLE_INTERVAL,
         };
         let first = self.committing.front_mut();
         let committed = async move {
@@ -294,7 +296,7 @@ impl Task {
     pub(super) async fn work(&mut self, job: Job) {
         if matches!(self.known, Known::Unread(_)) {
             let leaver = match &job.what {
-                What::Event(Event::Asked(ask, _)) if delivery::is_farewell(&ask.stanza) => {
+                What::Event(Event::Received(ask, _)) if delivery::is_farewell(&ask.stanza) => {
                     Some(ask.from.key)
                 }
                 _ => None,
@@ -313,8 +315,8 @@ impl Task {
         }
         let event = match what {
             What::Event(event) => event,
-            What::Again(ask, own, failed) => match self.said_before(&ask, &failed).await {
-                Ok(None) => Event::Asked(ask, own),
+            What::MaybeResent(ask, own, failed) => match self.said_before(&ask, &failed).await {
+                Ok(None) => Event::Received(ask, own),
                 known => return self.carry_out(self.repeat(&ask, known), done).await,
             },
             of_clients => {
@@ -322,14 +324,16 @@ impl Task {
                 return self.carry_out(out, done).await;
             }
         };
-        if let Event::Asked(ask, _) = &event
+        if let Event::Received(ask, _) = &event
             && ask.stanza.kind() == Kind::Presence
             && ask.stanza.has("x", ns::MUC)
         {
             delivery::note_blocks(&self.shared.facts, &ask.from).await;
         }
         let client = match &event {
-            Event::Asked(ask, _) if ask.stanza.kind() == Kind::Presence => Some(ask.from.clone()),
+            Event::Received(ask, _) if ask.stanza.kind() == Kind::Presence => {
+                Some(ask.from.clone())
+            }
             _ => None,
         };
         let out = match &self.known {
@@ -341,7 +345,7 @@ impl Task {
         // Update a remote session's record before the effects too. A client that sees its join confirmed can then rejoin,
         // whichever home fails.
         if let Some(client) = client.as_ref().filter(|one| one.mailbox.home().is_some()) {
-            self.seat_again(client);
+            self.update_seat(client);
         }
         self.carry_out(out, done).await;
         if !is_talk {
@@ -349,11 +353,11 @@ impl Task {
         }
         // An unavailable presence from an earlier leave may have erased what the session has recorded since.
         if let Some(client) = client {
-            self.seat_again(&client);
+            self.update_seat(&client);
         }
     }
 
-    fn seat_again(&self, client: &SessionHandle) {
+    fn update_seat(&self, client: &SessionHandle) {
         if let Known::Room(room) = &self.known
             && let Some(occupant) = room.occupants().of(client.key)
         {
@@ -372,11 +376,11 @@ impl Task {
         for Job { what, done } in jobs {
             let mut out = Effects::default();
             match what {
-                What::Event(Event::Asked(ask, _)) if delivery::is_farewell(&ask.stanza) => {
+                What::Event(Event::Received(ask, _)) if delivery::is_farewell(&ask.stanza) => {
                     self.note_departure(&ask.from);
                 }
                 What::Event(Event::Lost(client)) => self.note_departure(&client),
-                What::Event(Event::Asked(ask, _)) | What::Again(ask, ..) => {
+                What::Event(Event::Received(ask, _)) | What::MaybeResent(ask, ..) => {
                     out.refuse(&ask, &error);
                 }
                 // The client may have missed something that no other job would make the room send, so this is retried.
@@ -471,23 +475,23 @@ impl Task {
                 self.commit(stanza, from, is_kept, Burial::default(), done.take());
             }
             Effect::Store(change, lasting) => return self.store(&change, lasting).await,
-            Effect::Post(letter) => self.post_all(*letter, queue, done.take()),
+            Effect::Post(notification) => self.post_all(*notification, queue, done.take()),
             Effect::Account(ask, account, from) => {
                 let shared = self.shared.clone();
                 let work = async move { shared.ask_account(&ask, account, from).await };
-                aside(work, done.take());
+                spawn_job(work, done.take());
             }
             Effect::Archive(ask, senders) => {
                 if let Known::Room(room) = &self.known {
                     let (shared, id) = (self.shared.clone(), room.id());
                     let work = async move { shared.read_archive(&ask, id, senders).await };
-                    aside(work, done.take());
+                    spawn_job(work, done.take());
                 }
             }
             Effect::Card(ask) => {
                 if let Known::Room(room) = &self.known {
                     let (shared, id) = (self.shared.clone(), room.id());
-                    aside(async move { shared.show_card(&ask, id).await }, done.take());
+                    spawn_job(async move { shared.show_card(&ask, id).await }, done.take());
                 }
             }
             Effect::Retract(retraction) => return self.retract(*retraction, done).await,
@@ -498,7 +502,7 @@ impl Task {
 
     /// Broadcasts a frame to all occupants.
     async fn tell(&mut self, frame: &Frame) -> Effects {
-        self.inform_heir(frame);
+        self.inform_successor(frame);
         let Known::Room(room) = &mut self.known else {
             return Effects::default();
         };
@@ -519,7 +523,7 @@ impl Task {
             let what = What::Event(Event::Tick);
             self.work(Job { what, done: None }).await;
         }
-        if self.said_at.elapsed() >= SENT_AGAIN {
+        if self.said_at.elapsed() >= RESEND_WINDOW {
             self.earlier.clear();
             self.trim(0).await;
         }
@@ -536,7 +540,10 @@ impl Task {
 }
 
 /// Runs slow work in its own task, so that the room does not wait for it.
-fn aside(work: impl Future<Output = ()> + Send + 'static, done: Option<oneshot::Sender<Stored>>) {
+fn spawn_job(
+    work: impl Future<Output = ()> + Send + 'static,
+    done: Option<oneshot::Sender<Stored>>,
+) {
     tokio::spawn(async move {
         work.await;
         if let Some(done) = done {
@@ -548,7 +555,7 @@ fn aside(work: impl Future<Output = ()> + Send + 'static, done: Option<oneshot::
 /// The error reply for an event that arrives after the service was disabled.
 fn refused(event: &Event) -> Effects {
     let mut out = Effects::default();
-    if let Event::Asked(ask, _) = event {
+    if let Event::Received(ask, _) = event {
         let error = StanzaError::new(StanzaCondition::RemoteServerNotFound);
         out.refuse(ask, &error);
     }

@@ -120,7 +120,7 @@ impl Bench {
             from: from.clone(),
             stanza: parse(xml, from),
         };
-        self.apply(Event::Asked(ask, None))
+        self.apply(Event::Received(ask, None))
     }
 
     fn apply(&mut self, event: Event) -> Vec<Told> {
@@ -143,7 +143,9 @@ impl Bench {
                     tell(to.full.as_str(), stanza, true);
                 }
                 Effect::Send(to, stanza) => tell(to.full.as_str(), stanza, false),
-                Effect::Post(letter) => tell(letter.to.as_str(), letter.stanza, false),
+                Effect::Post(notification) => {
+                    tell(notification.to.as_str(), notification.stanza, false)
+                }
                 Effect::Tell(frame) => {
                     self.room.note(&frame);
                     for (to, stanza) in self.room.audience(&frame) {

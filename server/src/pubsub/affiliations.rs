@@ -121,7 +121,7 @@ impl Engine {
         let mut wanted = wanted(changes, Affiliation::from_word)?;
         for (jid, affiliation) in &wanted {
             if !seen.insert(jid.bare()) {
-                return Err(Problem::Malformed("one entity twice"));
+                return Err(Problem::Malformed("the same JID is listed twice"));
             }
             let sole = call.authority.sole_owner.as_ref();
             let is_owner = *affiliation == Affiliation::Owner;

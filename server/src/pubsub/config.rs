@@ -258,7 +258,7 @@ pub enum Error {
     #[error("unknown field {0}")]
     Unknown(String),
     /// A value that the field cannot have.
-    #[error("bad value for {0}")]
+    #[error("invalid value for {0}")]
     Value(String),
     /// The access model is none of those known.
     #[error("unsupported access model")]

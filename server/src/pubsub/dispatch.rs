@@ -81,7 +81,7 @@ pub(super) fn wanted<T>(
 /// A name fit for a node or an item.
 pub(super) fn checked_name(name: &str) -> Result<(), Problem> {
     if name.len() > MAX_NAME_BYTES {
-        return Err(Problem::Malformed("name too long"));
+        return Err(Problem::Malformed("the node name or item id is too long"));
     }
     Ok(())
 }
@@ -90,7 +90,7 @@ impl From<Error> for Problem {
     fn from(error: Error) -> Self {
         match error {
             Error::Malformed => Problem::Malformed("not a pubsub request"),
-            Error::FormRequired => Problem::Malformed("no form given"),
+            Error::FormRequired => Problem::Malformed("the form is missing"),
             Error::NodeRequired => Problem::NodeRequired,
             Error::ItemRequired => Problem::ItemRequired,
         }

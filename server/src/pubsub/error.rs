@@ -19,10 +19,10 @@ pub enum Problem {
     #[error("no such node or item")]
     NotFound,
     /// The node exists already.
-    #[error("the node exists")]
+    #[error("the node already exists")]
     Exists,
     /// XEP-0060 §6.1.3.1
-    #[error("the JID is not the sender's")]
+    #[error("the JID is invalid or is not your own")]
     InvalidJid,
     /// XEP-0060 §6.1.3.2
     #[error("presence subscription required")]
@@ -49,13 +49,13 @@ pub enum Problem {
     #[error("no such subscription id")]
     InvalidSubid,
     /// XEP-0060 §6.2.3.1
-    #[error("one of several subscriptions has to be named")]
+    #[error("you have several subscriptions; specify a subscription id")]
     SubidRequired,
     /// XEP-0060 §6.3.4.3
-    #[error("no JID given")]
+    #[error("a JID is required")]
     JidRequired,
     /// XEP-0060 §6.3.6.2
-    #[error("subscription options are not understood")]
+    #[error("invalid subscription options")]
     InvalidOptions,
     /// XEP-0060 §7.1.3.4
     #[error("the node is full")]
@@ -64,7 +64,7 @@ pub enum Problem {
     #[error("the payload is too big")]
     PayloadTooBig,
     /// XEP-0060 §7.1.3.6
-    #[error("bad payload")]
+    #[error("an item can have only one payload element")]
     InvalidPayload,
     /// XEP-0060 §7.1.3.7
     #[error("an item is required")]
@@ -73,7 +73,7 @@ pub enum Problem {
     #[error("a payload is required")]
     PayloadRequired,
     /// XEP-0060 §7.1.3.7
-    #[error("the node takes no items")]
+    #[error("this node does not accept items")]
     ItemForbidden,
     /// XEP-0060 §7.1.5
     #[error("precondition not met: {0}")]
@@ -85,28 +85,28 @@ pub enum Problem {
     #[error("unsupported access model")]
     AccessModel,
     /// XEP-0060 §8.2.5.2
-    #[error("the configuration cannot be taken: {0}")]
+    #[error("invalid configuration field: {0}")]
     Configuration(String),
     /// XEP-0060 §8.8.2.4 and §8.9.2.4: none of the changes was made.
     #[error("the change is not acceptable")]
     NotAcceptable,
     /// Somebody else has changed it between the look at it and the change.
-    #[error("it has changed meanwhile, try again")]
+    #[error("the node or subscription was changed at the same time; try again")]
     Changed,
     /// XEP-0248 §7.2.3: of a node that holds no nodes, or would hold itself.
-    #[error("no node can lie there")]
+    #[error("this change would make the collection hierarchy invalid")]
     Place,
     /// XEP-0248 §7.2.3.3
     #[error("too many nodes in the collection")]
     CollectionFull,
     /// XEP-0248 §6.1.3
-    #[error("another subscription tells of the same")]
+    #[error("another of your subscriptions already covers these notifications")]
     SubscribedAlready,
     /// More nodes than the service allows.
     #[error("too many nodes")]
     TooManyNodes,
     /// More bytes of items than the service allows.
-    #[error("no room for more items")]
+    #[error("the storage quota is used up; delete some items first")]
     TooManyBytes,
     /// A feature of XEP-0060 that this node or service does not have.
     #[error("unsupported: {0}")]

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use super::access::{Affiliation, Standing, SubscriptionState};
 use super::config::{Amount, NodeConfig, NotificationType};
-use super::recipients::{Hearer, PAGE, Subject};
+use super::recipients::{PAGE, Recipient, Subject};
 use super::subscriptions::{Options, has_ended, state_message};
 use super::{Engine, Problem};
 
@@ -104,7 +104,7 @@ impl Engine {
             note(carrier, || self.storage.pubsub_told(node, event.seq, None)).await;
             return Ok(true);
         };
-        let mut page = self.hearers(&subject, &event.told).await?;
+        let mut page = self.recipients_page(&subject, &event.told).await?;
         let is_last = page.len() < PAGE as usize;
         // What one JID has belongs together: the rest of the last one's comes with the next page.
         if let (false, Some(last)) = (is_last, page.last().map(|last| last.jid().to_owned()))
@@ -126,7 +126,7 @@ impl Engine {
         };
         // The next run goes on with the first who is left.
         let left = self.tell_all(&what, &page, carrier, token).await;
-        let told = page.iter().map(Hearer::jid);
+        let told = page.iter().map(Recipient::jid);
         let told = told.take_while(|jid| left.is_none_or(|left| *jid < left));
         let (told, is_done) = (told.last(), is_last && left.is_none());
         if is_done || told.is_some() {
@@ -141,15 +141,15 @@ impl Engine {
     async fn tell_all<'p>(
         &self,
         what: &Event<'_>,
-        page: &'p [Hearer],
+        page: &'p [Recipient],
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> Option<&'p str> {
-        let mut left: Vec<&'p [Hearer]> = page.chunk_by(|a, b| a.jid() == b.jid()).collect();
+        let mut left: Vec<&'p [Recipient]> = page.chunk_by(|a, b| a.jid() == b.jid()).collect();
         let mut tries = 0;
         while tries < TRIES {
-            let again = Mutex::new(Vec::new());
-            let untold = &again;
+            let failed = Mutex::new(Vec::new());
+            let untold = &failed;
             stream::iter(left)
                 .for_each_concurrent(AT_ONCE, |own| async move {
                     if !self.is_told(what, own, carrier, token).await {
@@ -157,7 +157,7 @@ impl Engine {
                     }
                 })
                 .await;
-            left = again.into_inner();
+            left = failed.into_inner();
             if left.is_empty() {
                 return None;
             }
@@ -170,7 +170,11 @@ impl Engine {
             }
         }
         let service = &what.event.service;
-        tracing::error!(service, count = left.len(), "subscribers were not told");
+        tracing::error!(
+            service,
+            count = left.len(),
+            "gave up notifying pubsub subscribers"
+        );
         None
     }
 
@@ -185,7 +189,7 @@ impl Engine {
     async fn is_told(
         &self,
         what: &Event<'_>,
-        own: &[Hearer],
+        own: &[Recipient],
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> bool {
@@ -193,7 +197,7 @@ impl Engine {
             Ok(is_told) => is_told,
             Err(Problem::Storage(error)) if error.is_transient() => false,
             Err(error) => {
-                tracing::warn!(service = what.event.service, %error, "a subscriber was not told");
+                tracing::warn!(service = what.event.service, %error, "cannot notify a pubsub subscriber; skipping it");
                 true
             }
         }
@@ -203,7 +207,7 @@ impl Engine {
     async fn tell_one(
         &self,
         what: &Event<'_>,
-        own: &[Hearer],
+        own: &[Recipient],
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> Result<bool, Problem> {
@@ -211,15 +215,18 @@ impl Engine {
             return Ok(true);
         };
         let mut wanted = Vec::new();
-        for hearer in own {
-            let is_told = match hearer.steps {
+        for recipient in own {
+            let is_told = match recipient.steps {
                 0 => {
                     let id = token();
-                    self.settled(what, hearer, &jid, carrier, &id).await?
+                    self.settled(what, recipient, &jid, carrier, &id).await?
                 }
-                _ => self.hears(what, hearer, &jid.bare()).await?,
+                _ => {
+                    self.is_notified_by_collection(what, recipient, &jid.bare())
+                        .await?
+                }
             };
-            wanted.extend(is_told.then_some(hearer));
+            wanted.extend(is_told.then_some(recipient));
         }
         let Some(message) = what.message.as_ref().filter(|_| !wanted.is_empty()) else {
             return Ok(true);
@@ -233,13 +240,13 @@ impl Engine {
     async fn settled(
         &self,
         what: &Event<'_>,
-        hearer: &Hearer,
+        recipient: &Recipient,
         jid: &Jid,
         carrier: &dyn Carrier,
         id: &str,
     ) -> Result<bool, Problem> {
-        let subscription = &hearer.one.subscription;
-        let state = self.state_of(what, hearer, &jid.bare()).await?;
+        let subscription = &recipient.one.subscription;
+        let state = self.state_of(what, recipient, &jid.bare()).await?;
         if subscription.state != state.as_str() {
             self.change(what, subscription, state, jid, carrier, id)
                 .await?;
@@ -253,23 +260,23 @@ impl Engine {
     }
 
     /// XEP-0248 §6.1: whether the event is told by a subscription to a collection above its node. It lets nobody in there.
-    async fn hears(
+    async fn is_notified_by_collection(
         &self,
         what: &Event<'_>,
-        hearer: &Hearer,
+        recipient: &Recipient,
         entity: &BareJid,
     ) -> Result<bool, Problem> {
-        let subscription = &hearer.one.subscription;
+        let subscription = &recipient.one.subscription;
         let options = Options::of(subscription);
         if subscription.state != SubscriptionState::Subscribed.as_str()
             || has_ended(subscription, what.now)
             || !options.deliver
-            || !options.reaches(what.is_of_items, hearer.steps)
+            || !options.covers(what.is_of_items, recipient.steps)
         {
             return Ok(false);
         }
         let none = SubscriptionState::None;
-        let standing = self.standing_of(what, hearer, none, entity).await?;
+        let standing = self.standing_of(what, recipient, none, entity).await?;
         Ok(standing.may_retrieve(&what.subject.config).is_ok())
     }
 
@@ -277,16 +284,16 @@ impl Engine {
     async fn state_of(
         &self,
         what: &Event<'_>,
-        hearer: &Hearer,
+        recipient: &Recipient,
         entity: &BareJid,
     ) -> Result<SubscriptionState, Problem> {
-        let subscription = &hearer.one.subscription;
+        let subscription = &recipient.one.subscription;
         let state = SubscriptionState::from_word(&subscription.state);
         let state = state.unwrap_or(SubscriptionState::None);
         if has_ended(subscription, what.now) {
             return Ok(SubscriptionState::None);
         }
-        let standing = self.standing_of(what, hearer, state, entity).await?;
+        let standing = self.standing_of(what, recipient, state, entity).await?;
         Ok(standing.settles(&what.subject.config, state))
     }
 
@@ -294,7 +301,7 @@ impl Engine {
     async fn standing_of(
         &self,
         what: &Event<'_>,
-        hearer: &Hearer,
+        recipient: &Recipient,
         subscription: SubscriptionState,
         entity: &BareJid,
     ) -> Result<Standing, Problem> {
@@ -304,7 +311,7 @@ impl Engine {
         let subject = &what.subject;
         let contact = self.contact_of(&subject.owners, &subject.config, entity);
         let contact = contact.await?;
-        let affiliation = Affiliation::from_word(&hearer.one.affiliation);
+        let affiliation = Affiliation::from_word(&recipient.one.affiliation);
         Ok(Standing {
             affiliation: affiliation.unwrap_or(Affiliation::None),
             sees_presence: contact.sees_presence,
@@ -345,7 +352,7 @@ pub(super) async fn note<'s>(
     let mut is_known = false;
     while let Err(error) = store().await {
         if !is_known {
-            tracing::warn!(%error, "who was told of a pubsub node is stored later");
+            tracing::warn!(%error, "cannot store the progress of pubsub notifications; retrying");
             is_known = true;
         }
         if !carrier.pause().await {

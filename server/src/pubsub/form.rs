@@ -37,14 +37,16 @@ pub(super) fn submitted(fields: &Fields) -> Vec<Submitted<'_>> {
 /// A submitted form of this FORM_TYPE; `None` where it is cancelled. Clients leave
 /// FORM_TYPE out at times; another one is refused.
 pub(super) fn submission(x: &Element, form_type: &str) -> Result<Option<Fields>, Problem> {
-    let form = Form::parse(x).map_err(|_| Problem::Malformed("not a form"))?;
+    let form = Form::parse(x).map_err(|_| Problem::Malformed("invalid data form"))?;
     match form.kind {
         FormKind::Cancel => return Ok(None),
         FormKind::Submit => {}
-        FormKind::Form | FormKind::Result => return Err(Problem::Malformed("not a submission")),
+        FormKind::Form | FormKind::Result => {
+            return Err(Problem::Malformed("the form must have the type submit"));
+        }
     }
     if form.form_type().is_some_and(|found| found != form_type) {
-        return Err(Problem::Malformed("a form of another kind"));
+        return Err(Problem::Malformed("the form has the wrong FORM_TYPE"));
     }
     let named = form
         .fields
@@ -101,11 +103,11 @@ pub(super) fn configuration(config: &NodeConfig, place: Option<&Place>) -> Eleme
         return form.to_element();
     };
     let collection = FormField::new(COLLECTION, FieldKind::TextMulti)
-        .label("Collection that it lies in")
+        .label("Parent collection")
         .values(place.collection.clone());
     let children = config.is_collection().then(|| {
         FormField::new(CHILDREN, FieldKind::TextMulti)
-            .label("Nodes that it holds")
+            .label("Child nodes")
             .values(place.children.clone())
     });
     let places = [collection].into_iter().chain(children);
@@ -156,7 +158,7 @@ pub(super) fn subscription_options(options: &Options, is_collection: bool) -> El
         .label("Receive notifications")
         .value(if options.deliver { "1" } else { "0" });
     let expire = FormField::new("pubsub#expire", FieldKind::TextSingle)
-        .label("When the subscription ends by itself")
+        .label("Expiry time of the subscription")
         .values(options.ends_at.map(|end| datetime::format_millis(end.0)));
     let form = Form::typed(FormKind::Form, ns::PUBSUB_SUBSCRIBE_OPTIONS)
         .with(deliver)
@@ -165,11 +167,11 @@ pub(super) fn subscription_options(options: &Options, is_collection: bool) -> El
         return form.to_element();
     }
     let told = FormField::new(TOLD, FieldKind::ListSingle)
-        .label("What is told of the nodes in it")
+        .label("Notify about items, nodes or all")
         .value(options.told.as_str());
     let depth = options.depth.map(|depth| depth.to_string());
     let depth = FormField::new(DEPTH, FieldKind::TextSingle)
-        .label("Of how many levels below it, or all")
+        .label("Depth of the subscription (a number of levels or 'all')")
         .value(depth.as_deref().unwrap_or("all"));
     let told = Told::WORDS
         .iter()

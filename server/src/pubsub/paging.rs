@@ -9,7 +9,7 @@ use super::Problem;
 
 /// Reads `<set/>` of a request.
 pub(super) fn read(set: &Element) -> Result<Request, Problem> {
-    Request::parse(set).map_err(|_| Problem::Malformed("not a request for a page"))
+    Request::parse(set).map_err(|_| Problem::Malformed("invalid paging request (RSM)"))
 }
 
 /// After which entry a list that is read part by part goes on, `None`: from the first, and how many entries are wanted. Such a

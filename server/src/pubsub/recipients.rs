@@ -23,14 +23,14 @@ pub(super) const PAGE: u32 = 500;
 const SHIM: &str = "http://jabber.org/protocol/shim";
 
 /// One subscription by which somebody hears of an event.
-pub(super) struct Hearer {
+pub(super) struct Recipient {
     /// With the affiliation to the node that the event is about.
     pub one: PubsubSubscriber,
     /// Steps from the subscribed node down to that one.
     pub steps: u32,
 }
 
-impl Hearer {
+impl Recipient {
     /// Whose it is.
     pub fn jid(&self) -> &str {
         &self.one.subscription.jid
@@ -138,11 +138,11 @@ impl Engine {
     }
 
     /// The next page of who hears of it, in the order of JIDs.
-    pub(super) async fn hearers(
+    pub(super) async fn recipients_page(
         &self,
         subject: &Subject,
         after: &str,
-    ) -> Result<Vec<Hearer>, Problem> {
+    ) -> Result<Vec<Recipient>, Problem> {
         let mut page = Vec::new();
         for source in &subject.sources {
             let found = self
@@ -154,7 +154,7 @@ impl Engine {
                     let bare = jid.split('/').next().unwrap_or_default();
                     one.affiliation = affiliations.get(bare).cloned().unwrap_or_default();
                 }
-                page.push(Hearer {
+                page.push(Recipient {
                     one,
                     steps: source.steps,
                 });
@@ -168,8 +168,8 @@ impl Engine {
 
 impl Subject {
     /// The message as somebody gets it who hears of it by these subscriptions.
-    pub(super) fn said(&self, message: &Stanza, by: &[&Hearer]) -> Stanza {
-        let collection = |hearer: &&&Hearer| hearer.steps > 0;
+    pub(super) fn said(&self, message: &Stanza, by: &[&Recipient]) -> Stanza {
+        let collection = |recipient: &&&Recipient| recipient.steps > 0;
         if let [only] = by {
             let sources = self.sources.iter().filter(|_| only.steps > 0);
             let mut messages = sources.filter_map(|source| source.message.as_ref());

@@ -102,7 +102,7 @@ impl Options {
     }
 
     /// Whether they want what happens so many steps below a collection: to items there, or to a node.
-    pub(super) fn reaches(&self, is_of_items: bool, steps: u32) -> bool {
+    pub(super) fn covers(&self, is_of_items: bool, steps: u32) -> bool {
         let is_wanted = match self.told {
             Told::All => true,
             Told::Items => is_of_items,

@@ -42,7 +42,7 @@ fn a_full_client_hears_in_its_place_that_it_is_outside() {
     ));
     while delivery::send(&anna, message.clone()).is_ok() {}
     let request = format!("<iq type='get' id='1' from='{ROOM}/bert' to='anna@x/1'><x/></iq>");
-    let Some(Event::Asked(refused, None)) = delivery::request(&anna, said(&request)) else {
+    let Some(Event::Received(refused, None)) = delivery::request(&anna, said(&request)) else {
         panic!("nobody answers the request");
     };
     assert!(refused.stanza.is_error());
@@ -225,7 +225,7 @@ async fn after_a_crash_temporary_rooms_end_where_nobody_is_inside() {
     assert!(sessions.insert(&first, Default::default(), 9).is_ok());
 
     let rooms = rooms_over(config, &storage, &sessions);
-    abandoned_rooms::look(&rooms.0).await.expect("read");
+    abandoned_rooms::sweep(&rooms.0).await.expect("read");
     assert_eq!(temporary(&*storage).await, ["coven"]);
     let told = waiting(&first);
     let [gone] = told.as_slice() else {
@@ -259,7 +259,7 @@ fn what_was_not_stored_makes_nobody_wait() {
             from: anna.clone(),
             stanza: parse(&message, &anna),
         };
-        let Effects(effects) = bench.room.apply(Event::Asked(ask, None), Timestamp(1));
+        let Effects(effects) = bench.room.apply(Event::Received(ask, None), Timestamp(1));
         effects.into_iter().find_map(|effect| match effect {
             Effect::Commit(said, ..) => Some(said),
             _ => None,

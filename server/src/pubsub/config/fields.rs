@@ -226,12 +226,7 @@ pub const FIELDS: &[Field] = &[
     line!("pubsub#description", "Description of the node", description),
     line!("pubsub#type", "Namespace of the payloads", payload_type),
     line!("pubsub#language", "Default language of the node", language),
-    several!(
-        "pubsub#contact",
-        Kind::Jids,
-        "Who to ask about the node",
-        contact
-    ),
+    several!("pubsub#contact", Kind::Jids, "Contact addresses", contact),
     list!(
         "pubsub#access_model",
         "Who may subscribe and retrieve items",
@@ -250,21 +245,29 @@ pub const FIELDS: &[Field] = &[
         PublishModel,
         publish_model
     ),
-    switch!("pubsub#persist_items", "Keep items", persist_items),
-    count!("pubsub#max_items", "Most items to keep, or max", max_items),
+    switch!(
+        "pubsub#persist_items",
+        "Store published items",
+        persist_items
+    ),
+    count!(
+        "pubsub#max_items",
+        "Maximum number of items (a number or 'max')",
+        max_items
+    ),
     count!(
         "pubsub#item_expire",
-        "Seconds to keep an item, or max",
+        "Seconds until an item expires (a number or 'max')",
         item_expire
     ),
     count!(
         "pubsub#max_payload_size",
-        "Most bytes of a payload, or max",
+        "Maximum payload size in bytes (a number or 'max')",
         max_payload_size
     ),
     list!(
         "pubsub#publish_node_full",
-        "What gives way when full",
+        "Action when the node is full",
         NodeFull,
         publish_node_full
     ),
@@ -286,40 +289,45 @@ pub const FIELDS: &[Field] = &[
     ),
     switch!(
         "pubsub#notify_retract",
-        "Tell of removed items",
+        "Notify subscribers when items are removed",
         notify_retract
     ),
     switch!(
         "pubsub#notify_delete",
-        "Tell of the node's deletion",
+        "Notify subscribers when the node is deleted",
         notify_delete
     ),
     switch!(
         "pubsub#notify_config",
-        "Tell of changed configuration",
+        "Notify subscribers when the configuration changes",
         notify_config
     ),
     switch!(
         "pubsub#notify_sub",
-        "Tell owners of new and leaving subscribers",
+        "Notify owners when users subscribe or unsubscribe",
         notify_sub
     ),
     list!(
         "pubsub#notification_type",
-        "Type of messages",
+        "Message type of notifications",
         NotificationType,
         notification_type
     ),
-    list!("pubsub#itemreply", "Whom items name", ItemReply, item_reply),
+    list!(
+        "pubsub#itemreply",
+        "Whose address is included in items",
+        ItemReply,
+        item_reply
+    ),
     switch!(
         "pubsub#presence_based_delivery",
-        "Notify available subscribers only",
+        "Notify only subscribers who are online",
         presence_based_delivery
     ),
     switch!("pubsub#subscribe", "Allow subscriptions", subscribe),
     list!(
         NODE_TYPE,
-        "Whether it holds items or other nodes",
+        "Node type: leaf (holds items) or collection (holds nodes)",
         NodeType,
         node_type
     ),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
-use eider_xmpp::payload::commands::{Action, Error, Reply, Request as Asked};
+use eider_xmpp::payload::commands::{Action, Error, Reply, Request as CommandRequest};
 use eider_xmpp::payload::data_forms::Form;
 use eider_xmpp::payload::disco::{Identity, Info, Item, items};
 
@@ -14,7 +14,7 @@ use crate::xep::pep::token;
 use crate::xep::{Answer, Request};
 
 const GET_PENDING: &str = "http://jabber.org/protocol/pubsub#get-pending";
-const NAME: &str = "Subscription requests that wait";
+const NAME: &str = "Get pending subscription requests";
 
 fn refused(problem: &Problem) -> Answer {
     Err(problem.to_error())
@@ -23,7 +23,7 @@ fn refused(problem: &Problem) -> Answer {
 impl Shared {
     /// Nothing is remembered between the form and what is submitted: who knows its field needs no form.
     pub(super) async fn command(self: &Arc<Self>, request: &Request) -> Answer {
-        let asked = Asked::parse(&request.payload).map_err(Error::to_error)?;
+        let asked = CommandRequest::parse(&request.payload).map_err(Error::to_error)?;
         if asked.node != GET_PENDING {
             return Err(Error::NoSuchCommand.to_error());
         }

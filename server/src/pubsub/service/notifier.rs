@@ -19,7 +19,7 @@ const FIRST_PAUSE: Duration = Duration::from_secs(10);
 /// Before another try where storage fails.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How often pending notifications are checked for if nothing wakes the task.
-const LOOK_PAUSE: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 
 impl PubsubServices {
     /// Has subscribers told, until the server stops. To be called once the sessions of the last run are there.
@@ -45,7 +45,7 @@ async fn run(shared: Arc<Shared>) {
         let most = 2 * NODES_AT_ONCE as u32;
         let untold = shared.pep.engine().untold(last, most).await;
         let untold = untold.unwrap_or_else(|error| {
-            tracing::warn!(%error, "subscribers of pubsub nodes are told later");
+            tracing::warn!(%error, "cannot read pending pubsub notifications; will retry");
             Vec::new()
         });
         for node in untold {
@@ -62,7 +62,7 @@ async fn run(shared: Arc<Shared>) {
                 let task = told.map_or_else(|panic| panic.id(), |(id, ())| id);
                 busy.remove(&task);
             }
-            () = tokio::time::sleep(LOOK_PAUSE) => {}
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
             () = shared.closing.cancelled() => {}
         }
     }
@@ -85,7 +85,7 @@ async fn tell(shared: Arc<Shared>, node: i64, pause: Duration) {
             Ok(true) => {}
             Ok(false) => break,
             Err(error) => {
-                tracing::warn!(%error, "subscribers of a pubsub node are told later");
+                tracing::warn!(%error, "cannot notify a pubsub node's subscribers; will retry");
                 tokio::time::sleep(RETRY_PAUSE).await;
                 break;
             }

@@ -332,7 +332,7 @@ impl Watcher {
             if let Some(shared) = shared.upgrade()
                 && let Err(error) = shared.last_items(&session).await
             {
-                tracing::warn!(jid = %session.full, %error, "last items not sent");
+                tracing::warn!(jid = %session.full, %error, "cannot send the last pubsub items to a client");
             }
         });
     }
@@ -369,7 +369,9 @@ impl PresenceWatcher for Watcher {
             let call = shared.call(&service, &from, None, true);
             match shared.pep.engine().contact_changed(&call, contact).await {
                 Ok(answer) => shared.send(answer.notices).await,
-                Err(error) => tracing::warn!(%account, %error, "subscriptions not looked at"),
+                Err(error) => {
+                    tracing::warn!(%account, %error, "cannot recheck a contact's pubsub subscriptions")
+                }
             }
         })
     }
