@@ -69,8 +69,10 @@ const VERSIONED: Kind = Kind {
 };
 
 /// The rules that a bucket needs: a browser that is sent there does not say from which page.
-pub(super) const RULES: &str =
-    r#"{"CORSRules": [{"AllowedOrigins": ["*"], "AllowedMethods": ["GET", "PUT"], "AllowedHeaders": ["*"]}]}"#;
+pub(super) const RULES: &str = concat!(
+    r#"{"CORSRules": [{"AllowedOrigins": ["*"], "#,
+    r#""AllowedMethods": ["GET", "PUT"], "AllowedHeaders": ["*"]}]}"#
+);
 
 /// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
