@@ -1,4 +1,8 @@
-//! The composition of a member: what a single server has, behind the question where the accounts are served.
+//! Starts, runs and stops a cluster member.
+//!
+//! A member has the same core as a single server (`server.rs`). This module connects that core to the cluster: it joins the Raft
+//! store, takes and releases slots, and forwards streams and requests to the responsible member. `docs/cluster-internals.md`
+//! describes the design.
 
 mod autoscaling;
 pub mod certificate_store;
@@ -30,18 +34,15 @@ use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{OnceCell, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::member::autoscaling::Machine;
-use super::member::certificate_store::SharedRecords;
-use super::member::client_streams::Redirects;
-use super::member::commands::MemberCommands;
-use super::member::duties::{self, PARCELS, PARCELS_ONWARD};
-use super::member::failed_logins::{self, FAILED_LOGINS};
-use super::member::joining::join;
-use super::member::requests::{
-    self, AtHome, BOSH, COMMAND, OtherMembers, REGISTRATION, Registrations,
-};
-use super::member::server_streams::{COMPONENT, SERVER, SERVER_HANDED};
-use super::member::{local_ca, record};
+use self::autoscaling::Machine;
+use self::certificate_store::SharedRecords;
+use self::client_streams::Redirects;
+use self::commands::MemberCommands;
+use self::duties::{FORWARDED_CHANNEL, PEER_CHANNEL};
+use self::failed_logins::FAILED_LOGINS;
+use self::joining::join;
+use self::requests::{AtHome, BOSH, COMMAND, OtherMembers, REGISTRATION, Registrations};
+use self::server_streams::{COMPONENT, SERVER, SERVER_HANDED};
 use crate::access::Attempts;
 use crate::admin::commands::{Answers, ClusterCommands};
 use crate::admin::{health, socket};
@@ -58,43 +59,44 @@ use crate::tls::TlsContext;
 use crate::uploads::store::{Files, Trouble};
 use crate::web::Bosh;
 
-/// A member whose run others have, or will have, declared dead ends with this code: whoever starts it starts it again.
+/// The exit code of a member that has been, or will be, declared dead. Its service manager should restart it.
 pub const EXIT_FENCED: i32 = 75;
-/// How often a member looks whether the database answers.
-const READINESS: Duration = Duration::from_secs(1);
-/// Without a way to the home for so long, a member sends clients elsewhere.
-const UNREACHED: Duration = Duration::from_secs(10);
-const NOT_SERVED: &str = "no member that serves the accounts can be reached from here";
-/// How long answers from other members may take when all are stopping.
-const LAST_ANSWERS: Duration = Duration::from_secs(2);
-/// Until another member leads.
-const LEADERSHIP: Duration = Duration::from_secs(5);
+/// How often a member checks that it can reach the database and the keeper.
+const READINESS_INTERVAL: Duration = Duration::from_secs(1);
+/// A member that cannot reach the keeper for this long closes its client listeners.
+const KEEPER_TIMEOUT: Duration = Duration::from_secs(10);
+const KEEPER_UNREACHABLE: &str =
+    "cannot reach the member that coordinates the cluster (the keeper)";
+/// How long answers from other members may take when all members are stopping.
+const PEER_ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a stopping leader waits for another member to take over the Raft leadership.
+const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Passing the only vote on takes about ten round trips.
 const PASS_VOTE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// See the module's documentation.
-pub(crate) struct Member {
+/// The state of a running member, shared by its listeners and by the cluster's callbacks.
+struct Member {
     pub begun: Begun,
     pub storage: Arc<dyn Storage>,
     pub files: Option<Arc<Files>>,
-    /// The runtime of everything but the cluster's own work.
+    /// The main runtime. The cluster's own tasks run on a separate one, so that load does not delay their heartbeats.
     pub clients: Handle,
     pub election: Arc<OnceCell<Arc<KeeperElection>>>,
     pub peers: Peers,
     /// Whether this member is the keeper.
     pub keeps: watch::Sender<bool>,
-    /// Held while it becomes that, and while it takes slots.
+    /// Held while this member becomes the keeper or takes slots.
     pub begins: tokio::sync::Mutex<()>,
-    /// Until it ends.
+    /// `None` once the shutdown has taken the core.
     core: Arc<Mutex<Option<Core>>>,
     tls: Arc<TlsContext>,
     attempts: Arc<Attempts>,
-    /// Where public certificates lie, and whose turn it is to order them.
+    /// The ACME records, and the lock that selects the member that orders certificates.
     records: Arc<SharedRecords>,
     listeners: Vec<String>,
     operating: Arc<MemberCommands>,
     pub store: Store,
-    /// When the next socket may be cut.
+    /// The earliest time at which the next client of a failed home may be disconnected.
     pub cuts: Mutex<Instant>,
     pub redirects: Redirects,
     bosh: OnceCell<Arc<Bosh>>,
@@ -119,7 +121,7 @@ pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
     let (store, home) = (joined.store.clone(), member.clone());
     let started = async move {
         let election = KeeperElection::start(store, members, joined.run, home.clone());
-        // Before any slot can come.
+        // This must be set before any slot arrives.
         let _ = home.election.set(election.clone());
         (election.clone(), Rebalancer::start(election, home))
     };
@@ -138,9 +140,9 @@ pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
     let router = begun.pages(&member.storage, member.files.as_ref(), bosh, &streams.tls);
     let watched = open.subscribe();
     let meeting = member.clone();
-    let meet = move |connection, guest| {
+    let meet = move |connection, kind| {
         let member = meeting.clone();
-        async move { _ = member.meet(connection, guest).await }
+        async move { _ = member.meet(connection, kind).await }
     };
     listeners::accept(
         bound,
@@ -170,7 +172,7 @@ pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
     Ok(())
 }
 
-/// What a member consists of, before it knows who serves the accounts.
+/// Builds the parts of a member, before it has any slots or knows the keeper.
 async fn compose(
     begun: Begun,
     joined: &cluster::Joined,
@@ -179,7 +181,7 @@ async fn compose(
     let storage = server::database::open_for(&begun.reloader, joined.run).await?;
     local_ca::share(storage.as_ref(), &config, clock::now()).await?;
     let (tls, policy) = server::follow(&begun.reloader)?;
-    server::look_at_certificates(&begun.reloader, &tls, &begun.lifecycle);
+    server::watch_certificates(&begun.reloader, &tls, &begun.lifecycle);
     let records = certificates::share(&joined.store, &begun.reloader, &tls, &begun.lifecycle).await;
     let (bound, mut listeners) = listeners::bind(&config)?;
     listeners.extend(begun.probes.clone());
@@ -198,15 +200,15 @@ async fn compose(
     )
     .await?;
     core.look_after().await;
-    let mirrors = core.between.mirrors.clone();
+    let mirrors = core.dispatcher.mirrors.clone();
     let operating = operating(&begun, joined, (&election, &peers), mirrors);
     let core = Arc::new(Mutex::new(Some(core)));
-    let here = core.clone();
+    let local = core.clone();
     let registrations = Arc::new(Registrations {
         config: begun.reloader.watch(),
         policy: policy.clone(),
         election: election.clone(),
-        here: Arc::new(move || registration(&here)),
+        local: Arc::new(move || registration(&local)),
     });
     let decoys = decoys(storage.as_ref()).await?;
     let held = cluster::Held::new(joined.store.lease());
@@ -260,13 +262,13 @@ async fn open_files(begun: &Begun, storage: &Arc<dyn Storage>) -> Option<Arc<Fil
     match &files {
         Some(files) => drop(tokio::spawn(need(files.trouble(), begun.lifecycle.clone()))),
         None => tracing::info!(
-            "no files are taken: the section uploads names neither a bucket nor a folder that all members see"
+            "uploads are disabled: [uploads] names neither a bucket nor a directory that all members share"
         ),
     }
     files
 }
 
-/// A run that has lost its lease owns nothing any more, and says nothing more to anybody.
+/// Exits if this run loses its lease or is fenced. It then owns nothing, and must not send anything more.
 fn end_with_the_lease(
     runtime: &Runtime,
     member: &Arc<Member>,
@@ -284,37 +286,38 @@ fn end_with_the_lease(
                 None => return,
             },
             taken = health::taken(&*storage) => taken.to_string(),
-            () = lease.lost() => "its lease is lost: it was cut off, stopped, or without a majority for too long".to_owned(),
+            () = lease.lost() => "its lease expired because it was disconnected, paused or without a majority for too long".to_owned(),
         };
         if !stop.is_cancelled() {
-            tracing::error!("this member ends: {why}");
+            tracing::error!("this member is exiting: {why}");
             std::process::exit(EXIT_FENCED);
         }
     });
 }
 
-/// Who cannot read what users of another member have uploaded is not ready. One that could and gets no answer any more stays so:
-/// a bucket that is away is away for all, and clients would find no member at all.
+/// Marks the member as not ready while it cannot read files that were uploaded through other members. A store that worked before
+/// and stops answering does not count: a bucket outage affects all members, and clients would find none that is ready.
 async fn need(mut trouble: watch::Receiver<Option<Trouble>>, lifecycle: Lifecycle) {
     let mut has_served = false;
     loop {
         let found = trouble.borrow_and_update().clone();
         has_served |= found.is_none();
         let lacks = found.filter(|found| !(has_served && found.is_away));
-        lifecycle.obstruct(lacks.map(|found| format!("files are not served: {}", found.why)));
+        lifecycle
+            .obstruct(lacks.map(|found| format!("uploaded files are not served: {}", found.why)));
         if trouble.changed().await.is_err() {
             return;
         }
     }
 }
 
-/// Salts of accounts that do not exist are the same on all members: else they would tell who does.
+/// Loads the key for the salts of nonexistent accounts. If members used different salts, that would reveal which accounts exist.
 async fn decoys(storage: &dyn Storage) -> Result<DecoySecret, eider_storage::Error> {
     let key = secret::<32>(storage, "decoy_key").await?;
     Ok(DecoySecret::new(&key))
 }
 
-/// What answers registrations, where this member is the keeper.
+/// The handler for in-band registration, if this member is the keeper.
 fn registration(core: &Mutex<Option<Core>>) -> Option<Arc<dyn BeforeLogin>> {
     let core = core.lock();
     let core = core.as_ref().filter(|core| core.hosts().is_some());
@@ -322,19 +325,19 @@ fn registration(core: &Mutex<Option<Core>>) -> Option<Arc<dyn BeforeLogin>> {
 }
 
 impl Member {
-    /// What serves the slots of this member, until it ends.
+    /// The core that serves this member's slots, or `None` during the shutdown.
     pub fn core(&self) -> Option<Core> {
         self.core.lock().clone()
     }
 
-    /// Whether the archive writer is at work.
+    /// Whether the archive writer is making progress.
     fn beats(&self) -> bool {
         let pulse = self.core().map(|core| core.parts.writer.pulse());
         pulse.is_none_or(|pulse| pulse.beats(tokio::time::Instant::now()))
     }
 
-    /// Nobody logs in here without the database, nor without a way to the keeper: then listeners close, so that clients
-    /// try another member. Once this member is the keeper, `health::watch` says more.
+    /// Updates readiness until this member becomes the keeper, when `health::watch` takes over. Logins need the database and the
+    /// keeper. While the keeper is unreachable, the listeners are closed so that clients try another member.
     async fn show_readiness(
         self: Arc<Self>,
         election: Arc<KeeperElection>,
@@ -345,7 +348,7 @@ impl Member {
         let mut found = Instant::now();
         loop {
             tokio::select! {
-                () = tokio::time::sleep(READINESS) => {}
+                () = tokio::time::sleep(READINESS_INTERVAL) => {}
                 _ = keeps.wait_for(|keeps| *keeps) => {
                     open.send_replace(true);
                     lifecycle.set_readiness(Readiness::Ready);
@@ -356,25 +359,25 @@ impl Member {
             if election.found().now_or_never().is_some() {
                 found = Instant::now();
             }
-            let is_served = found.elapsed() < UNREACHED;
+            let is_served = found.elapsed() < KEEPER_TIMEOUT;
             if open.send_if_modified(|open| std::mem::replace(open, is_served) != is_served) {
                 match is_served {
-                    true => tracing::info!("listeners for clients are open again"),
-                    false => tracing::warn!("{NOT_SERVED}: listeners for clients are closed"),
+                    true => tracing::info!("reopened the client listeners"),
+                    false => tracing::warn!("{KEEPER_UNREACHABLE}: closed the client listeners"),
                 }
             }
             let Some(pulse) = self.core().map(|core| core.parts.writer.pulse()) else {
                 return;
             };
             lifecycle.set_readiness(match health::trouble(&*self.storage, &pulse).await {
-                _ if !is_served => Readiness::Closed(NOT_SERVED.to_owned()),
+                _ if !is_served => Readiness::Closed(KEEPER_UNREACHABLE.to_owned()),
                 None => Readiness::Ready,
                 Some(trouble) => Readiness::Degraded(trouble),
             });
         }
     }
 
-    /// Answers the control socket: commands about accounts go to the keeper, wherever it is.
+    /// Starts serving the control socket. Commands about accounts are forwarded to the keeper.
     pub fn answer(&self) {
         let Some(core) = self.core() else { return };
         let home = AtHome {
@@ -392,7 +395,8 @@ impl Member {
         );
     }
 
-    /// Ends in order: slots go to who can take them, and the sessions of the rest are saved before another member takes them.
+    /// Shuts down gracefully. Slots move to other members if possible. The sessions of the remaining slots are saved before
+    /// another member takes them.
     async fn leave(&self, election: &KeeperElection, spread: &Rebalancer, store: Store) {
         let (begun, config) = (&self.begun, self.begun.reloader.current());
         let grace = Duration::from_secs(config.shutdown.grace_seconds.into());
@@ -401,7 +405,7 @@ impl Member {
         let (watched, cancel) = (store.clone(), no_majority.clone());
         let watching = tokio::spawn(async move {
             watched.majority_lost().await;
-            tracing::info!("no majority is left: this member stops without handing anything over");
+            tracing::info!("no majority is left: this member is stopping without a handover");
             cancel.cancel();
         });
         let leaving = async {
@@ -410,7 +414,7 @@ impl Member {
                 election.leave().await;
             };
             no_majority.run_until_cancelled(announce).await;
-            // A home that has only begun has sessions to save too.
+            // Wait for slots that are just being taken, because their sessions must be saved too.
             self.begins.lock().await
         };
         let begins = begun
@@ -438,9 +442,12 @@ impl Member {
             spread.end().await;
             self.records.leave().await;
             self.pass_vote(spread).await;
-            if let Err(error) = store.drain(tokio::time::Instant::now() + LEADERSHIP).await {
+            if let Err(error) = store
+                .drain(tokio::time::Instant::now() + LEADERSHIP_TIMEOUT)
+                .await
+            {
                 tracing::warn!(
-                    "this member led, and the others have to choose who does next: {error}"
+                    "cannot transfer the leadership; the other members must elect a leader: {error}"
                 );
             }
         };
@@ -449,7 +456,7 @@ impl Member {
         store.shutdown().await;
     }
 
-    /// A cluster of two has one voter. Without its vote the other member would lose its lease.
+    /// Passes this member's vote on. A cluster of two has one voter, and without that vote the other member would lose its lease.
     async fn pass_vote(&self, spread: &Rebalancer) {
         let mut candidates = spread.staying();
         candidates.retain(|member| {
@@ -467,15 +474,15 @@ impl Member {
     /// Once no member is left to take over, sessions stop waiting for answers from other homes.
     async fn abandon_peers(&self, spread: &Rebalancer, no_majority: &CancellationToken) {
         loop {
-            tokio::time::sleep(LAST_ANSWERS).await;
+            tokio::time::sleep(PEER_ANSWER_TIMEOUT).await;
             if no_majority.is_cancelled() || spread.staying().is_empty() {
                 return self.peers.abandon();
             }
         }
     }
 
-    /// Whatever else a member asks of this one.
-    pub async fn asked(&self, kind: u8, said: Bytes, asker: WireEnd) {
+    /// Serves a wire that another member has opened for anything other than a client's stream.
+    pub async fn serve_wire(&self, kind: u8, said: Bytes, asker: WireEnd) {
         match kind {
             REGISTRATION => {
                 if let Some(registration) = registration(&self.core) {
@@ -496,8 +503,8 @@ impl Member {
                 }
             }
             SERVER | SERVER_HANDED | COMPONENT => _ = self.meet_relayed(kind, &said, asker).await,
-            PARCELS_ONWARD => _ = self.forward(said, asker).await,
-            PARCELS => {
+            FORWARDED_CHANNEL => _ = self.forward(said, asker).await,
+            PEER_CHANNEL => {
                 if let Some(run) = said.first_chunk() {
                     self.peers
                         .read(u64::from_be_bytes(*run), Box::new(asker))

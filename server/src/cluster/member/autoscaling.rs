@@ -1,4 +1,7 @@
-//! A member on a machine that a cloud begins and ends: it counts once it serves, and ends only when others have its part
+//! Lifecycle hooks for a member in an AWS Auto Scaling group.
+//!
+//! The instance counts as launched once the member is ready. When the group terminates it, the member first hands its slots and
+//! its vote to the others.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -13,11 +16,11 @@ use crate::config::{Cloud, Cluster};
 use crate::lifecycle::Lifecycle;
 
 /// Between two tries to reach the cloud, and two looks whether it wants the machine gone.
-const LOOK: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How long the last word to the cloud is tried: the machine ends in any case once its hook's time is over.
-const LAST_WORD: Duration = Duration::from_secs(60);
+const COMPLETE_HOOK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// See the module's documentation.
+/// Tracks whether the Auto Scaling group is terminating this instance.
 pub(super) struct Machine {
     /// The group, once it wants the machine gone.
     ends: watch::Receiver<Option<Arc<Group>>>,
@@ -39,15 +42,19 @@ impl Machine {
             tokio::spawn(async move {
                 let group = until_told(|| Group::of_this_machine(&name)).await;
                 if until_told(|| group.go_on(BEGINS)).await {
-                    tracing::info!("the group {name} counts this machine now");
+                    tracing::info!(
+                        "reported this instance as ready to the Auto Scaling group {name}"
+                    );
                 }
                 until_it_ends(&group).await;
-                tracing::info!("the group ends this machine: the member gives its part to others");
+                tracing::info!(
+                    "the Auto Scaling group is terminating this instance: leaving the cluster"
+                );
                 let group = Arc::new(group);
                 told.send_replace(Some(group.clone()));
                 if !leaves(&group, &*cluster, &lifecycle, leave).await {
                     tracing::warn!(
-                        "nobody could take this member's part in time: it ends as it is"
+                        "no other member took over within cluster.leave_seconds: stopping anyway"
                     );
                     lifecycle.stop();
                 }
@@ -61,7 +68,7 @@ impl Machine {
         let ends = self.ends.borrow().clone();
         if let Some(group) = ends {
             let told = until_told(|| group.go_on(ENDS));
-            let _ = timeout(LAST_WORD, told).await;
+            let _ = timeout(COMPLETE_HOOK_TIMEOUT, told).await;
         }
     }
 }
@@ -76,10 +83,10 @@ pub(super) async fn kept(config: &Cluster, waits: impl Fn() -> bool) -> Infallib
         if waits() {
             let told = async { Group::of_this_machine(name).await?.wait(BEGINS).await };
             if let Err(why) = told.await {
-                tracing::debug!("the group is not told to wait: {why}");
+                tracing::debug!("cannot extend the Auto Scaling lifecycle hook: {why}");
             }
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -90,7 +97,7 @@ async fn until_it_ends(group: &Group) {
             Ok(false) => {}
             Err(why) => tracing::debug!("whether this machine ends is not known: {why}"),
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -106,13 +113,13 @@ async fn leaves(
     let began = Instant::now();
     while began.elapsed() < within {
         if let Err(why) = group.wait(ENDS).await {
-            tracing::warn!("the group is not told to wait: {why}");
+            tracing::warn!("cannot extend the Auto Scaling lifecycle hook: {why}");
         }
         // Another member does it, and may end before it has: then it is asked for again.
         if let Err(why) = cluster.remove(None).await {
             tracing::info!("this member cannot leave yet: {why}");
         }
-        if timeout(LOOK, stops.cancelled()).await.is_ok() {
+        if timeout(POLL_INTERVAL, stops.cancelled()).await.is_ok() {
             return true;
         }
     }
@@ -127,10 +134,10 @@ async fn until_told<T, F: Future<Output = Result<T, String>>>(tell: impl Fn() ->
             Ok(told) => return told,
             Err(why) if why == known => {}
             Err(why) => {
-                tracing::warn!("the cloud does not hear this machine: {why}");
+                tracing::warn!("a request to AWS Auto Scaling failed, will retry: {why}");
                 known = why;
             }
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }

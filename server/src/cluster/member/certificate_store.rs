@@ -1,4 +1,4 @@
-//! Records of public certificates in the store that all members share, and the turn to order them.
+//! Keeps the ACME records (public certificates and orders) in the Raft store, and selects the one member that orders for all.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,11 +18,11 @@ const PREFIX: &str = "acme/";
 /// Owned by the run that orders: when that is dead, another one takes it.
 const ORDERER: &[u8] = b"acme/orderer";
 /// What is asked of the store has to be done in.
-const PATIENCE: Duration = Duration::from_secs(5);
+const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Between two looks whether anybody orders.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// See the module's documentation.
+/// The ACME records in the Raft store, with a notification for each change.
 pub struct SharedRecords {
     store: Store,
     changes: watch::Sender<()>,
@@ -33,7 +33,7 @@ fn away(error: impl ToString) -> Error {
 }
 
 fn soon() -> Instant {
-    Instant::now() + PATIENCE
+    Instant::now() + STORE_TIMEOUT
 }
 
 impl SharedRecords {
@@ -46,7 +46,9 @@ impl SharedRecords {
 
     async fn follow(self: Arc<Self>) {
         let Ok(mut watch) = self.store.watch(PREFIX.as_bytes(), None) else {
-            return tracing::error!("new certificates are not seen here before the next start");
+            return tracing::error!(
+                "cannot watch for new certificates; restart this member to load them"
+            );
         };
         while let Some(event) = watch.next().await {
             if let Event::Resync { at } = event {
@@ -59,9 +61,9 @@ impl SharedRecords {
     /// Waits until it is for this run to order.
     pub async fn turn(&self) {
         while !self.is_ours().await {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
-        tracing::info!("this member orders the certificates of all");
+        tracing::info!("this member now orders the certificates for the cluster");
     }
 
     async fn is_ours(&self) -> bool {

@@ -1,5 +1,6 @@
-//! Where a client goes that has logged in to a member: to a session here, or by a wire to the home of its account; and
-//! where it goes when that home gives its slot away.
+//! Routes an authenticated client to its account's home: to a session on this member, or over a wire to another member.
+//!
+//! When the slot moves, the old home returns the stream to the member that has the socket, which forwards it to the new home.
 
 use std::collections::HashMap;
 use std::pin::Pin;
@@ -15,8 +16,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::Member;
-use super::{record, requests};
+use super::{Member, record, requests};
 use crate::c2s::bind;
 use crate::cluster::slots::{NOBODY, Run, Slot, View};
 use crate::cluster::{self, Link, WireEnd};
@@ -24,27 +24,28 @@ use crate::sessions::control::Onward;
 use crate::stream::wire::Wire;
 use crate::stream::{Authenticated, Home, Relayed, Transport};
 
-/// What a wire is for, in its first byte: a client that has logged in.
+/// Wire kind (the first byte of a wire): the stream of an authenticated client.
 pub(super) const CLIENT: u8 = b'c';
-/// The same, with the revision by which its account is served there, from a member that takes its clients back.
+/// Like [`CLIENT`], followed by the slot table revision that names the receiver as the home. The sender takes the stream back if
+/// the slot moves.
 pub(super) const CLIENT_SINCE: u8 = b'C';
-/// Sockets that are cut in a second when a home has ended: their clients all come back at once.
+/// The rate at which the clients of a failed home are disconnected. Without a limit, they would all reconnect at once.
 const CUTS_PER_SECOND: u32 = 2_000;
-/// How long clients of other members wait for a home that begins.
-const READY: Duration = Duration::from_secs(30);
-/// Between two looks for a way to a home.
-const LOOK: Duration = Duration::from_millis(50);
-/// An account that comes here again within this time after it was sent on is served: it may not be able to go there.
+/// How long a forwarded client waits for a new home to become ready.
+const HOME_READY_TIMEOUT: Duration = Duration::from_secs(30);
+/// How often a waiting client checks for a link to its home.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// An account that returns within this time after a redirect is not redirected again: it may be unable to reach its home.
 const REDIRECTED: Duration = Duration::from_secs(600);
-/// Accounts of which that is remembered; beyond them none is sent on.
+/// The number of redirected accounts that are remembered. At this limit, no more clients are redirected.
 const REDIRECTED_MAX: usize = 100_000;
 
-/// Accounts whose clients were sent on to their homes.
+/// The accounts that were recently redirected to their homes.
 #[derive(Default)]
 pub(super) struct Redirects(Mutex<HashMap<BareJid, Instant>>);
 
 impl Redirects {
-    /// Whether a client of this account may be sent on now.
+    /// Whether a client of this account may be redirected now. If so, records the redirect.
     fn once(&self, account: &BareJid) -> bool {
         let (mut all, now) = (self.0.lock(), Instant::now());
         if all.len() >= REDIRECTED_MAX {
@@ -68,14 +69,15 @@ enum Next {
 }
 
 impl Member {
-    /// Serves a client here, or passes it on to its home. One whose home ends is cut off as it is, and comes back.
+    /// Serves a client here, or forwards it to its home. If that home fails, the connection is closed without a stream error, and
+    /// the client reconnects.
     pub fn serve(self: Arc<Self>, authenticated: Authenticated) -> impl Future<Output = ()> + Send {
-        // Boxed, and gone before the client is served: an idle one's task has room for that alone.
+        // Boxed and freed before the client is served, so that it does not enlarge the task of every idle client.
         let next = Box::pin(self.clone().next(authenticated));
         self.go(next)
     }
 
-    /// The same for a client of another member, which has seen this revision.
+    /// Like [`Self::serve`], for a client forwarded by a member that has seen slot table revision `since`.
     pub fn serve_relayed(
         self: Arc<Self>,
         said: Bytes,
@@ -105,18 +107,21 @@ impl Member {
         }
     }
 
-    /// Where a client goes of which another member has said this.
+    /// Decides where a client goes that another member has handed over with the state `said`.
     async fn next_of(self: Arc<Self>, said: Bytes, since: u64, socket: Transport) -> Next {
         match self.handed_on(said, since, socket).await {
-            // Back or on where its slot has gone meanwhile, or that member knows no slots.
+            // Route it again: its slot may have moved meanwhile, or the sender may be a version without slots.
             Some(authenticated) => self.next(authenticated).await,
             None => Next::Nowhere,
         }
     }
 
     async fn handed_on(&self, said: Bytes, since: u64, socket: Transport) -> Option<Authenticated> {
-        // That member may have heard of this home before it was ready.
-        let seen = timeout(READY, self.peers.until(|view| view.revision >= since));
+        // The sender may have learned of this home before the home was ready.
+        let seen = timeout(
+            HOME_READY_TIMEOUT,
+            self.peers.until(|view| view.revision >= since),
+        );
         let stop = self.stop_for(socket.goes_back());
         stop.run_until_cancelled(seen).await?.ok()?;
         let (parts, config) = (self.core()?.parts, self.begun.reloader.current());
@@ -129,7 +134,7 @@ impl Member {
         Authenticated::handed_on(said, socket, &home).await
     }
 
-    /// A member that stops still gives clients back: their sockets do not end with it.
+    /// A stopping member still returns forwarded streams until the hard stop, because their sockets are on other members.
     fn stop_for(&self, is_given_back: bool) -> &CancellationToken {
         match is_given_back {
             true => self.begun.lifecycle.hard_stop(),
@@ -140,7 +145,7 @@ impl Member {
     async fn next(self: Arc<Self>, mut authenticated: Authenticated) -> Next {
         let slot = self.peers.slot(authenticated.identity.account.as_str());
         if self.peers.admits(slot) && authenticated.goes_on.is_none() {
-            // The slot may go before the client binds or resumes.
+            // Wait for the client's next request, because the slot may move before it binds or resumes.
             let spoken = timeout_at(authenticated.deadline.into(), authenticated.has_spoken());
             self.stop_for(false).run_until_cancelled(spoken).await;
         }
@@ -163,7 +168,7 @@ impl Member {
         let (said, client) = authenticated.hand_on();
         let since = || [&view.revision.to_be_bytes()[..], &said].concat();
         if goes_back {
-            let given = timeout(READY, give_back(since(), client));
+            let given = timeout(HOME_READY_TIMEOUT, give_back(since(), client));
             return Next::Session(Box::pin(given.map(drop)));
         }
         let purpose = match view.runs.contains(&link.peer.0) {
@@ -173,7 +178,8 @@ impl Member {
         Next::Relay(client, link.open(purpose))
     }
 
-    /// Waits until a slot takes clients; the view by which it does, and the link to its home unless that is here.
+    /// Waits until a slot accepts clients. Returns the view at that time, and the link to the home unless this member is the
+    /// home.
     async fn find(&self, slot: Slot) -> Option<(Arc<View>, Option<Arc<Link>>)> {
         let (mut views, election) = (self.peers.views()?, self.election.get()?);
         loop {
@@ -186,11 +192,11 @@ impl Member {
             if let Some(link) = home.and_then(|home| election.link(home)) {
                 return Some((view, Some(link)));
             }
-            let _ = timeout(LOOK, views.changed()).await;
+            let _ = timeout(POLL_INTERVAL, views.changed()).await;
         }
     }
 
-    /// Where a client is sent instead of being passed on to this run.
+    /// The address to which a client is redirected instead of being forwarded to `home`, if a redirect is possible.
     fn redirect(&self, client: &Authenticated, home: Run) -> Option<String> {
         let is_new = client.transport.is_socket() && client.goes_on.is_none();
         let config = self.begun.reloader.current();
@@ -205,7 +211,7 @@ impl Member {
         let address = record::of(&self.store, member.member)?
             .part?
             .client_address?;
-        // The client will begin TLS there as it did here.
+        // The client will start TLS there in the same way as it did here.
         let fits = config.listeners.expect_starttls(&address) == client.tls.by_starttls;
         let may =
             fits && !client.identity.anonymous && self.redirects.once(&client.identity.account);
@@ -223,7 +229,7 @@ impl Member {
     }
 }
 
-/// Tells the member that has a client's socket all that is known of the client, and then what that has passed on meanwhile.
+/// Returns a stream to the member that has the socket: first the client's state, then the input that was forwarded meanwhile.
 async fn give_back(said: Vec<u8>, mut client: Transport) -> std::io::Result<()> {
     client.give_back();
     client.write_all(&said).await?;

@@ -1,4 +1,4 @@
-//! What administrators ask a member about its cluster.
+//! The `eider cluster` commands that a running member answers, and the cluster's metrics.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -35,15 +35,15 @@ const BARRIER: Duration = Duration::from_secs(20);
 const PINS_MAX: usize = 100;
 /// Names that are shown as the busiest.
 const BUSIEST: usize = 20;
-const STARTS: &str = "this member does not know yet who serves what";
+const STARTS: &str = "this member has not loaded the slot table yet; try again in a moment";
 
 const SEEN_HERE: Request = Request::Cluster { seen_here: true };
 
-/// See the module's documentation.
+/// Answers `eider cluster` commands from this member's view of the Raft store and the slot table.
 pub struct MemberCommands {
     /// The store.
     pub store: Store,
-    /// Who serves the accounts.
+    /// Knows the keeper and the links to other members.
     pub election: Arc<OnceCell<Arc<KeeperElection>>>,
     /// Who has which slot.
     pub spread: OnceCell<Arc<Rebalancer>>,
@@ -61,7 +61,7 @@ pub(super) fn failure(error: impl ToString) -> Failure {
 
 fn member_id(member: &str) -> Result<MemberId, Failure> {
     u64::from_str_radix(member, 16).map(MemberId).map_err(|_| {
-        let what = format!("\"{member}\" is no member: an id has 16 hexadecimal digits");
+        let what = format!("\"{member}\" is not a member id: an id has 16 hexadecimal digits");
         Failure::new(FailureKind::Usage, what).hint("eider cluster status")
     })
 }
@@ -163,7 +163,7 @@ impl MemberCommands {
         let named = |jid: BareJid| self.peers.named(&jid.to_jid());
         jid.and_then(named).ok_or_else(|| {
             let what = format!(
-                "\"{name}\" is no account and no room, nor another server: a name is like juliet@example.org or example.net"
+                "\"{name}\" is not an account, a room or a remote domain; use a name such as juliet@example.org or example.net"
             );
             Failure::new(FailureKind::Usage, what)
         })
@@ -275,19 +275,22 @@ impl ClusterCommands for MemberCommands {
             .ok_or_else(|| failure(STARTS))?;
         if let Some(member) = member {
             if slot == Slot::KEEPER {
-                let what = format!("{name} is at a component or a service, which do not move");
+                let what =
+                    format!("{name} belongs to a component or a service, which cannot be pinned");
                 return Err(Failure::new(FailureKind::Usage, what));
             }
             if !sight.choice().spreads(slot) {
-                let what = "one member serves all: cluster.spread is off, or a member is of a version without it";
+                let what = "one member has all slots: cluster.spread is off, or a member's version does not support it";
                 return Err(failure(what));
             }
             if sight.living.values().all(|one| one.member != member.0) {
-                let what = format!("no member {member} is up");
+                let what = format!("member {member} is down or does not exist");
                 return Err(Failure::new(FailureKind::NotFound, what).hint("eider cluster status"));
             }
             if sight.table.pins.len() >= PINS_MAX {
-                return Err(failure(format!("{PINS_MAX} names are pinned already")));
+                return Err(failure(format!(
+                    "the limit of {PINS_MAX} pinned names is reached; unpin one first"
+                )));
             }
         }
         // Its host may be served no more, and its slot be another one by that.
@@ -303,7 +306,7 @@ impl ClusterCommands for MemberCommands {
                 .pins
                 .extend(member.map(|member| (slot, (member.0, name.clone()))));
         });
-        let failed = || failure("the members have not agreed on it in time");
+        let failed = || failure("timed out waiting for the members to confirm the change");
         changed.await.then_some(()).ok_or_else(failed)
     }
 

@@ -1,4 +1,4 @@
-//! What other homes send, on its way to the part of the core that takes it.
+//! Passes peer messages from other members to the part of the core that handles them, and reacts when slots change their home.
 
 mod handlers;
 
@@ -27,10 +27,10 @@ use crate::sessions::mailbox::Origin;
 use crate::sessions::remote_sessions::origin;
 use crate::xep::pep::Pep;
 
-/// The slots of a dead run have their homes within this time.
+/// How long the mirrors of a dead run are kept. All its slots have a new home by then.
 const MIRRORS_KEPT: Duration = Duration::from_secs(120);
 
-/// See the module's documentation.
+/// The parts of the core that the handlers of peer messages use.
 pub(crate) struct Dispatcher {
     pub parts: Arc<SessionParts>,
     pub facts: Arc<AccountCache>,
@@ -56,7 +56,7 @@ impl Taker for Dispatcher {
 
     fn pushed(&self, run: Run, key: u64, push: &Push) {
         let session = self.parts.sessions.take_push(run, key, push);
-        // As a room does for the sessions of its own home.
+        // The session has left the room. A room does the same directly for sessions on its own member.
         if let Some((session, from)) = session.zip(push.stanza.from())
             && origin(push) == Some(Origin::Answer)
             && is_farewell(&push.stanza)
@@ -71,7 +71,7 @@ impl Taker for Dispatcher {
         if !dead.is_empty() {
             sessions.remote_sessions.are_dead(dead);
             self.parts.router.rooms().await_absent();
-            // They may have changed something, and not have told.
+            // The dead members may have changed account data without invalidating our caches.
             let peers = &sessions.peers;
             self.facts
                 .forget_where(|name| !peers.serves(peers.slot(name)));
@@ -86,7 +86,7 @@ impl Taker for Dispatcher {
         if homes.is_empty() {
             return Vec::new();
         }
-        // Who has them now has taken what it could: later they would come back as ghosts.
+        // The new homes have restored what they could. Mirrors left here could later bring back sessions that have ended.
         let is_dead = |run| dead.contains(&run) || sessions.peers.mailboxes(run).is_none();
         drop(self.mirrors.inherit(is_dead, homes));
         self.seats(|room, own| homes.contains(&room) || homes.contains(&own))
@@ -103,14 +103,14 @@ impl Taker for Dispatcher {
 }
 
 impl Dispatcher {
-    /// Makes good what may be lost with other servers and components whose last home has not given them away.
+    /// Repairs presence and room state for remote servers and components whose previous home did not hand them over cleanly.
     fn streams_ended(&self, homes: &Slots, dead: &[Run]) {
         let Some(views) = self.parts.sessions.peers.views() else {
             return;
         };
         let before = views.borrow().clone();
-        let elsewhere = Slot::of_domains().chain([Slot::KEEPER]);
-        let died = elsewhere.filter(|slot| dead.contains(&before.home(*slot)));
+        let outbound_slots = Slot::of_domains().chain([Slot::KEEPER]);
+        let died = outbound_slots.filter(|slot| dead.contains(&before.home(*slot)));
         let died: Slots = died.collect();
         let keeper = (homes.contains(&Slot::KEEPER)).then(|| before.home(Slot::KEEPER));
         let has_ended = |slot: &Slot| {
@@ -124,7 +124,7 @@ impl Dispatcher {
         }
     }
 
-    /// What rooms are told of sessions here that sit in them, where that is wanted for the slots of room and session.
+    /// The messages that report local sessions' seats to their rooms. `is_wanted` receives the slots of the room and the session.
     fn seats(&self, is_wanted: impl Fn(Slot, Slot) -> bool) -> Vec<(Slot, messages::Back)> {
         let (sessions, mut all) = (&self.parts.sessions, Vec::new());
         for session in sessions.all() {
@@ -148,14 +148,14 @@ impl Dispatcher {
         all
     }
 
-    /// See [`messages::Seated`].
+    /// Records that a room on `run` has admitted the local session `key` as the occupant `address`.
     fn seated(&self, run: Run, key: u64, address: Jid, position: i64) {
         let sessions = &self.parts.sessions;
         let Some(session) = sessions.remote_sessions.abroad(key) else {
             return;
         };
         session.seat(&address, position);
-        // The room has moved on before this came.
+        // If the room moved before this message arrived, report the seat to its new home.
         let (peers, room) = (&sessions.peers, sessions.peers.slot(address.bare_str()));
         if peers
             .views()
@@ -170,7 +170,7 @@ impl Dispatcher {
         }
     }
 
-    /// Passes a stanza of another home on to another server or a component. Whoever waits for it learns where that fails.
+    /// Sends another member's stanza to a remote server or a component. If that fails, notifies the room or sender concerned.
     fn send_outward(&self, stanza: &Stanza) {
         let Err(error) = self
             .remote_domains

@@ -1,4 +1,4 @@
-//! What a member does when it becomes the keeper, and when slots come and go.
+//! The cluster's callbacks into a member: becoming the keeper, taking and releasing slots, and accepting wires.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,8 +13,7 @@ use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use super::client_streams::{CLIENT, CLIENT_SINCE};
-use super::{EXIT_FENCED, Member};
-use super::{record, requests};
+use super::{EXIT_FENCED, Member, record, requests};
 use crate::cluster::peers::{Peers, Pipe};
 use crate::cluster::slots::{self, Run, Slot, Slots, View};
 use crate::cluster::{self, KeeperElection, Serving, Standing, Version, WireEnd};
@@ -22,19 +21,19 @@ use crate::server::core::Core;
 use crate::server::{self, Begun, session_transfer};
 use crate::stream::Transport;
 
-/// What a wire is for, in its first byte: it carries the channel of another home.
-pub(super) const PARCELS: u8 = b'p';
-/// The same for a home that the sender cannot reach. The receiving run and the sending run follow.
-pub(super) const PARCELS_ONWARD: u8 = b'P';
+/// Wire kind (the first byte of a wire): the channel of peer messages from another member.
+pub(super) const PEER_CHANNEL: u8 = b'p';
+/// Wire kind: a channel to forward to a member that the sender cannot reach. The receiving run and the sending run follow.
+pub(super) const FORWARDED_CHANNEL: u8 = b'P';
 /// A forwarded wire is closed after this time, so that its channel returns to the direct link once that works again.
 const FORWARD_LIFETIME: Duration = Duration::from_secs(30);
-/// Between two tries to begin as a home.
+/// The pause after a database error while taking slots or becoming the keeper.
 const RETRY: Duration = Duration::from_millis(500);
 /// The key in the Raft store of the last takeover's time, in microseconds. Older versions ignore it.
 const TAKEOVER: &[u8] = b"takeover";
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The other homes, reached by wires.
+/// Creates the channels to the other members. Each uses the direct link, or goes through the leader if there is none.
 pub(super) fn peers(
     begun: &Begun,
     run: eider_storage::Run,
@@ -51,15 +50,15 @@ pub(super) fn peers(
     let connect = move |to: Run| {
         let (election, from) = (election.get()?, own.to_be_bytes());
         let wire = match election.link(to) {
-            Some(link) => link.open(requests::purpose(PARCELS, &from)),
+            Some(link) => link.open(requests::purpose(PEER_CHANNEL, &from)),
             None => {
                 let runs = [to.to_be_bytes(), from].concat();
                 election
                     .detour(to)?
-                    .open(requests::purpose(PARCELS_ONWARD, &runs))
+                    .open(requests::purpose(FORWARDED_CHANNEL, &runs))
             }
         };
-        // The channel counts what has arrived by itself.
+        // The channel tracks delivery itself.
         wire.relax();
         Some(Box::new(wire) as Box<dyn Pipe>)
     };
@@ -80,7 +79,7 @@ impl Member {
     /// dropped, and the sender tries again.
     pub(super) async fn forward(&self, mut runs: Bytes, mut sender: WireEnd) -> Option<()> {
         let link = self.election.get()?.link(runs.try_get_u64().ok()?)?;
-        let mut receiver = link.open(requests::purpose(PARCELS, &runs));
+        let mut receiver = link.open(requests::purpose(PEER_CHANNEL, &runs));
         sender.relax();
         receiver.relax();
         let copying = tokio::io::copy_bidirectional(&mut sender, &mut receiver);
@@ -88,20 +87,23 @@ impl Member {
         Some(())
     }
 
-    /// Does work for clients and waits for it. Not where the cluster's own work is done: that would hold up its heartbeats.
+    /// Runs work on the main runtime and waits for it. On the cluster's runtime, it could delay the heartbeats.
     async fn with_clients<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,
     ) -> T {
         match self.clients.spawn(work).await {
             Ok(done) => done,
-            Err(error) if error.is_panic() => cluster::Home::end(self, "it cannot serve accounts"),
-            // The process ends.
+            Err(error) if error.is_panic() => {
+                cluster::Home::end(self, "a task that manages its slots panicked")
+            }
+            // The runtime is shutting down.
             Err(_) => std::future::pending().await,
         }
     }
 
-    /// Tries until the database lets it; `None` where the server is told to stop meanwhile. A run that was declared dead ends.
+    /// Retries until the database operation succeeds. Returns `None` if the server is told to stop meanwhile, and exits if this
+    /// run has been fenced.
     async fn persist<T, F>(&self, mut attempt: impl FnMut() -> F) -> Option<T>
     where
         F: Future<Output = Result<T, eider_storage::Error>>,
@@ -116,24 +118,24 @@ impl Member {
 
     async fn wait_after(&self, error: &eider_storage::Error) -> Option<()> {
         if *error == eider_storage::Error::Fenced {
-            cluster::Home::end(self, "others have declared it dead");
+            cluster::Home::end(self, "the other members have declared it dead");
         }
-        tracing::error!("cannot serve the accounts yet: {error}");
+        tracing::error!("cannot start serving yet, will retry: {error}");
         let stop = self.begun.lifecycle.soft_stop();
         stop.run_until_cancelled(tokio::time::sleep(RETRY)).await
     }
 
-    /// Has what the service has once from now on, as soon as the database lets it.
+    /// Starts the keeper's services (components and maintenance) as soon as the database allows it.
     async fn become_keeper(&self) -> Option<()> {
         let _begins = self.begins.lock().await;
         let (core, begun) = (self.core()?, &self.begun);
         let opened = self.persist(|| async {
             self.storage.claim().await?;
-            core.open_ways().await
+            core.open_outbound().await
         });
         let stop = begun.lifecycle.soft_stop();
         stop.run_until_cancelled(opened).await??;
-        server::keep_house(
+        server::start_maintenance(
             &begun.reloader,
             &core,
             self.files.as_ref(),
@@ -144,7 +146,7 @@ impl Member {
         Some(())
     }
 
-    /// Gets ready to serve these slots: nothing that memory says of them holds, and their sessions are here.
+    /// Prepares to serve these slots: discards cached data about them, and restores their sessions.
     async fn take_slots(&self, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
         let _begins = self.begins.lock().await;
         let core = self.core()?;
@@ -160,10 +162,11 @@ impl Member {
 
     async fn take_domains(&self, core: &Core, slots: &Slots) -> Option<()> {
         if !slots.is_empty() {
-            // What an account has sent to other servers is read once for all of them.
+            // An account's messages to remote servers are cached for all domains together, so the cache lacks those for the new
+            // ones.
             core.parts.resends.federation.forget_read(|_| true);
             self.persist(|| core.take_up_domains(slots)).await?;
-            tracing::info!(slots = slots.len(), "slots of domains have come here");
+            tracing::info!(slots = slots.len(), "took over slots of remote domains");
         }
         Some(())
     }
@@ -175,7 +178,7 @@ impl Member {
         Timestamp(micros.map_or(0, i64::from_be_bytes))
     }
 
-    /// Records the present time for later homes of the slots. If the write fails, they report absent clients early.
+    /// Records the current time for later homes of the slots. If the write fails, they report absent clients early.
     fn note_takeover(&self) -> Timestamp {
         let (store, now) = (self.store.clone(), crate::clock::timestamp());
         tokio::spawn(async move {
@@ -198,11 +201,11 @@ impl Member {
         let (parts, peers) = (&core.parts, &self.peers);
         let is_new =
             |name: &str| slots.contains(&peers.slot(name.split('/').next().unwrap_or(name)));
-        core.between.facts.forget_where(is_new);
-        core.between.rosters.forget_all();
+        core.dispatcher.facts.forget_where(is_new);
+        core.dispatcher.rosters.forget_all();
         core.extensions.avatars.forget_all();
         parts.resends.suspect_all(is_new);
-        let mirrored = (core.between.mirrors).inherit(|run| !runs.contains(&run), slots);
+        let mirrored = (core.dispatcher.mirrors).inherit(|run| !runs.contains(&run), slots);
         let mut mirrored: Vec<_> = mirrored.collect();
         let (mirrors, mut taken) = (mirrored.len(), Vec::new());
         while let Err(error) =
@@ -217,11 +220,11 @@ impl Member {
             slots = slots.len(),
             sessions,
             mirrors,
-            "slots have come here"
+            "took over slots of accounts and rooms"
         );
         let before = peers.views()?.borrow().clone();
         let has_come = |slot, from| slots.contains(&slot) && before.home(slot) == from;
-        session_transfer::restore_anonymous(parts, core.between.anonymous.take(has_come));
+        session_transfer::restore_anonymous(parts, core.dispatcher.anonymous.take(has_come));
         let is_given = slots.iter().all(|slot| runs.contains(&before.home(*slot)));
         let takeover = match is_given {
             true => self.last_takeover(),
@@ -244,7 +247,7 @@ impl cluster::Home for Member {
     }
 
     fn end(&self, why: &str) -> ! {
-        tracing::error!("this member ends: {why}");
+        tracing::error!("this member is exiting: {why}");
         std::process::exit(EXIT_FENCED);
     }
 
@@ -266,10 +269,10 @@ impl cluster::Home for Member {
             let serving = self.serve_relayed(purpose, since.unwrap_or_default(), socket);
             tasks.spawn_on(serving, &clients);
         } else {
-            // No drain waits for it: whoever traces an account does so as long as the server lives.
+            // The drain must not wait for this task, because `eider trace` runs for as long as the server does.
             let stop = self.begun.lifecycle.hard_stop().clone();
-            let asked = async move { self.asked(kind, purpose, end).await };
-            clients.spawn(stop.run_until_cancelled_owned(asked));
+            let serving = async move { self.serve_wire(kind, purpose, end).await };
+            clients.spawn(stop.run_until_cancelled_owned(serving));
         }
     }
 }
@@ -283,7 +286,7 @@ impl Serving for Member {
         match about.part {
             None => Standing::Older,
             Some(part) if !part.spreads => Standing::Together,
-            // Homes that do not hear each other cannot serve people who talk.
+            // Members that cannot reach each other cannot deliver messages between their users.
             Some(_) if !about.unheard.is_empty() && record::all_avoid_gaps(&self.store) => {
                 Standing::Partitioned
             }
@@ -306,19 +309,19 @@ impl Serving for Member {
     async fn follow(self: Arc<Self>, view: View, opened: Slots) {
         let (peers, storage) = (self.peers.clone(), self.storage.clone());
         self.with_clients(async move {
-            let serves = |view: &View| view.election.iter().any(|home| peers.is_own(*home));
+            let serves = |view: &View| view.homes.iter().any(|home| peers.is_own(*home));
             let had_slots = peers.views().is_some_and(|before| serves(&before.borrow()));
             let is_idle = had_slots && !serves(&view);
             peers.follow(view, &opened);
-            // A member of an older version can become the keeper only with the archives to itself.
+            // A member of an older version needs the archive lock exclusively to become the keeper.
             if is_idle && let Err(error) = storage.release().await {
-                tracing::warn!(%error, "this member has no slots, and still holds the archives");
+                tracing::warn!(%error, "this member has no slots, but cannot release the archive lock");
             }
         })
         .await;
     }
 
-    async fn close(self: Arc<Self>, slots: Slots, patience: Duration) -> Slots {
+    async fn close(self: Arc<Self>, slots: Slots, time_limit: Duration) -> Slots {
         let Some(core) = self.core() else {
             return Slots::new();
         };
@@ -328,13 +331,13 @@ impl Serving for Member {
                 true => {
                     session_transfer::give_domains(
                         &core.parts,
-                        &core.between.servers,
+                        &core.dispatcher.servers,
                         slots,
-                        patience,
+                        time_limit,
                     )
                     .await
                 }
-                false => session_transfer::give_away(&core.parts, slots, patience, onward).await,
+                false => session_transfer::give_away(&core.parts, slots, time_limit, onward).await,
             }
         };
         self.with_clients(giving).await

@@ -1,4 +1,4 @@
-//! Failed logins count at all members: each tells the others what has become of tries to log in there.
+//! Shares the results of login attempts between members, so that the limits on failed logins apply to the whole cluster.
 
 use std::io;
 use std::sync::Arc;

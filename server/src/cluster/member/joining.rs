@@ -1,12 +1,11 @@
-//! From a member's start to its place in the cluster.
+//! The first step of a member's start: waits for the database, and then joins the cluster or creates it.
 
 use std::sync::Arc;
 
 use eider_storage::Members;
 
-use super::EXIT_FENCED;
-use super::autoscaling;
 use super::lost_cluster::LostCluster;
+use super::{EXIT_FENCED, autoscaling};
 use crate::admin::commands::Answers;
 use crate::cluster::{self, Joined};
 use crate::lifecycle;
@@ -17,10 +16,10 @@ pub(super) async fn join(begun: &Begun) -> Result<Option<(Arc<Members>, Joined)>
     let lifecycle = &begun.lifecycle;
     let joining = async {
         let members = database::members(&begun.reloader, lifecycle).await?;
-        lifecycle.begin("looks for the cluster".to_owned());
+        lifecycle.begin("looking for the cluster".to_owned());
         let joined = found(begun, &members).await;
         if let Err(Error::Cluster(removed @ cluster::Error::Removed(_))) = &joined {
-            tracing::warn!("this member ends: {removed}");
+            tracing::warn!("this member is exiting: {removed}");
             std::process::exit(EXIT_FENCED);
         }
         Ok((members, joined?))

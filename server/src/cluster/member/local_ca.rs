@@ -1,4 +1,4 @@
-//! The local certificate authority of a cluster: one for all members, so that who trusts it trusts every member.
+//! Shares the local certificate authority (CA) between members, so that a client that trusts it trusts every member.
 
 use std::time::SystemTime;
 

@@ -1,5 +1,7 @@
-//! A cluster of which only the database is left. A new member waits for it, finds out that nobody is there any more, and
-//! begins another one in its place once a person has said that all disks are gone.
+//! Recovery of a cluster of which only the database is left.
+//!
+//! A new member waits for the cluster, and detects that no other member is running. It creates a new cluster only after an
+//! operator has confirmed with `eider cluster recover` that all disks are lost.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -20,10 +22,10 @@ use crate::cluster::Opened;
 /// Nobody is left where nothing was heard for so long: each member says every ten seconds where it is.
 const SILENCE: Duration = Duration::from_secs(30);
 /// Between two looks into the database.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const PROGRESS: Duration = Duration::from_secs(1);
 
-/// See the module's documentation.
+/// Watches the database for signs of other members while this member waits to join, and answers `eider cluster recover`.
 pub(super) struct LostCluster {
     members: Arc<Members>,
     store: Store,
@@ -106,10 +108,10 @@ impl LostCluster {
             }
             let advice = self.advice();
             if let (Some(advice), false) = (&advice, told) {
-                tracing::warn!("this member {advice}");
+                tracing::warn!("this member is {advice}");
             }
             told = advice.is_some();
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -138,8 +140,8 @@ impl LostCluster {
         let lost = watched.as_ref().filter(|_| self.waits())?;
         lost.rest(Instant::now()).is_zero().then(|| {
             format!(
-                "waits for a member of cluster {}, and none is there; if all their disks are lost, a new cluster begins with: \
-                 {} cluster recover",
+                "waiting for cluster {}, but no member is running; if the disks of all members are lost, create a new \
+                 cluster with: {} cluster recover",
                 lost.cluster(),
                 self.program
             )
@@ -156,11 +158,12 @@ impl LostCluster {
             || self.members.founding().await? != Some((new.0, self.own.0))
         {
             replaced?;
-            let what = "another cluster has taken its place already, which this member joins";
+            let what =
+                "a new cluster has already replaced the lost one, and this member will join it";
             return Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"));
         }
         self.members.kill_all(old.0).await?;
-        tracing::warn!(cluster = %new, lost = %old, "a new cluster begins, as a person has said");
+        tracing::warn!(cluster = %new, lost = %old, "created a new cluster at an operator's request");
         Ok(new)
     }
 }
@@ -189,8 +192,8 @@ impl Recovery for LostCluster {
             }
             let seconds = rest.unwrap_or(SILENCE).as_secs();
             let what = match rest {
-                Some(_) => "seconds until it is sure that no member is left",
-                None => "seconds from the database's first answer on",
+                Some(_) => "seconds until it is certain that no member is running",
+                None => "seconds to wait once the database answers",
             };
             let what = what.to_owned();
             let told = replies.send(Reply::Progress {
@@ -198,7 +201,10 @@ impl Recovery for LostCluster {
                 done: seconds,
             });
             if told.await.is_err() {
-                return Err(Failure::new(FailureKind::Failed, "nobody waits for it"));
+                return Err(Failure::new(
+                    FailureKind::Failed,
+                    "the command was cancelled",
+                ));
             }
             sleep(PROGRESS).await;
         }
@@ -208,7 +214,7 @@ impl Recovery for LostCluster {
 fn lives(heard: &[String]) -> Failure {
     let what = format!("members of the cluster are running: {}", heard.join(", "));
     Failure::new(FailureKind::Failed, what).hint(format!(
-        "let this machine reach them; if their disks are lost too, stop them, and type this again after {} seconds",
+        "make them reachable from this machine; if their disks are lost too, stop them and retry after {} seconds",
         SILENCE.as_secs()
     ))
 }

@@ -1,4 +1,7 @@
-//! What this member says of itself: a record in the Raft store for as long as its run lives, new whenever something of it is.
+//! The record that each member publishes about itself in the Raft store: its version, configuration, certificates, clock and
+//! health.
+//!
+//! The record lasts as long as the member's run, and is rewritten whenever its content changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,34 +23,34 @@ use crate::lifecycle::Readiness;
 use crate::stream::StreamParts;
 use crate::tls::{self, TlsContext};
 
-/// Between two looks at certificates and the clock.
-const LOOK: Duration = Duration::from_secs(10);
+/// How often the certificates and the clock are checked.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 /// A member without a link for this long is reported as unreachable. The lease of a failed member expires earlier.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
 const LINK_POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Until the next try, where the store takes no writes.
+/// The pause after a failed write to the Raft store.
 const RETRY: Duration = Duration::from_secs(1);
-/// How long a write may take.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// Hosts of whose certificates the others are told: a record has a bound.
+/// The timeout for a write to the Raft store.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The number of hosts whose certificates are published. The size of a record is limited.
 const HOSTS: usize = 200;
-/// A clock that has gone astray by less is not told again.
-const ASTRAY_MS: u64 = 100;
+/// A smaller change of the clock offset is not published.
+const CLOCK_TOLERANCE_MS: u64 = 100;
 
-/// See the module's documentation.
+/// The sources of this member's record.
 struct OwnRecord {
     store: Store,
-    /// Their database shows the time.
+    /// The database's clock is the reference for the clock offset.
     members: Arc<Members>,
     config: ConfigWatch,
     tls: Arc<TlsContext>,
     election: Arc<OnceCell<Arc<KeeperElection>>>,
     readiness: watch::Receiver<Readiness>,
-    /// From then on it takes its share.
+    /// The time from which this member accepts slots (`cluster.settle_seconds`).
     settled: Instant,
 }
 
-/// Keeps it as things are, until the server stops.
+/// Starts a task that keeps this member's record up to date until the server stops.
 pub fn keep(
     store: &Store,
     members: &Arc<Members>,
@@ -76,7 +79,7 @@ fn key(member: MemberId) -> Vec<u8> {
     format!("m/{member}").into_bytes()
 }
 
-/// What a member says of itself, where its run lives and is of a version that says anything.
+/// A member's record, if its run is alive and its version publishes one.
 pub fn of(store: &Store, member: MemberId) -> Option<About> {
     let (found, _) = store.get(&key(member)).ok()?;
     let found = found.filter(|found| !found.orphaned)?;
@@ -109,7 +112,11 @@ impl OwnRecord {
             let is_degraded = about.degraded.is_some();
             let waits = about.part.as_ref().is_some_and(|part| !part.takes);
             let settles = self.settled.saturating_duration_since(Instant::now());
-            let mut pause = if waits { LOOK.min(settles) } else { LOOK };
+            let mut pause = if waits {
+                REFRESH_INTERVAL.min(settles)
+            } else {
+                REFRESH_INTERVAL
+            };
             if about != told {
                 match self.tell(&about).await {
                     Ok(()) => told = about,
@@ -127,7 +134,7 @@ impl OwnRecord {
                     }
                 }
             };
-            // The reason alone can change every second, and waits for the next round.
+            // The reason can change every second, so a change of the reason alone waits for the next round.
             let has_changed = |now: &Readiness| now.reason().is_some() != is_degraded;
             tokio::select! {
                 () = sleep(pause) => {}
@@ -147,17 +154,17 @@ impl OwnRecord {
         let Some(part) = about.part.as_mut() else {
             return;
         };
-        // Where slots are spread, the slot table tells the voter that this member is leaving.
+        // If slots are spread, the slot table tells the voter that this member is leaving.
         if part.client_address.take().is_some() || !part.spreads {
             part.takes_vote = false;
-            // Without a majority this must not delay the stop.
+            // Without a majority, this write must not delay the shutdown.
             let _ = tokio::time::timeout(RETRY, self.tell(&about)).await;
         }
     }
 
     async fn tell(&self, about: &About) -> Result<(), raft_store::Error> {
         let own = self.store.status()?;
-        let (key, deadline) = (key(own.member), Instant::now() + PATIENCE);
+        let (key, deadline) = (key(own.member), Instant::now() + WRITE_TIMEOUT);
         let run = own.incarnation;
         let told = self
             .store
@@ -195,7 +202,7 @@ impl OwnRecord {
         let local = tls::local::directory(&config.data_directory);
         let tell = |host: &String| {
             let shown = shown.for_domain(host)?;
-            // Each member has one of its own from the authority that all share.
+            // Certificates from the shared local CA differ between members by design, so they are not compared.
             if shown.source.starts_with(&local) {
                 return None;
             }
@@ -211,30 +218,31 @@ impl OwnRecord {
         hosts.take(HOSTS).filter_map(tell).collect()
     }
 
-    /// How this machine's clock goes. What was told is told on while it holds.
+    /// Measures this machine's clock offset. Keeps the published value while it is still accurate.
     async fn clock(&self, told: Option<Clock>) -> Option<Clock> {
-        let (began, here) = (Instant::now(), clock::timestamp());
-        let Ok(there) = self.members.clock().await else {
+        let (began, local) = (Instant::now(), clock::timestamp());
+        let Ok(database) = self.members.clock().await else {
             return told;
         };
-        let now = beside(here, there, began.elapsed());
+        let now = clock_offset(local, database, began.elapsed());
         told.filter(|told| holds(*told, now)).or(Some(now))
     }
 }
 
-/// A clock that showed `here` when another was asked, whose answer `there` took so long.
-fn beside(here: Timestamp, there: Timestamp, took: Duration) -> Clock {
-    // It was read somewhere on the way: half of it is the best guess, and as far as that can be wrong.
+/// The offset of a clock that showed `local` at the start of a query, which took `took` and returned the time `database`.
+fn clock_offset(local: Timestamp, database: Timestamp, took: Duration) -> Clock {
+    // The database read its clock at some point during the query. The midpoint is the best estimate, and is off by at most half.
     let half = took.as_micros() as i64 / 2;
     Clock {
-        ahead_ms: (here.0 + half - there.0) / 1_000,
-        within_ms: half.cast_unsigned() / 1_000 + ASTRAY_MS,
+        ahead_ms: (local.0 + half - database.0) / 1_000,
+        within_ms: half.cast_unsigned() / 1_000 + CLOCK_TOLERANCE_MS,
     }
 }
 
-/// Whether what was told of a clock is as good as what is known now.
+/// Whether the published clock offset is as accurate as the new measurement.
 fn holds(told: Clock, now: Clock) -> bool {
-    told.ahead_ms.abs_diff(now.ahead_ms) <= ASTRAY_MS && told.within_ms <= now.within_ms + ASTRAY_MS
+    told.ahead_ms.abs_diff(now.ahead_ms) <= CLOCK_TOLERANCE_MS
+        && told.within_ms <= now.within_ms + CLOCK_TOLERANCE_MS
 }
 
 #[cfg(test)]
@@ -248,9 +256,9 @@ mod tests {
             ahead_ms,
             within_ms,
         };
-        let quick = beside(at(1_003), at(1_000), Duration::from_millis(2));
+        let quick = clock_offset(at(1_003), at(1_000), Duration::from_millis(2));
         assert_eq!(quick, clock(3_001, 101));
-        let slow = beside(at(995), at(1_000), Duration::from_secs(2));
+        let slow = clock_offset(at(995), at(1_000), Duration::from_secs(2));
         assert_eq!(slow, clock(-4_000, 1_100));
         assert!(holds(clock(40, 101), clock(-40, 105)));
         assert!(!holds(clock(80, 101), clock(-80, 101)), "it goes astray");

@@ -1,5 +1,7 @@
-//! What a person does to a cluster that cannot help itself, while no server runs on this machine: a new cluster is made of
-//! one survivor's disk, of a saved file, or of nothing. The database, with accounts and messages, stays as it is.
+//! Offline recovery (`eider cluster recover` and `restore`) for a cluster that cannot recover by itself.
+//!
+//! A new cluster is created from one surviving member's disk, from a saved snapshot, or from nothing. No server may be running on
+//! this machine. The accounts and messages in the database are not changed.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -30,7 +32,7 @@ const BEFORE: &str = "member-before";
 /// The saved file, while it is read.
 const COPY: &str = "restoring";
 /// How long the database may take to notice that a server has ended, this machine's among them.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// A cluster that has one member, this machine.
@@ -44,11 +46,10 @@ pub struct Recovered {
     pub before: Option<PathBuf>,
 }
 
-/// Refuses where members of the cluster serve from the configured database: what is written there without asking them,
-/// the one that serves the accounts would not know.
+/// Refuses if cluster members are using the configured database, because they would not notice changes written directly to it.
 ///
 /// # Errors
-/// Where one is connected, or the database does not say.
+/// If a member is connected, or the database query fails.
 pub async fn alone(config: &Config) -> Result<(), Failure> {
     if !config.cluster.is_on() {
         return Ok(());
@@ -126,7 +127,10 @@ impl Offline {
     async fn begin(config: &Config) -> Result<Offline, Failure> {
         let directory = cluster::directory(&config.data_directory);
         let disk = FileDisk::open(&directory).map_err(|error| match error.kind() {
-            ErrorKind::WouldBlock => failed(format!("{}: a server uses it", directory.display())),
+            ErrorKind::WouldBlock => failed(format!(
+                "{}: in use by a running server",
+                directory.display()
+            )),
             _ => failed(format!("{}: {error}", directory.display())),
         })?;
         let members = Arc::new(members(config).await?);
@@ -185,7 +189,7 @@ impl Offline {
         moved.map_err(|error| {
             let (new, place) = (new.display(), place.display());
             failed(format!(
-                "the new cluster is in {new}, and could not be moved: {error}"
+                "the new cluster was created in {new}, but cannot be moved into place: {error}"
             ))
             .hint(format!("mv {place} {}; mv {new} {place}", before.display()))
         })?;
@@ -193,13 +197,13 @@ impl Offline {
     }
 
     async fn no_member(&self) -> Failure {
-        let failure = failed("this machine has no member of a cluster");
+        let failure = failed("this machine's data directory contains no cluster member");
         match self.members.founding().await {
             Ok(Some((cluster, _))) => failure.hint(format!(
-                "type it where one was; if no disk of any member is left: eider cluster recover --replaces {}",
+                "run this on a former member's machine; if all members' disks are lost: eider cluster recover --replaces {}",
                 ClusterId(cluster)
             )),
-            Ok(None) => failure.hint("eider serve founds one: the database belongs to none yet"),
+            Ok(None) => failure.hint("eider serve creates a cluster, because the database does not belong to one yet"),
             Err(error) => error.into(),
         }
     }
@@ -227,7 +231,9 @@ impl Offline {
 async fn members(config: &Config) -> Result<Members, Failure> {
     match config.storage_config() {
         eider_storage::Config::Postgres(postgres) => Ok(Members::open(&postgres).await?),
-        eider_storage::Config::Sqlite(_) => Err(failed("members of a cluster share PostgreSQL")),
+        eider_storage::Config::Sqlite(_) => Err(failed(
+            "a cluster needs a PostgreSQL database that all members share",
+        )),
     }
 }
 
@@ -235,7 +241,7 @@ async fn members(config: &Config) -> Result<Members, Failure> {
 async fn nobody_serves(config: &Config, members: &Members) -> Result<(), Failure> {
     let began = Instant::now();
     while !members.connected().await?.is_empty() {
-        if began.elapsed() > LAST_WORDS {
+        if began.elapsed() > DISCONNECT_TIMEOUT {
             return Err(others(config, members).await);
         }
         tokio::time::sleep(PAUSE).await;
@@ -254,7 +260,7 @@ async fn others(config: &Config, members: &Members) -> Failure {
         true => what.to_owned(),
         false => format!("{what}: {}", others.join(", ")),
     })
-    .hint("type it on one of their machines, or start this one before: eider serve")
+    .hint("run the command on one of their machines, or start this member first: eider serve")
 }
 
 fn failed(what: impl Into<String>) -> Failure {

@@ -1,4 +1,4 @@
-//! Taking a member out for ever. One that runs gives everything away first, so that its clients go on elsewhere.
+//! Removes a member from the cluster permanently. A running member releases its slots first, so that its sessions continue.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,12 +14,12 @@ use crate::cluster::Link;
 /// A member that is told to stop has ended by then.
 const DRAIN: Duration = Duration::from_secs(30);
 /// Between two looks whether it has.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A removal waits for all that the member was granted.
 const REMOVAL: Duration = Duration::from_secs(20);
 
 impl MemberCommands {
-    /// See the module's documentation.
+    /// Removes a member. If it is running and the others can do without its vote, it is first asked to shut down gracefully.
     pub(super) async fn take_out(&self, member: MemberId) -> Result<(), Failure> {
         let status = self.store.status().map_err(failure)?;
         let found = status.members.iter().find(|one| one.member == member);
@@ -52,7 +52,7 @@ impl MemberCommands {
         let deadline = Instant::now() + DRAIN;
         let is_there = || self.links().iter().any(|known| known.peer == link.peer);
         while is_there() && Instant::now() < deadline {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }

@@ -1,4 +1,5 @@
-//! What a member asks of others: registrations and commands of administrators of the home, requests of BOSH of all.
+//! Requests that a member forwards over a wire: registrations and operator commands to the keeper, and BOSH requests to all
+//! members.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -33,8 +34,8 @@ pub const COMMAND: u8 = b'a';
 /// A request of BOSH, whose session is not with the member that has got it.
 pub const BOSH: u8 = b'b';
 
-/// How long a home is waited for, and an answer of it.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// How long to wait for a keeper, and then for its answer.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest answer to a registration.
 const ANSWER_BYTES: u64 = 64 * 1024;
 
@@ -46,36 +47,36 @@ pub fn purpose(kind: u8, said: &[u8]) -> Bytes {
     bytes.freeze()
 }
 
-/// The homes, once they are known.
+/// The keeper election, once it has started.
 type Known = Arc<OnceCell<Arc<KeeperElection>>>;
 
-/// A wire to the home; `None` where there is none in time, or it is this member.
+/// A wire to the keeper. Returns `None` if no keeper is found in time, or if this member is the keeper.
 async fn wire(election: &Known, kind: u8, said: &[u8]) -> Option<WireEnd> {
     let election = election.get()?;
-    match timeout(PATIENCE, election.found()).await.ok()? {
+    match timeout(REQUEST_TIMEOUT, election.found()).await.ok()? {
         KeeperLocation::There(link) => Some(link.open(purpose(kind, said))),
         KeeperLocation::Here | KeeperLocation::Nowhere => None,
     }
 }
 
-/// Who asks for an account.
+/// A registration request that is forwarded to the keeper.
 #[derive(Serialize, Deserialize)]
-struct Asker {
+struct RegistrationRequest {
     host: String,
     peer: SocketAddr,
     stanza: String,
 }
 
-/// Registration where this member may not be the home.
+/// Handles in-band registration on a member, which may not be the keeper.
 pub struct Registrations {
     /// The configuration valid now.
     pub config: ConfigWatch,
     /// Access rules.
     pub policy: Arc<Policy>,
-    /// Where accounts are.
+    /// Finds the keeper.
     pub election: Known,
-    /// Answers where they are here.
-    pub here: Arc<dyn Fn() -> Option<Arc<dyn BeforeLogin>> + Send + Sync>,
+    /// Returns the local handler if this member is the keeper.
+    pub local: Arc<dyn Fn() -> Option<Arc<dyn BeforeLogin>> + Send + Sync>,
 }
 
 #[async_trait]
@@ -85,10 +86,10 @@ impl BeforeLogin for Registrations {
     }
 
     async fn answer(&self, host: &str, peer: SocketAddr, request: &Stanza) -> Option<Stanza> {
-        if let Some(here) = (self.here)() {
-            return here.answer(host, peer, request).await;
+        if let Some(local) = (self.local)() {
+            return local.answer(host, peer, request).await;
         }
-        let asker = Asker {
+        let asker = RegistrationRequest {
             host: host.to_owned(),
             peer,
             stanza: String::from_utf8_lossy(request.as_bytes()).into_owned(),
@@ -98,7 +99,7 @@ impl BeforeLogin for Registrations {
         if let Some(home) = wire(&self.election, REGISTRATION, &asker).await {
             let mut home = home.take(ANSWER_BYTES);
             let reading = home.read_to_end(&mut answer);
-            is_whole = matches!(timeout(PATIENCE, reading).await, Ok(Ok(_)));
+            is_whole = matches!(timeout(REQUEST_TIMEOUT, reading).await, Ok(Ok(_)));
         }
         if !is_whole {
             // An answer that breaks off is none.
@@ -114,13 +115,15 @@ impl BeforeLogin for Registrations {
 
 /// Answers a registration that another member was asked for; without a word where the stanza is none.
 pub async fn register(registration: &dyn BeforeLogin, said: &[u8], mut asker: WireEnd) {
-    let Ok(asked) = serde_json::from_slice::<Asker>(said) else {
+    let Ok(forwarded) = serde_json::from_slice::<RegistrationRequest>(said) else {
         return;
     };
-    let Ok(stanza) = Stanza::parse_stored(asked.stanza.into()) else {
+    let Ok(stanza) = Stanza::parse_stored(forwarded.stanza.into()) else {
         return;
     };
-    let answer = registration.answer(&asked.host, asked.peer, &stanza).await;
+    let answer = registration
+        .answer(&forwarded.host, forwarded.peer, &stanza)
+        .await;
     if let Some(answer) = answer {
         // Who asked may be gone.
         let _ = asker.write_all(answer.as_bytes()).await;
@@ -157,12 +160,12 @@ impl HomeCommands for AtHome {
         };
         let Some(way) = way else { return false };
         let failed = match way {
-            None => "no member serves the accounts now",
+            None => "the member that handles this command cannot be reached",
             Some(home) => {
                 if command(home, request, replies).await {
                     return true;
                 }
-                "the member that serves the accounts has ended: whether it was done is not known"
+                "lost the connection to the member that handles this command; it may or may not have taken effect"
             }
         };
         let failure = Failure::new(FailureKind::Failed, failed).hint("eider cluster status");
@@ -233,14 +236,17 @@ pub async fn bosh(bosh: &Bosh, request: &[u8], mut asker: WireEnd) {
 mod tests {
     use super::*;
     use crate::cluster::member::client_streams::{CLIENT, CLIENT_SINCE};
-    use crate::cluster::member::duties::PARCELS;
+    use crate::cluster::member::duties::PEER_CHANNEL;
     use crate::cluster::member::failed_logins::FAILED_LOGINS;
     use crate::cluster::member::server_streams::{COMPONENT, SERVER, SERVER_HANDED};
 
     /// The first byte of a wire is read by another member, which may run another version.
     #[test]
     fn wires_keep_their_kinds() {
-        assert_eq!([CLIENT, CLIENT_SINCE, PARCELS, FAILED_LOGINS], *b"cCpf");
+        assert_eq!(
+            [CLIENT, CLIENT_SINCE, PEER_CHANNEL, FAILED_LOGINS],
+            *b"cCpf"
+        );
         assert_eq!([REGISTRATION, COMMAND, BOSH], *b"rab");
         assert_eq!([COMPONENT, SERVER, SERVER_HANDED], *b"ksS");
     }
@@ -248,7 +254,7 @@ mod tests {
     #[test]
     fn a_registration_keeps_its_json() {
         let pinned = r#"{"host":"h","peer":"192.0.2.1:4711","stanza":"<iq/>"}"#;
-        let asker: Asker = serde_json::from_str(pinned).expect("it is read");
+        let asker: RegistrationRequest = serde_json::from_str(pinned).expect("it is read");
         assert_eq!(serde_json::to_string(&asker).expect("JSON"), pinned);
     }
 }

@@ -1,4 +1,6 @@
-//! Other servers and external components come in at every member, and are served at the home of their domain
+//! Routes the incoming streams of remote servers and external components.
+//!
+//! Any member accepts them. A server's stream is forwarded to the home of its domain, and a component's stream to the keeper.
 
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -11,8 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::Member;
-use super::requests;
+use super::{Member, requests};
 use crate::access::ConnectionPermit;
 use crate::admin::federation::FederationRequest;
 use crate::cluster::peers::messages;
@@ -32,13 +33,13 @@ pub(crate) const SERVER: u8 = b's';
 /// Another server behind TLS.
 pub(crate) const SERVER_HANDED: u8 = b'S';
 /// Between two tries to find the home of a domain.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the home of a stream is given to end it when the member with its socket stops.
-const LAST_WORDS: Duration = Duration::from_secs(3);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What the keeper is told of a connection.
 #[derive(Serialize, Deserialize)]
-struct Said {
+struct RelayedConnection {
     peer: SocketAddr,
     /// Whether it begins with TLS.
     direct: bool,
@@ -58,12 +59,12 @@ impl Hosts {
     pub(crate) fn meet(
         self,
     ) -> impl Fn(Admitted, StreamKind) -> BoxFuture<'static, ()> + Clone + use<> {
-        move |connection, guest| {
+        move |connection, stream_kind| {
             let hosts = self.clone();
             let (servers, components) = (hosts.servers, Some(hosts.components));
-            Box::pin(
-                async move { drop(serve(&servers, components, connection.into(), guest).await) },
-            )
+            Box::pin(async move {
+                drop(serve(&servers, components, connection.into(), stream_kind).await)
+            })
         }
     }
 }
@@ -85,19 +86,19 @@ impl From<Admitted> for Connection {
     }
 }
 
-/// Serves a guest to its end, unless it is a server whose domain has another home.
+/// Serves a connection until it ends. Returns it instead if it is from a server whose domain has another home.
 async fn serve(
     servers: &Federation,
     components: Option<Arc<Components>>,
     connection: Connection,
-    guest: StreamKind,
+    stream_kind: StreamKind,
 ) -> Option<Onward> {
     let Connection {
         socket,
         peer,
         permit,
     } = connection;
-    match guest {
+    match stream_kind {
         StreamKind::Server(mode) => {
             let accepted = s2s::Accepted {
                 socket,
@@ -122,18 +123,18 @@ async fn serve(
 
 impl Member {
     /// Serves who has connected to a listener here.
-    pub async fn meet(&self, connection: Admitted, guest: StreamKind) -> Option<()> {
+    pub async fn meet(&self, connection: Admitted, stream_kind: StreamKind) -> Option<()> {
         let (place, views) = (self.election.get()?.found().await, self.peers.views()?);
-        let is_keepers = |keeper: &Link| match guest {
+        let is_keepers = |keeper: &Link| match stream_kind {
             StreamKind::Server(_) => !views.borrow().knows_domains(keeper.peer.0),
             StreamKind::Component(_) => true,
         };
         match place {
             KeeperLocation::There(keeper) if is_keepers(&keeper) => {
-                self.relay(connection, guest, &keeper).await
+                self.relay(connection, stream_kind, &keeper).await
             }
             KeeperLocation::Here | KeeperLocation::There(_) => {
-                self.serve_guest(connection.into(), guest).await
+                self.serve_connection(connection.into(), stream_kind).await
             }
             KeeperLocation::Nowhere => None,
         }
@@ -143,12 +144,12 @@ impl Member {
     pub async fn meet_relayed(&self, kind: u8, said: &Bytes, wire: WireEnd) -> Option<()> {
         let socket = Box::new(wire);
         if kind == SERVER_HANDED {
-            let servers = self.core()?.between.servers.clone();
+            let servers = self.core()?.dispatcher.servers.clone();
             // One that is not served here is dropped, and its member looks anew.
             return servers.accept_handed(said, socket).await.map(drop);
         }
-        let Said { peer, direct } = serde_json::from_slice(said).ok()?;
-        let guest = match (kind, direct) {
+        let RelayedConnection { peer, direct } = serde_json::from_slice(said).ok()?;
+        let stream_kind = match (kind, direct) {
             (COMPONENT, true) => StreamKind::Component(WebTls::Direct),
             (COMPONENT, false) => StreamKind::Component(WebTls::None),
             (_, true) => StreamKind::Server(TlsMode::Direct),
@@ -159,32 +160,36 @@ impl Member {
             peer,
             permit: None,
         };
-        self.serve_guest(connection, guest).await
+        self.serve_connection(connection, stream_kind).await
     }
 
-    async fn serve_guest(&self, connection: Connection, guest: StreamKind) -> Option<()> {
+    async fn serve_connection(
+        &self,
+        connection: Connection,
+        stream_kind: StreamKind,
+    ) -> Option<()> {
         let core = self.core()?;
-        let servers = core.between.servers.clone();
+        let servers = core.dispatcher.servers.clone();
         let components = core.hosts().map(|hosts| hosts.components);
         // The writer ends once nobody holds it.
         drop(core);
-        let onward = serve(&servers, components, connection, guest).await?;
+        let onward = serve(&servers, components, connection, stream_kind).await?;
         self.hand_on(&servers, onward).await
     }
 
-    /// What comes by the socket goes to the keeper as it is. However that ends, both see a stream that broke, and begin a new one.
+    /// Forwards the raw bytes to the keeper. However that ends, both sides see a broken stream and open a new one.
     async fn relay(
         &self,
         mut connection: Admitted,
-        guest: StreamKind,
+        stream_kind: StreamKind,
         keeper: &Link,
     ) -> Option<()> {
-        let (kind, direct) = match guest {
+        let (kind, direct) = match stream_kind {
             StreamKind::Server(mode) => (SERVER, mode == TlsMode::Direct),
             StreamKind::Component(tls) => (COMPONENT, tls == WebTls::Direct),
         };
         let peer = connection.peer;
-        let said = serde_json::to_vec(&Said { peer, direct }).ok()?;
+        let said = serde_json::to_vec(&RelayedConnection { peer, direct }).ok()?;
         let mut wire = keeper.open(requests::purpose(kind, &said));
         let relaying = tokio::io::copy_bidirectional(&mut connection.socket, &mut wire);
         let stop = self.begun.lifecycle.soft_stop();
@@ -216,7 +221,7 @@ impl Member {
                     return self.relay_handed(onward, (home, wire)).await;
                 }
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         None
     }
@@ -230,7 +235,7 @@ impl Member {
             let domain = onward.domain;
             let request = FederationRequest::Close { domain };
             self.peers.tell_run(home, &messages::Federation { request });
-            timeout(LAST_WORDS, relaying).await.ok()?;
+            timeout(CLOSE_TIMEOUT, relaying).await.ok()?;
         }
         Some(())
     }
@@ -244,7 +249,7 @@ mod tests {
     #[test]
     fn a_relayed_connection_keeps_its_json() {
         let pinned = r#"{"peer":"192.0.2.1:4711","direct":true}"#;
-        let said: Said = serde_json::from_str(pinned).expect("it is read");
+        let said: RelayedConnection = serde_json::from_str(pinned).expect("it is read");
         assert_eq!(serde_json::to_string(&said).expect("JSON"), pinned);
     }
 }

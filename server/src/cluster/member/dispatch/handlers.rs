@@ -14,9 +14,9 @@ use crate::sessions::federation::OutboundRoute as _;
 use crate::sessions::resends::federation::doubt_of;
 use crate::stream::Kick;
 
-/// Runs work that may wait for other members or for clients in a task of its own, so that it holds up neither the lane nor the
+/// Runs work that may wait for other members or for clients in a separate task, so that it blocks neither the lane nor the
 /// sender's gate. `None` reports a failure.
-fn aside<K: ReplyKind>(
+fn spawn_handler<K: ReplyKind>(
     receipt: Receipt<K>,
     work: impl Future<Output = Option<K::Value>> + Send + 'static,
 ) {
@@ -29,9 +29,9 @@ fn aside<K: ReplyKind>(
 }
 
 impl Handle<Dispatcher> for messages::Message {
-    async fn handle(self, here: Arc<Dispatcher>, source: Source, receipt: Receipt<Self::Reply>) {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt<Self::Reply>) {
         let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
-        let (router, sent) = (&here.parts.router, (self.weight, self.is_behind));
+        let (router, sent) = (&home.parts.router, (self.weight, self.is_behind));
         router
             .receive(self.stanza, sent, (source.run, doubt), receipt)
             .await;
@@ -39,32 +39,32 @@ impl Handle<Dispatcher> for messages::Message {
 }
 
 impl Handle<Dispatcher> for messages::RoomMessage {
-    async fn handle(self, here: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
-        let from = here.parts.sessions.guest(source.run, self.who);
-        let (router, said) = (&here.parts.router, (self.stanza, self.kept));
+        let from = home.parts.sessions.guest(source.run, self.who);
+        let (router, said) = (&home.parts.router, (self.stanza, self.kept));
         router.receive_for_room(&from, said, doubt, receipt).await;
     }
 }
 
 impl Handle<Dispatcher> for messages::Whispered {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         if let Some(own) = own_side(self.stanza, self.kept) {
-            let _ = here.parts.writer.submit(own, SERVICE_WEIGHT).await;
+            let _ = home.parts.writer.submit(own, SERVICE_WEIGHT).await;
         }
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::SessionStanza {
-    async fn handle(self, here: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let (router, stanza) = (&here.parts.router, self.stanza);
-        let from = here.parts.sessions.guest(source.run, self.who);
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let (router, stanza) = (&home.parts.router, self.stanza);
+        let from = home.parts.sessions.guest(source.run, self.who);
         if stanza.kind() != Kind::Presence {
             router.answer_guest(from, stanza, receipt);
         } else if stanza.presence_type() == Ok(PresenceType::Probe) {
-            let presence = here.parts.presence.clone();
-            aside(
+            let presence = home.parts.presence.clone();
+            spawn_handler(
                 receipt,
                 async move { presence.probed(&from, &stanza).await },
             );
@@ -79,31 +79,31 @@ impl Handle<Dispatcher> for messages::SessionStanza {
 }
 
 impl Handle<Dispatcher> for messages::Bounce {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        here.parts.router.bounce_here(&self.error);
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts.router.bounce_here(&self.error);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Presence {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        here.parts.presence.tell_here(&self.to, &self.stanza).await;
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts.presence.tell_here(&self.to, &self.stanza).await;
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Directed {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let presence = &here.parts.presence;
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let presence = &home.parts.presence;
         presence.deliver_here(&self.to, &self.stanza).await;
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Show {
-    async fn handle(self, here: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let viewer = here.parts.sessions.guest(source.run, self.viewer);
-        let presence = &here.parts.presence;
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let viewer = home.parts.sessions.guest(source.run, self.viewer);
+        let presence = &home.parts.presence;
         presence
             .show_guest(&viewer, &self.contact, self.before)
             .await;
@@ -112,17 +112,17 @@ impl Handle<Dispatcher> for messages::Show {
 }
 
 impl Handle<Dispatcher> for messages::Subscription {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        if let Some(follows) = here.parts.presence.subscription_here(&self.stanza).await {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        if let Some(follows) = home.parts.presence.subscription_here(&self.stanza).await {
             receipt.answer(follows);
         }
     }
 }
 
 impl Handle<Dispatcher> for messages::Shown {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let presence = here.parts.presence.clone();
-        aside(receipt, async move {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let presence = home.parts.presence.clone();
+        spawn_handler(receipt, async move {
             let (from, to) = (&self.from, &self.to);
             presence.shown_here(from, to, self.gone, self.is_news).await;
             Some(())
@@ -131,51 +131,51 @@ impl Handle<Dispatcher> for messages::Shown {
 }
 
 impl Handle<Dispatcher> for messages::Resources {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(here.pep.resources(&self.account, &self.node));
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.pep.resources(&self.account, &self.node));
     }
 }
 
 impl Handle<Dispatcher> for messages::Notice {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let (to, notice) = (&self.to, &self.stanza);
         match self.is_pep {
-            true => here.pep.notify_here(to, notice).await,
-            false => here.parts.router.pubsub().notify_here(to, notice).await,
+            true => home.pep.notify_here(to, notice).await,
+            false => home.parts.router.pubsub().notify_here(to, notice).await,
         }
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::LastItems {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        here.pep.show_last_items(&self.viewer, &self.account);
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.pep.show_last_items(&self.viewer, &self.account);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Back {
-    async fn handle(self, here: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let guest = here.parts.sessions.guest(source.run, self.who);
-        let rooms = here.parts.router.rooms();
-        rooms.come_back(guest, self.address, self.position).await;
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let remote = home.parts.sessions.guest(source.run, self.who);
+        let rooms = home.parts.router.rooms();
+        rooms.come_back(remote, self.address, self.position).await;
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Awake {
-    async fn handle(self, here: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let guest = here.parts.sessions.guest(source.run, self.who);
-        let rooms = here.parts.router.rooms();
-        rooms.awake_here(&guest, &self.room).await;
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let remote = home.parts.sessions.guest(source.run, self.who);
+        let rooms = home.parts.router.rooms();
+        rooms.awake_here(&remote, &self.room).await;
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::RoomOrder {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let router = here.parts.router.clone();
-        aside(receipt, async move {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let router = home.parts.router.clone();
+        spawn_handler(receipt, async move {
             router.rooms().obey(&self.room, self.order.into()).await;
             Some(())
         });
@@ -183,149 +183,149 @@ impl Handle<Dispatcher> for messages::RoomOrder {
 }
 
 impl Handle<Dispatcher> for messages::Change {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let (changes, config) = (here.changes.clone(), here.parts.config.borrow().clone());
-        aside(receipt, async move {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let (changes, config) = (home.changes.clone(), home.parts.config.borrow().clone());
+        spawn_handler(receipt, async move {
             Some(changes.asked(config, &self.account, self.change).await)
         });
     }
 }
 
 impl Handle<Dispatcher> for messages::Kick {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let changes = here.changes.clone();
-        aside(receipt, async move {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let changes = home.changes.clone();
+        spawn_handler(receipt, async move {
             Some(changes.kick_here(&self.jid, Kick::Administrator).await)
         });
     }
 }
 
 impl Handle<Dispatcher> for messages::Arrived {
-    async fn handle(self, here: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        // Awaited in the lane: a stream that broke and the next one may both have brought the stanza.
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        // Awaited in the lane, because a broken stream and its successor may both have delivered this stanza.
         let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
-        let router = &here.parts.router;
+        let router = &home.parts.router;
         router.arrive_apart(self.stanza, source.run, doubt).await;
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Outward {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         if self.is_kept {
-            return here.remote_domains.keep_here(self.stanza, receipt);
+            return home.remote_domains.keep_here(self.stanza, receipt);
         }
-        here.send_outward(&self.stanza);
+        home.send_outward(&self.stanza);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Returned {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(here.parts.router.keep_here(&self.error).await);
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.parts.router.keep_here(&self.error).await);
     }
 }
 
 impl Handle<Dispatcher> for messages::Answer {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let (router, reply) = (&here.parts.router, &self.stanza);
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let (router, reply) = (&home.parts.router, &self.stanza);
         if let Some(from) = reply.from().filter(|_| !router.is_awaited(reply)) {
-            here.pep.answered(&here.remote_domains.visitor(from), reply);
+            home.pep.answered(&home.remote_domains.visitor(from), reply);
         }
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Gap {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        here.parts.presence.gap(&self.domain);
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts.presence.gap(&self.domain);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Met {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        here.parts.resends.federation.stream_elsewhere(&self.domain);
-        here.parts.presence.met(&self.domain);
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts.resends.federation.stream_elsewhere(&self.domain);
+        home.parts.presence.met(&self.domain);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::NotTold {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        here.parts.presence.not_told(&self.from, &self.to);
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts.presence.not_told(&self.from, &self.to);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::FactsChanged {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        here.facts.forget_here(self.account.as_str());
-        here.parts.sessions.remote_sessions.may_block(&self.account);
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.facts.forget_here(self.account.as_str());
+        home.parts.sessions.remote_sessions.may_block(&self.account);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::RosterChanged {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        here.rosters.forget_here(AccountId(self.account));
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.rosters.forget_here(AccountId(self.account));
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::AccountGone {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let rooms = here.parts.router.rooms();
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let rooms = home.parts.router.rooms();
         rooms.account_gone_here(&self.account).await;
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::ComponentsChanged {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        if let Some(reloader) = &here.reloader
-            && let Err(error) = components::take_up(&*here.parts.storage, reloader).await
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        if let Some(reloader) = &home.reloader
+            && let Err(error) = components::take_up(&*home.parts.storage, reloader).await
         {
-            tracing::warn!(%error, "the components that were added are not known here");
+            tracing::warn!(%error, "cannot load the components that were added on another member");
         }
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::BanList {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let (list, changes) = ((&*self.reader, &*self.list), (&*self.added, &*self.gone));
-        let rooms = here.parts.router.rooms();
+        let rooms = home.parts.router.rooms();
         rooms.ban_list_news(list, changes, self.is_purged).await;
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Sessions {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let account = self.account.as_deref();
-        receipt.answer(sessions::here(&here.parts.sessions, account));
+        receipt.answer(sessions::here(&home.parts.sessions, account));
     }
 }
 
 impl Handle<Dispatcher> for messages::Seated {
-    async fn handle(self, here: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        here.seated(source.run, self.key, self.address, self.position);
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        home.seated(source.run, self.key, self.address, self.position);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Full {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let remote_sessions = &here.parts.sessions.remote_sessions;
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let remote_sessions = &home.parts.sessions.remote_sessions;
         remote_sessions.is_full(&self.account, self.key, self.is_full);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Gone {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        here.parts
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts
             .sessions
             .remote_sessions
             .is_gone(&self.account, self.key);
@@ -334,68 +334,68 @@ impl Handle<Dispatcher> for messages::Gone {
 }
 
 impl Handle<Dispatcher> for messages::Mirror {
-    async fn handle(self, here: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        if here.mirrors.take(source.run, self.news) {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        if home.mirrors.take(source.run, self.news) {
             receipt.done();
         }
     }
 }
 
 impl Handle<Dispatcher> for messages::Unmirror {
-    async fn handle(self, here: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        here.mirrors.remove(source.run, self.key);
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        home.mirrors.remove(source.run, self.key);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Reopened {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        for (room, back) in here.seats(|room, _| self.slots.contains(&room)) {
-            here.parts.sessions.peers.send(room, &back, drop);
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        for (room, back) in home.seats(|room, _| self.slots.contains(&room)) {
+            home.parts.sessions.peers.send(room, &back, drop);
         }
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Missed {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let rooms = here.parts.router.rooms();
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let rooms = home.parts.router.rooms();
         rooms.has_missed(&self.room, self.visitor).await;
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::HalfEmpty {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        aside(receipt, async move {
-            here.remote_domains.half_empty(&self.domain).await;
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        spawn_handler(receipt, async move {
+            home.remote_domains.half_empty(&self.domain).await;
             Some(())
         });
     }
 }
 
 impl Handle<Dispatcher> for messages::Anonymous {
-    async fn handle(self, here: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        here.anonymous.keep(source.run, self.session);
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        home.anonymous.keep(source.run, self.session);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Federation {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(federation::here(&here.servers, &self.request));
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(federation::here(&home.servers, &self.request));
     }
 }
 
 impl Handle<Dispatcher> for messages::Talkers {
-    async fn handle(self, here: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(here.parts.sessions.peers.talkers());
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.parts.sessions.peers.talkers());
     }
 }
 
 impl Handle<Dispatcher> for messages::OccupantChanged {
-    async fn handle(self, here: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let rooms = here.parts.router.rooms();
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let rooms = home.parts.router.rooms();
         rooms.occupant_changed(source.run, &self.address);
         receipt.done();
     }
