@@ -1,5 +1,5 @@
-//! The clock: the one place where the time of day enters the program. Logic takes it as a parameter; whoever
-//! stands at an edge (a command, a timer, a stanza just read) asks here.
+//! The only place that reads the wall clock. Logic takes the time as a parameter; entry points such as commands, timers and
+//! stanza readers get it from here.
 
 use std::time::SystemTime;
 

@@ -1,10 +1,10 @@
-//! Errors as they are told: to a client where storage has failed it, and to people with all that led to them.
+//! Converts internal errors into stanza errors for clients, and into messages for operators that include the chain of causes.
 
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 
 /// What a client is told beside `resource-constraint` where a change may have been made all the same.
 pub const UNKNOWN: &str =
-    "whether this was done is not known: ask what holds before doing it again";
+    "it is not known whether the request took effect: check before repeating it";
 
 /// The text of [`unconfirmed`].
 const UNCONFIRMED: &str =
@@ -32,7 +32,7 @@ pub fn storage_error(error: &eider_storage::Error) -> StanzaError {
             .kind(ErrorType::Wait)
             .text(UNKNOWN),
         error => {
-            tracing::error!(%error, "storage failed a request");
+            tracing::error!(%error, "a request failed because of a database error");
             StanzaError::new(StanzaCondition::InternalServerError)
         }
     }

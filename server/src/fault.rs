@@ -1,5 +1,4 @@
-//! Kill points of tests. They exist in builds with debug assertions only; of a
-//! release build nothing is left.
+//! Kill points, at which the loss tests make the process crash. They exist only in builds with debug assertions.
 
 /// A moment in the life of a message, or of the order for a certificate, at which a power cut must lose nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,7 +21,7 @@ pub enum Point {
     RoomHalfTold,
     /// A room's change is stored, and nobody told.
     RoomChanged,
-    /// Who has just started, or taken the accounts over, has read a room and who was inside.
+    /// A room and its occupants have been loaded after a start or a slot move.
     RoomLoaded,
     /// A message for another server lies in its queue.
     OutboxHandedOver,

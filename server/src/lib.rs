@@ -1,5 +1,7 @@
-//! Eider, an XMPP server. Public is what `main.rs` and the tests of the workspace use; in all else the compiler finds
-//! what nothing needs any more.
+//! Eider, an XMPP server.
+//!
+//! Only the modules that `main.rs` and the workspace's tests use are public, so that the compiler reports dead code in the
+//! others.
 
 pub mod access;
 mod account;

@@ -1,4 +1,5 @@
-//! Lifecycle: signals, soft and hard stop, readiness, what systemd is told, file limit and threads.
+//! The life of the process: signals, graceful and immediate shutdown, readiness, systemd notifications, the lock on the data
+//! directory, the open file limit, and the runtime's threads.
 
 mod systemd;
 
@@ -84,7 +85,7 @@ impl Lifecycle {
         }
     }
 
-    /// Says what the start is at, for who asks and for systemd: "waits for the database".
+    /// Records the current startup step for `eider status` and systemd. For example: "waiting for the database".
     pub fn begin(&self, phase: String) {
         systemd::tell(&format!("STATUS={phase}"));
         *self.phase.lock() = phase;
@@ -191,14 +192,18 @@ pub fn watch_signals(
                 Some(()) = interrupt.recv() => {}
             }
             if lifecycle.hard.is_cancelled() {
-                tracing::error!("told once more to stop: gone, without waiting for the database");
+                tracing::error!(
+                    "received another stop signal: exiting without waiting for the database"
+                );
                 std::process::exit(EXIT_UNFINISHED);
             }
             if lifecycle.soft.is_cancelled() {
-                tracing::warn!("second signal: stopping at once");
+                tracing::warn!("second signal: stopping immediately");
                 lifecycle.stop_now();
             } else {
-                tracing::info!("draining: no new streams; send the signal again to stop at once");
+                tracing::info!(
+                    "draining: no new connections are accepted; send the signal again to stop immediately"
+                );
                 systemd::tell("STOPPING=1");
                 lifecycle.stop();
             }
@@ -243,7 +248,7 @@ pub fn end_on_signals() -> std::io::Result<()> {
 }
 
 /// How long after a look that found the server standing still it is looked at again.
-const SECOND_LOOK: Duration = Duration::from_secs(1);
+const RECHECK_DELAY: Duration = Duration::from_secs(1);
 
 /// How a process ends that was not let finish.
 const EXIT_UNFINISHED: i32 = 1;
@@ -268,10 +273,10 @@ pub fn tell_systemd_ready(
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                _ = ticks.tick() => if beats_soon(&beats, SECOND_LOOK).await {
+                _ = ticks.tick() => if beats_soon(&beats, RECHECK_DELAY).await {
                     systemd::tell("WATCHDOG=1");
                 } else {
-                    tracing::error!("the archive writer stands still: the watchdog is not told to wait");
+                    tracing::error!("the archive writer is stuck: not notifying the systemd watchdog");
                 },
                 () = hard.cancelled() => return,
             }

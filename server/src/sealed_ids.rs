@@ -1,4 +1,5 @@
-//! Ids that lead back to what they stand for, and that nobody without the key can guess: one encrypted AES block.
+//! Opaque ids that encode two numbers in one encrypted AES block. The server can decode them, and nobody can guess them without
+//! the key.
 
 use aws_lc_rs::cipher::{
     AES_256, DecryptingKey, DecryptionContext, EncryptingKey, UnboundCipherKey,

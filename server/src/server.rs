@@ -1,4 +1,6 @@
-//! The composition root, in reading order: configuration, build, run, drain.
+//! The composition root: builds the server from its configuration, runs it, and shuts it down gracefully (the *drain*).
+//!
+//! A single server is assembled here. A cluster member is assembled from the same parts in `cluster/member.rs`.
 
 pub(crate) mod certificates;
 pub mod core;
@@ -40,6 +42,7 @@ use crate::stream::{self, BeforeLogin, PasswordWorkers, Revocations, StreamParts
 use crate::tls::acme::{Rows, Vault, own_seal};
 use crate::tls::{self, TlsContext};
 use crate::trace::Tracer;
+use crate::uploads;
 use crate::uploads::http::Served;
 use crate::uploads::store::Files;
 use crate::web::{self, Bosh};
@@ -48,24 +51,26 @@ use crate::xep::disco;
 /// Why the server cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A file, socket or signal handler.
+    /// An operation on a file, socket or signal handler failed.
     #[error("{what}: {source}")]
     System {
-        /// What was tried.
+        /// The path, address or facility concerned.
         what: String,
-        /// What the system said.
+        /// The operating system's error.
         source: std::io::Error,
     },
-    /// The data directory.
-    #[error("{0}: another eider uses it; see: eider status")]
+    /// Another process has locked the data directory.
+    #[error(
+        "{0}: the data directory is in use by another eider process; run `eider status` to see it"
+    )]
     InUse(String),
-    /// The database.
+    /// The database cannot be opened or read.
     #[error(transparent)]
     Storage(#[from] eider_storage::Error),
-    /// The certificates.
+    /// The certificates cannot be loaded.
     #[error(transparent)]
     Tls(#[from] tls::Error),
-    /// The cluster.
+    /// The cluster cannot be joined.
     #[error(transparent)]
     Cluster(crate::cluster::Error),
 }
@@ -86,7 +91,7 @@ impl Error {
     }
 }
 
-/// Takes the data directory for this process.
+/// Locks the data directory for this process.
 fn take(path: &std::path::Path) -> Result<DataDirectory, Error> {
     DataDirectory::take(path).map_err(|e| match e.kind() {
         std::io::ErrorKind::WouldBlock => Error::InUse(path.display().to_string()),
@@ -106,27 +111,30 @@ fn watch_signals(lifecycle: &Lifecycle, reloader: &Arc<Reloader>) -> Result<(), 
 }
 
 async fn restore_sessions(core: &Core, lifecycle: &Lifecycle) -> Result<(), Error> {
-    lifecycle.begin("takes up the sessions of the last run".to_owned());
+    lifecycle.begin("restoring the saved sessions".to_owned());
     let waiting = lifecycle::patiently(core.restore_sessions()).await?;
     if waiting > 0 {
-        tracing::info!(waiting, "sessions of the last run wait for their clients");
+        tracing::info!(
+            waiting,
+            "restored sessions are waiting for their clients to resume"
+        );
     }
     Ok(())
 }
 
-/// What the server starts with.
+/// The arguments of [`run`].
 pub struct Start {
-    /// Where the configuration is read again from.
+    /// The sources of the configuration, which a reload reads again.
     pub sources: Sources,
-    /// The configuration they gave.
+    /// The configuration at startup.
     pub config: Config,
-    /// The log.
+    /// Changes log levels at runtime.
     pub log: LogControl,
-    /// How the program was called, for the commands it tells people to type.
+    /// The name by which the binary was invoked, for use in suggested commands.
     pub program: String,
 }
 
-/// What a process has before it knows what it serves.
+/// The state that single servers and cluster members both set up before they open the database.
 pub(crate) struct Begun {
     pub(crate) reloader: Arc<Reloader>,
     pub(crate) lifecycle: Lifecycle,
@@ -135,23 +143,23 @@ pub(crate) struct Begun {
     pub(crate) log: LogControl,
     pub(crate) program: String,
     pub(crate) started: Instant,
-    /// Answers the control socket.
+    /// Selects the handler for commands on the control socket.
     pub(crate) commands: watch::Sender<Answers>,
-    /// The listeners for operators and balancers, a line for each.
+    /// A description of each metrics or health listener, for the startup message.
     pub(crate) probes: Vec<String>,
     _directory: DataDirectory,
 }
 
-/// Runs the server until it is told to stop; everything durable on return.
+/// Runs the server until it is told to stop. All data is durable when this returns.
 ///
 /// # Errors
-/// Why it cannot start.
+/// If the server cannot start, or another server takes over its database.
 pub async fn run(start: Start) -> Result<(), Error> {
     let is_member = start.config.cluster.is_on();
     let begun = begin(start).await?;
     match is_member {
         true => Box::pin(member::run(begun)).await,
-        false => Box::pin(alone(begun)).await,
+        false => Box::pin(run_standalone(begun)).await,
     }
 }
 
@@ -165,7 +173,7 @@ async fn begin(start: Start) -> Result<Begun, Error> {
     let metrics = Arc::new(Metrics::new());
     let (commands, waiting) = watch::channel(Answers::Nothing);
     tokio::spawn(open_control(&config)?.serve(waiting, lifecycle.clone()));
-    // Before the database is there: probes are told that the server starts.
+    // Open these before the database, so that probes can report that the server is starting.
     let probes = probes::serve(&config, &metrics, &lifecycle).await?;
     Ok(Begun {
         reloader,
@@ -181,19 +189,19 @@ async fn begin(start: Start) -> Result<Begun, Error> {
     })
 }
 
-/// A server that has its database for itself.
-async fn alone(begun: Begun) -> Result<(), Error> {
+/// Runs a server that is not part of a cluster.
+async fn run_standalone(begun: Begun) -> Result<(), Error> {
     let (lifecycle, reloader) = (&begun.lifecycle, &begun.reloader);
     let Some(storage) = database::open(reloader, lifecycle).await? else {
         return Ok(());
     };
     let (tls, policy) = follow(reloader)?;
-    look_at_certificates(reloader, &tls, lifecycle);
+    watch_certificates(reloader, &tls, lifecycle);
     let config = reloader.current();
     let seal = own_seal(&config.data_directory)?;
     let vault = Vault::new(Arc::new(Rows::new(storage.clone())), seal);
     certificates::show(&vault, reloader, &tls).await;
-    // Before sessions leave the database for memory: a port that is taken ends the start.
+    // Bind before saved sessions are removed from the database: they would be lost if a port in use aborted the start.
     let (bound, mut listeners) = listeners::bind(&config)?;
     let files = open_files(&config, &storage, lifecycle).await;
     let shown = (&tls, &policy);
@@ -206,7 +214,7 @@ async fn alone(begun: Begun) -> Result<(), Error> {
         Peers::default(),
     )
     .await?;
-    let hosts = core.open_ways().await?;
+    let hosts = core.open_outbound().await?;
     restore_sessions(&core, lifecycle).await?;
     let random = SystemRandom::new();
     let decoys = stream::decoy_secret(&config.data_directory, &random)
@@ -231,7 +239,7 @@ async fn alone(begun: Begun) -> Result<(), Error> {
     let seen = (&streams.tls, &streams.attempts, files.as_ref());
     let others = Some(hosts);
     begun.answer(&storage, changes, None, seen, &listeners, (others, None));
-    keep_house(reloader, &core, files.as_ref(), lifecycle);
+    start_maintenance(reloader, &core, files.as_ref(), lifecycle);
     certificates::order(vault, reloader, lifecycle, None);
 
     lifecycle.set_readiness(Readiness::Ready);
@@ -245,24 +253,24 @@ async fn alone(begun: Begun) -> Result<(), Error> {
     );
 
     let stopped = until_stopped(&*storage, lifecycle).await;
-    // Whoever asks holds what answers, and nobody else.
+    // Drop the command handler, so that only commands in progress keep the core alive.
     begun.commands.send_replace(Answers::Nothing);
     lifecycle::patiently(drain(&reloader.current(), lifecycle, core, &*storage)).await;
     stopped
 }
 
-/// Waits until the server is told to stop, or has lost its database to another one.
+/// Waits until the server is told to stop, or another server has taken over its database.
 async fn until_stopped(storage: &dyn Storage, lifecycle: &Lifecycle) -> Result<(), Error> {
     let error = tokio::select! {
         () = lifecycle.soft_stop().cancelled() => return Ok(()),
         error = health::taken(storage) => error,
     };
-    tracing::error!("stops: {error}");
+    tracing::error!("shutting down: {error}");
     lifecycle.stop();
     Err(error.into())
 }
 
-/// The core, before it has the sessions of the last run.
+/// Builds the core and registers its metrics. Saved sessions are not restored yet.
 pub(crate) async fn build(
     begun: &Begun,
     storage: &Arc<dyn Storage>,
@@ -295,7 +303,7 @@ pub(crate) async fn build(
 }
 
 impl Begun {
-    /// Has the control socket answered. `home`: where commands about accounts go, if not to `accounts`.
+    /// Starts serving all commands on the control socket. In a cluster, `home` forwards commands to the responsible member.
     pub(crate) fn answer(
         &self,
         storage: &Arc<dyn Storage>,
@@ -333,7 +341,7 @@ impl Begun {
         self.commands.send_replace(Answers::Everything(commands));
     }
 
-    /// What browsers are served.
+    /// The HTTP routes of the web listeners.
     pub(crate) fn pages(
         &self,
         storage: &Arc<dyn Storage>,
@@ -347,14 +355,14 @@ impl Begun {
         let Some(files) = files else {
             return pages;
         };
-        pages.merge(web::files::routes(Served {
+        pages.merge(uploads::http::routes(Served {
             config: self.reloader.watch(),
             storage: storage.clone(),
             files: files.clone(),
         }))
     }
 
-    /// What negotiation reaches.
+    /// The parts that stream negotiation (TLS and login) needs.
     pub(crate) fn streams(
         &self,
         (tls, policy): (Arc<TlsContext>, Arc<Policy>),
@@ -384,8 +392,9 @@ impl Begun {
     }
 }
 
-/// Watches the database, and does what has to be done now and then: a server of its own does, and in a cluster the keeper.
-pub(crate) fn keep_house(
+/// Starts the database health check, the creation of the first account, and periodic maintenance. In a cluster, only the keeper
+/// calls this.
+pub(crate) fn start_maintenance(
     reloader: &Arc<Reloader>,
     core: &Core,
     files: Option<&Arc<Files>>,
@@ -417,7 +426,7 @@ pub(crate) fn keep_house(
     tokio::spawn(maintenance::run(storage.clone(), reloader.watch(), stop));
 }
 
-/// Where files of users are, where there is a place for them.
+/// Opens the upload store and starts monitoring it. Returns `None` if there is no store.
 pub(crate) async fn open_files(
     config: &Config,
     storage: &Arc<dyn Storage>,
@@ -430,10 +439,10 @@ pub(crate) async fn open_files(
     Some(files)
 }
 
-/// What the last bytes of streams get in any case once sessions have ended.
-const LAST_WORDS: Duration = Duration::from_secs(2);
+/// The minimum time that streams get to write their last bytes after the sessions have ended.
+const STREAM_CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Ends everything in order: sessions first, then what they still had to write.
+/// Shuts down gracefully: ends the sessions, and then waits for their pending writes.
 pub(crate) async fn drain(
     config: &Config,
     lifecycle: &Lifecycle,
@@ -446,16 +455,18 @@ pub(crate) async fn drain(
         () = core.drain(grace) => {}
         () = lifecycle.hard_stop().cancelled() => {}
     }
-    let rest = grace.saturating_sub(began.elapsed()).max(LAST_WORDS);
+    let rest = grace
+        .saturating_sub(began.elapsed())
+        .max(STREAM_CLOSE_TIMEOUT);
     if !lifecycle.drained(rest).await {
-        tracing::warn!("not everything ended in time");
+        tracing::warn!("some connections were still open when the shutdown timeout expired");
     }
     core.stop().await;
     storage.close().await;
     tracing::info!("stopped");
 }
 
-/// What the stream features say of a host beyond those of the stream: its capabilities (XEP-0115 §6.3).
+/// The stream features that depend on the host: its entity capabilities (XEP-0115 §6.3).
 fn host_features(config: ConfigWatch) -> Arc<dyn Fn(&str) -> String + Send + Sync> {
     Arc::new(move |host| {
         let config = config.borrow();
@@ -465,13 +476,13 @@ fn host_features(config: ConfigWatch) -> Arc<dyn Fn(&str) -> String + Send + Syn
     })
 }
 
-/// How often the files of the certificate directory are looked at.
-const CERTIFICATE_LOOK: Duration = Duration::from_secs(30);
-/// How often they are read in any case, for the local authority to renew its own.
-const CERTIFICATE_READ: Duration = Duration::from_secs(3_600);
+/// How often the certificate directory is checked for changes.
+const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_secs(30);
+/// How often certificates are reloaded even without a change, so that the local CA renews its certificates.
+const CERTIFICATE_RELOAD_INTERVAL: Duration = Duration::from_secs(3_600);
 
-/// What every reload changes before anyone sees the new configuration: certificates and access rules. Made of the
-/// valid one, while no reload can come between.
+/// Loads the certificates and access rules, and has each reload update them before the new configuration is published. Reloads
+/// are blocked meanwhile, so that none is missed.
 pub(crate) fn follow(reloader: &Reloader) -> Result<(Arc<TlsContext>, Arc<Policy>), Error> {
     reloader.in_turn(|config| {
         let (tls, findings) = TlsContext::load(config, clock::now())?;
@@ -487,8 +498,8 @@ pub(crate) fn follow(reloader: &Reloader) -> Result<(Arc<TlsContext>, Arc<Policy
     })
 }
 
-/// Reads certificates again when their files change, and hourly.
-pub(crate) fn look_at_certificates(
+/// Reloads the certificates when their files change, and once an hour.
+pub(crate) fn watch_certificates(
     reloader: &Arc<Reloader>,
     tls: &Arc<TlsContext>,
     lifecycle: &Lifecycle,
@@ -499,10 +510,10 @@ pub(crate) fn look_at_certificates(
         let mut read_at = Instant::now();
         loop {
             tokio::select! {
-                () = tokio::time::sleep(CERTIFICATE_LOOK) => {}
+                () = tokio::time::sleep(CERTIFICATE_POLL_INTERVAL) => {}
                 () = stop.cancelled() => return,
             }
-            let due = read_at.elapsed() >= CERTIFICATE_READ;
+            let due = read_at.elapsed() >= CERTIFICATE_RELOAD_INTERVAL;
             let (reloader, tls) = (reloader.clone(), tls.clone());
             let read = tokio::task::spawn_blocking(move || {
                 reloader.in_turn(|config| {
@@ -513,18 +524,18 @@ pub(crate) fn look_at_certificates(
             match read.await {
                 Ok(None) => continue,
                 Ok(Some(findings)) => findings.iter().for_each(|found| tracing::warn!("{found}")),
-                Err(e) => tracing::error!("certificates not read again: {e}"),
+                Err(e) => tracing::error!("cannot reload the certificates: {e}"),
             }
             read_at = Instant::now();
         }
     });
 }
 
-/// Reads the certificates again; what is wrong with them.
+/// Reloads the certificates, and returns the problems found.
 fn read_certificates(tls: &TlsContext, config: &Config) -> Vec<String> {
     match tls.reload(config, clock::now()) {
         Ok(findings) => findings.iter().map(ToString::to_string).collect(),
-        Err(e) => vec![format!("certificates not read again: {e}")],
+        Err(e) => vec![format!("cannot reload the certificates: {e}")],
     }
 }
 
@@ -534,7 +545,7 @@ fn report(findings: &[tls::Error]) {
     }
 }
 
-/// Tells whoever started the server where it listens and what to type next.
+/// Prints the startup message: the listeners, the data directory, and the next command to run.
 pub(crate) fn announce(config: &Config, listeners: &[String], program: &str) {
     let mut text = String::new();
     let names: Vec<_> = config.hosts.iter().map(|h| h.name.as_str()).collect();
@@ -562,6 +573,6 @@ pub(crate) fn announce(config: &Config, listeners: &[String], program: &str) {
         let address = config.web_authority(host);
         text += &format!("Then chat in a browser: https://{address}/chat\n");
     }
-    // Who started it may not read along.
+    // Standard output may be closed.
     let _ = std::io::stdout().write_all(text.as_bytes());
 }

@@ -1,4 +1,4 @@
-//! How an extension says what it supports: one [`Spec`] each, listed in `xep/mod.rs`.
+//! The [`Spec`] with which each extension declares what it supports. All of them are listed in `xep/mod.rs`.
 
 use crate::config::{Config, Feature, Host};
 
@@ -84,7 +84,7 @@ pub struct Spec {
     pub name: &'static str,
     /// Version implemented.
     pub version: &'static str,
-    /// See [`Status`].
+    /// Whether the support is complete or partial.
     pub status: Status,
     /// What is left out, or why it is here.
     pub note: &'static str,

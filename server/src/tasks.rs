@@ -1,4 +1,4 @@
-//! Work that ends with a session, and work that goes on without who began it.
+//! Helpers for async tasks: background work that ends with its session, work that must survive cancellation, and polling.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 /// Between two looks whether work has ended.
-const LOOK: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The place of one kind of work beside a session's inbox: one piece at a time, no longer than the session.
 #[derive(Debug, Default)]
@@ -61,13 +61,13 @@ pub fn to_its_end<T: Send + 'static>(
 }
 
 /// Waits until something holds of work that nobody tells the end of; false where it does not in time.
-pub async fn until(patience: Duration, holds: impl Fn() -> bool) -> bool {
+pub async fn until(time_limit: Duration, holds: impl Fn() -> bool) -> bool {
     let waiting = async {
         while !holds() {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
-    timeout(patience, waiting).await.is_ok()
+    timeout(time_limit, waiting).await.is_ok()
 }
 
 #[cfg(test)]

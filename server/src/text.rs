@@ -1,4 +1,4 @@
-//! Texts that people write into files, as their editors and shells save them
+//! Decodes text files as editors and shells save them: removes byte-order marks, and reports encodings other than UTF-8.
 
 /// U+FEFF in UTF-8: what Windows puts before a text.
 const MARK: &str = "\u{feff}";
@@ -10,7 +10,7 @@ const MARK: &str = "\u{feff}";
 pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
     if is_utf16(&bytes) {
         return Err(
-            "it is saved as UTF-16 (\"Unicode\" on Windows): save it as UTF-8, or type \
+            "it is saved as UTF-16 (\"Unicode\" on Windows): save it as UTF-8, or run \
              iconv -f UTF-16 -t UTF-8 OLD > NEW"
                 .to_owned(),
         );
@@ -18,7 +18,7 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
     let text = String::from_utf8(bytes).map_err(|error| {
         let (at, bytes) = (error.utf8_error().valid_up_to(), error.as_bytes());
         let line = bytes[..at].iter().filter(|byte| **byte == b'\n').count() + 1;
-        format!("line {line} is not in UTF-8: save it as UTF-8, or type iconv -f WINDOWS-1252 -t UTF-8 OLD > NEW")
+        format!("line {line} is not in UTF-8: save the file as UTF-8, or run iconv -f WINDOWS-1252 -t UTF-8 OLD > NEW")
     })?;
     if !text.contains(MARK) {
         return Ok(text);

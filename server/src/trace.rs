@@ -1,4 +1,4 @@
-//! Trace of one account: the headers of its stanzas as they come and go, never their bodies.
+//! `eider trace`: reports the headers of one account's incoming and outgoing stanzas. Their content is never included.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What the service manager is told, and asks for: sd_notify(3), sd_watchdog_enabled(3).
+//! Notifications to systemd and its watchdog, as in sd_notify(3) and sd_watchdog_enabled(3).
 
 use std::env;
 use std::ffi::OsStr;
@@ -11,9 +11,9 @@ use std::time::Duration;
 use tokio::time::MissedTickBehavior;
 
 /// How long the service manager is to wait for the next word of work that goes on.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT_EXTENSION: Duration = Duration::from_secs(60);
 /// How often it gets one.
-const WORD: Duration = Duration::from_secs(10);
+const EXTENSION_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Tells the service manager, where there is one: lines of `NAME=value`.
 pub(super) fn tell(lines: &str) {
@@ -37,13 +37,13 @@ fn send(socket: &OsStr, lines: &str) -> io::Result<()> {
 
 /// Does work that may take longer than the service manager waits for a start or a stop, and has it wait meanwhile.
 pub async fn patiently<T>(work: impl Future<Output = T>) -> T {
-    let mut words = tokio::time::interval(WORD);
-    words.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut ticks = tokio::time::interval(EXTENSION_INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut work = std::pin::pin!(work);
     loop {
         tokio::select! {
             done = &mut work => return done,
-            _ = words.tick() => tell(&format!("EXTEND_TIMEOUT_USEC={}", PATIENCE.as_micros())),
+            _ = ticks.tick() => tell(&format!("EXTEND_TIMEOUT_USEC={}", TIMEOUT_EXTENSION.as_micros())),
         }
     }
 }

@@ -1,4 +1,6 @@
-//! Certificates of a public authority: kept and ordered where the server runs alone, or for a whole cluster
+//! Starts the ACME tasks that order, renew and install certificates from a public CA.
+//!
+//! A single server keeps the ACME records in its database. A cluster keeps them in the Raft store, and one member orders for all.
 
 use std::sync::Arc;
 
@@ -19,12 +21,12 @@ pub async fn show(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<TlsContext>
         .in_turn(|config| context.take(config, host, issued, clock::now()))
     {
         Ok(findings) => super::report(&findings),
-        Err(error) => tracing::error!("a new certificate is not shown: {error}"),
+        Err(error) => tracing::error!("cannot use a new certificate: {error}"),
     };
     let published = Arc::new(Published::new(vault.clone(), reloader.watch(), take));
     // Before the first client comes, who would be shown another one.
     if let Err(error) = published.refresh().await {
-        tracing::warn!("public certificates cannot be read yet: {error}");
+        tracing::warn!("cannot read the stored ACME certificates yet: {error}");
     }
     let _ = tls.published.set(published.clone());
     tokio::spawn(plain::serve(tls.clone(), reloader.watch()));

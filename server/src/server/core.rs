@@ -1,4 +1,6 @@
-//! The core in the order its parts stand on each other: who is bound, what is written, where stanzas go.
+//! Builds the core of the server (sessions, archive writer, router, services) in dependency order, and shuts it down.
+//!
+//! A single server and a cluster member run the same core.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
@@ -51,43 +53,43 @@ use crate::xep::blocking::Blocking;
 use crate::xep::pep::Watcher;
 use crate::xep::{self, Routes};
 
-/// Where the key of stanza-ids is kept: as long as the archive.
+/// The database entry with the key for stanza-ids. The key must last as long as the archive.
 const STANZA_ID_KEY: &str = "stanza_id_key";
-/// Where the key of the ids of sessions that may be resumed is kept.
+/// The database entry with the key for resumption ids (XEP-0198).
 const RESUMPTION_ID_KEY: &str = "resumption_id_key";
-/// Where the key of occupants' ids is kept: people are known by them for as long as their rooms.
+/// The database entry with the key for occupant ids. The ids must stay the same for as long as a room exists.
 const OCCUPANT_ID_KEY: &str = "occupant_id_key";
-/// How long other homes are given to take the last words of this one.
-const LAST_PARCELS: Duration = Duration::from_secs(1);
-/// How long rooms, and publish-subscribe services, may take to end.
-const SERVICES_PATIENCE: Duration = Duration::from_secs(10);
+/// How long a shutdown waits for other members to accept the last peer messages.
+const PEER_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a shutdown waits for each of the rooms, the pubsub services and the streams to remote servers.
+const SERVICE_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a core is built over.
+/// The dependencies of a [`Core`].
 pub struct Ground {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
-    /// Changes it, where other members have a say.
+    /// Applies configuration changes that other members report.
     pub reloader: Option<Arc<Reloader>>,
     /// The database.
     pub storage: Arc<dyn Storage>,
-    /// What users upload.
+    /// The upload store, if there is one.
     pub files: Option<Arc<Files>>,
-    /// Counters.
+    /// The server's metrics.
     pub metrics: Arc<Metrics>,
-    /// Who is traced.
+    /// The accounts that `eider trace` is following.
     pub tracer: Tracer,
     /// Certificates.
     pub tls: Arc<TlsContext>,
     /// Access rules.
     pub policy: Arc<Policy>,
-    /// What has ended sessions.
+    /// Recent revocations, such as password changes, that logins in progress must respect.
     pub revocations: Arc<Revocations>,
-    /// The other homes.
+    /// The other members of the cluster.
     pub peers: Peers,
 }
 
 impl Ground {
-    /// Of a server of its own that takes no files.
+    /// The dependencies for a single server without uploads.
     pub fn alone(config: ConfigWatch, storage: Arc<dyn Storage>, tls: Arc<TlsContext>) -> Ground {
         let policy = Arc::new(Policy::new(&config.borrow()));
         Ground {
@@ -108,15 +110,15 @@ impl Ground {
 /// The running core. Cheap to clone.
 #[derive(Clone)]
 pub struct Core {
-    /// What sessions reach.
+    /// The parts that sessions use.
     pub parts: Arc<SessionParts>,
-    /// Extensions that streams reach too.
+    /// The extensions that are also used outside sessions.
     pub extensions: Arc<Extensions>,
-    /// Takes what other homes send.
-    pub(crate) between: Arc<Dispatcher>,
+    /// Handles peer messages from other members.
+    pub(crate) dispatcher: Arc<Dispatcher>,
     tls: Arc<TlsContext>,
-    /// To other servers and components, for whoever sends there.
-    ways: Arc<OutboundRouter>,
+    /// Routes stanzas to remote servers and components.
+    outbound: Arc<OutboundRouter>,
     writer: Arc<tokio::sync::Mutex<JoinHandle<()>>>,
 }
 
@@ -124,35 +126,36 @@ impl Core {
     /// Builds the core and starts its archive writer.
     ///
     /// # Errors
-    /// Storage's.
+    /// If a database query fails.
     pub async fn build(ground: Ground) -> Result<Core, eider_storage::Error> {
         let config = ground.config.clone();
         let remote_domains = Arc::new(RemoteDomains::new(config.clone(), ground.peers.clone()));
-        let (between, extensions, task) = parts(&ground, &remote_domains).await?;
-        let (parts, between) = (between.parts.clone(), Arc::new(between));
-        let ways = Arc::new(OutboundRouter {
+        let (dispatcher, extensions, task) = parts(&ground, &remote_domains).await?;
+        let (parts, dispatcher) = (dispatcher.parts.clone(), Arc::new(dispatcher));
+        let outbound = Arc::new(OutboundRouter {
             config,
-            servers: between.servers.clone(),
+            servers: dispatcher.servers.clone(),
             components: OnceLock::new(),
         });
-        remote_domains.open(&(ways.clone() as Arc<dyn OutboundRoute>), &parts.writer);
-        ground.peers.open(&(between.clone() as Arc<dyn Taker>));
+        remote_domains.open(&(outbound.clone() as Arc<dyn OutboundRoute>), &parts.writer);
+        ground.peers.open(&(dispatcher.clone() as Arc<dyn Taker>));
         tokio::spawn(reconfigure(parts.clone()));
         Ok(Core {
             parts,
             extensions: Arc::new(extensions),
-            between,
+            dispatcher,
             tls: ground.tls,
-            ways,
+            outbound,
             writer: Arc::new(tokio::sync::Mutex::new(tokio::spawn(task.run()))),
         })
     }
 
-    /// Opens the ways to components, and on a server of its own to other servers: the keeper's slot has both there.
+    /// Starts serving components, and resumes delivery from the outbox for the keeper's slot. On a single server, that slot also
+    /// contains all remote domains.
     ///
     /// # Errors
-    /// Storage's.
-    pub(crate) async fn open_ways(&self) -> Result<Hosts, eider_storage::Error> {
+    /// If a database query fails.
+    pub(crate) async fn open_outbound(&self) -> Result<Hosts, eider_storage::Error> {
         let (parts, storage) = (&self.parts, &self.parts.storage);
         let components = Arc::new(Components::new(ComponentsParts {
             config: parts.config.clone(),
@@ -163,31 +166,31 @@ impl Core {
             policy: parts.policy.clone(),
             metrics: parts.metrics.clone(),
         }));
-        // First: what an earlier run has left goes before anything new.
+        // Read the outbox first, so that messages left by an earlier run are sent before new ones.
         self.take_up_domains(&Slots::from([Slot::KEEPER])).await?;
         components.take_up().await?;
-        let _ = self.ways.components.set(components.clone());
-        let servers = self.between.servers.clone();
+        let _ = self.outbound.components.set(components.clone());
+        let servers = self.dispatcher.servers.clone();
         Ok(Hosts {
             servers,
             components,
         })
     }
 
-    /// Goes on for the domains of these slots where their last home has ended.
+    /// Takes over the remote domains of these slots, and resumes delivery from the outbox.
     ///
     /// # Errors
-    /// Storage's.
+    /// If a database query fails.
     pub(crate) async fn take_up_domains(&self, slots: &Slots) -> Result<(), eider_storage::Error> {
         let last = self.parts.storage.outbox_last().await?;
-        self.between.remote_domains.number_above(last);
-        self.between.servers.take_up(slots).await
+        self.dispatcher.remote_domains.number_above(last);
+        self.dispatcher.servers.take_up(slots).await
     }
 
-    /// Takes up the sessions that a drained run of a server of its own saved; how many wait for their clients.
+    /// Restores the sessions that a single server saved at its last shutdown. Returns the number that can still be resumed.
     ///
     /// # Errors
-    /// Storage's.
+    /// If a database query fails.
     pub async fn restore_sessions(&self) -> Result<usize, eider_storage::Error> {
         let mut taken = Vec::new();
         session_transfer::take(&self.parts, |_| true, &mut Vec::new(), &mut taken).await?;
@@ -199,7 +202,7 @@ impl Core {
         Ok(waiting)
     }
 
-    /// Whoever saw these sessions is told of those that do not come back.
+    /// Sends unavailable presence for those sessions of the last run whose users do not return in time.
     fn tell_of_left(&self, left: Vec<SessionRecord>) {
         let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
         let due = tokio::time::Instant::now() + presence.return_time();
@@ -207,92 +210,96 @@ impl Core {
         tokio::spawn(draining.run_until_cancelled_owned(telling));
     }
 
-    /// Begins what every home does beside serving.
+    /// Starts the background tasks for presence, ban lists and rooms.
     pub(crate) async fn look_after(&self) {
-        // Not through the drain: what is told of sessions that end then may not get out, and the next run tells it again.
+        // Stop this at the drain: presence of sessions that end then may not be delivered, so the next run must send it again.
         let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
         tokio::spawn(draining.run_until_cancelled_owned(presence.look_after()));
         self.parts.router.rooms().follow_ban_lists().await;
         self.parts.router.rooms().look_after();
     }
 
-    /// Ends every session, resumable ones so that they resume after the restart, within `grace`.
+    /// Ends all sessions within `grace`. Resumable sessions are saved, so that they can be resumed after the restart.
     pub async fn drain(&self, grace: Duration) {
         self.parts.sessions.peers.end();
-        // First: what subscribers are told now, sessions that end would miss.
+        // Stop pubsub first, because sessions that are ending would miss its notifications.
         self.close_pubsub().await;
-        // Before the list is made: who binds later sees it.
+        // Cancel before listing the sessions, so that a session that binds later sees the drain.
         self.parts.draining.cancel();
         let sessions = self.parts.sessions.all();
         let is_saved = |handle: &Arc<SessionHandle>| {
             handle.about.resumable.load(Ordering::Relaxed) && handle.account.is_some()
         };
         let (saved, ended): (Vec<_>, Vec<_>) = sessions.into_iter().partition(is_saved);
-        // First those that end for good: the others are to be saved with the news of it.
+        // End the other sessions first, so that resumable ones are saved with the resulting unavailable presence.
         let _ = tokio::time::timeout(grace / 2, ended_all(&ended)).await;
         let all = async { tokio::join!(ended_all(&ended), ended_all(&saved)) };
         if tokio::time::timeout(grace / 2, all).await.is_err() {
-            tracing::warn!("not every session ended in time");
+            tracing::warn!("some sessions did not close before the shutdown timeout");
         }
         self.close_rooms().await;
-        self.parts.sessions.peers.flush(LAST_PARCELS).await;
-        self.close_ways().await;
+        self.parts.sessions.peers.flush(PEER_FLUSH_TIMEOUT).await;
+        self.close_outbound().await;
     }
 
-    /// What serves other servers and components, where this server is the keeper.
+    /// The handlers for streams of remote servers and components. Returns `None` on a member that is not the keeper.
     pub(crate) fn hosts(&self) -> Option<Hosts> {
         Some(Hosts {
-            servers: self.ways.servers.clone(),
-            components: self.ways.components.get()?.clone(),
+            servers: self.outbound.servers.clone(),
+            components: self.outbound.components.get()?.clone(),
         })
     }
 
-    /// Last, for who ends tells people elsewhere too.
-    async fn close_ways(&self) {
-        let components = OptionFuture::from(self.ways.components.get().map(|all| all.close()));
-        let closing = async { tokio::join!(self.ways.servers.close(), components) };
-        let closed = tokio::time::timeout(SERVICES_PATIENCE, closing);
+    /// Closes the streams to remote servers and components. This comes last, because ending sessions and rooms still use them.
+    async fn close_outbound(&self) {
+        let components = OptionFuture::from(self.outbound.components.get().map(|all| all.close()));
+        let closing = async { tokio::join!(self.outbound.servers.close(), components) };
+        let closed = tokio::time::timeout(SERVICE_CLOSE_TIMEOUT, closing);
         if closed.await.is_err() {
-            tracing::warn!("streams with other servers or components did not end in time");
+            tracing::warn!(
+                "some streams with remote servers or components did not close before the shutdown timeout"
+            );
         }
     }
 
-    /// Who is not told by then is told after the next start.
+    /// Stops the pubsub services. Subscribers that were not notified yet are notified after the next start.
     async fn close_pubsub(&self) {
-        let closed = tokio::time::timeout(SERVICES_PATIENCE, self.parts.router.pubsub().close());
+        let closed =
+            tokio::time::timeout(SERVICE_CLOSE_TIMEOUT, self.parts.router.pubsub().close());
         if closed.await.is_err() {
-            tracing::warn!("subscribers of pubsub nodes were still being told");
+            tracing::warn!(
+                "pubsub notifications were still being sent when the shutdown timeout expired"
+            );
         }
     }
 
-    /// Who is inside, with a session that may be resumed, still is after the next start.
+    /// Stops the rooms. Occupants with resumable sessions are still in their rooms after the next start.
     async fn close_rooms(&self) {
-        let closed = tokio::time::timeout(SERVICES_PATIENCE, self.parts.router.rooms().close());
+        let closed = tokio::time::timeout(SERVICE_CLOSE_TIMEOUT, self.parts.router.rooms().close());
         if closed.await.is_err() {
-            tracing::warn!("not every room ended in time");
+            tracing::warn!("some rooms did not close before the shutdown timeout");
         }
     }
 
-    /// Waits until the archive writer has written everything. To be called once nothing else
-    /// holds the core's parts.
+    /// Waits until the archive writer has written everything. Call this when nothing else holds the core's parts.
     pub async fn stop(self) {
-        // Done by the drain, unless that was cut off before it began.
+        // The drain has already done this, unless a hard stop prevented it from starting.
         self.parts.draining.cancel();
         self.close_pubsub().await;
         self.close_rooms().await;
-        self.close_ways().await;
+        self.close_outbound().await;
         let writer = self.writer.clone();
         drop(self);
         if tokio::time::timeout(Duration::from_secs(10), &mut *writer.lock().await)
             .await
             .is_err()
         {
-            tracing::warn!("the archive writer did not end in time");
+            tracing::warn!("the archive writer did not finish before the shutdown timeout");
         }
     }
 }
 
-/// Tells every session of each new configuration, until they are being ended.
+/// Notifies all sessions of each configuration change, until the drain starts.
 async fn reconfigure(parts: Arc<SessionParts>) {
     let mut config = parts.config.clone();
     loop {
@@ -306,7 +313,7 @@ async fn reconfigure(parts: Arc<SessionParts>) {
     }
 }
 
-/// Rosters, and presence and subscriptions by what they say.
+/// Builds the rosters, and the presence service that depends on them.
 fn presence_over(
     ground: &Ground,
     sessions: &Arc<Sessions>,
@@ -328,7 +335,7 @@ fn presence_over(
     (rosters, Arc::new(presence))
 }
 
-/// The two ends of the archive's queue.
+/// Creates the archive writer's handle and its task.
 fn archive_writer(ground: &Ground, delivery: &Arc<LocalDelivery>) -> (Writer, WriterTask) {
     let limits = &ground.config.borrow().limits;
     Writer::new(
@@ -340,7 +347,7 @@ fn archive_writer(ground: &Ground, delivery: &Arc<LocalDelivery>) -> (Writer, Wr
     )
 }
 
-/// What extensions are built over, with presence and the ids of sessions that may be resumed.
+/// Builds the dependencies of the extensions, the presence service, and the codec for resumption ids.
 async fn base(
     ground: &Ground,
     remote_domains: &Arc<RemoteDomains>,
@@ -371,7 +378,7 @@ async fn base(
     Ok((base, presence, resumption_ids))
 }
 
-/// What sessions and other homes reach, in the order in which one stands on the other.
+/// Builds everything that sessions and other members use, in dependency order.
 async fn parts(
     ground: &Ground,
     remote_domains: &Arc<RemoteDomains>,
@@ -423,12 +430,13 @@ async fn parts(
         draining: CancellationToken::new(),
         resends,
     });
-    let between = between(ground, parts, (facts, rosters), remote_domains, &extensions).await?;
-    Ok((between, extensions, task))
+    let dispatcher =
+        build_dispatcher(ground, parts, (facts, rosters), remote_domains, &extensions).await?;
+    Ok((dispatcher, extensions, task))
 }
 
-/// What other homes and other servers reach.
-async fn between(
+/// Starts federation, and builds the dispatcher for peer messages.
+async fn build_dispatcher(
     ground: &Ground,
     parts: Arc<SessionParts>,
     (facts, rosters): (Arc<AccountCache>, Arc<Rosters>),
@@ -483,7 +491,7 @@ async fn rooms_over(
     }))
 }
 
-/// The extensions and the rooms, tied to presence, and every route.
+/// Builds the extensions, rooms and pubsub services, connects them to presence, and collects their IQ routes.
 async fn extend(
     presence: &Arc<Presence>,
     parts: ExtensionParts,
@@ -531,22 +539,23 @@ async fn extend(
     Ok((extensions, rooms, pubsub, routes))
 }
 
-/// The ids of stored stanzas, and those of sessions that may be resumed.
+/// Loads the codecs for stanza-ids and for resumption ids.
 async fn ids(storage: &dyn Storage) -> Result<(Arc<StanzaIds>, SealedIds), eider_storage::Error> {
     let ids = sealed_ids(storage, STANZA_ID_KEY).await?;
     let resumption_ids = sealed_ids(storage, RESUMPTION_ID_KEY).await?;
     Ok((Arc::new(StanzaIds::new(ids)), resumption_ids))
 }
 
-/// Ids under a key that is made with the first start.
+/// Loads the id codec whose key is stored under `name`. The first start generates the key.
 async fn sealed_ids(storage: &dyn Storage, name: &str) -> Result<SealedIds, eider_storage::Error> {
     let stored = secret::<KEY_LEN_BYTES>(storage, name).await?;
     let key = stored.as_slice().try_into();
-    let key = key.map_err(|_| eider_storage::Error::Corrupt(format!("{name} has a wrong length")));
+    let key =
+        key.map_err(|_| eider_storage::Error::Corrupt(format!("{name} has the wrong length")));
     Ok(SealedIds::new(key?))
 }
 
-/// A secret of the database, random and as long as that where nobody has made it yet.
+/// Reads a secret from the database. If it does not exist yet, stores `BYTES` random bytes.
 pub(crate) async fn secret<const BYTES: usize>(
     storage: &dyn Storage,
     name: &str,

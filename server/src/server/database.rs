@@ -1,4 +1,4 @@
-//! The database of a start: opened, taken for this server, and waited for while it is away.
+//! Opens the database at startup, and waits for it while it is unavailable. A single server also claims it for itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,8 +25,8 @@ fn settings(reloader: &Arc<Reloader>, run: Option<Run>) -> Config {
     if let (Config::Postgres(postgres), Some(password)) = (&mut settings, &config.storage.password)
     {
         let reloader = reloader.clone();
-        let again = move || reloader.database_password();
-        postgres.password = Some(Password::new(Secret::reveal(password), again));
+        let reread = move || reloader.database_password();
+        postgres.password = Some(Password::new(Secret::reveal(password), reread));
     }
     settings
 }
@@ -37,7 +37,7 @@ pub(crate) async fn open(
     reloader: &Arc<Reloader>,
     lifecycle: &Lifecycle,
 ) -> Result<Option<Arc<dyn Storage>>, Error> {
-    lifecycle.begin("opens the database".to_owned());
+    lifecycle.begin("opening the database".to_owned());
     tokio::select! {
         opened = lifecycle::patiently(wait_for(lifecycle, || open_and_claim(reloader))) => opened.map(Some),
         () = lifecycle.soft_stop().cancelled() => {
@@ -57,14 +57,14 @@ where
         let error = match open().await {
             Ok(storage) => {
                 if !reasons.is_empty() {
-                    tracing::info!("the database is there");
+                    tracing::info!("the database is available");
                 }
                 return Ok(storage);
             }
             Err(error) if !error.is_transient() => return Err(error),
             Err(error) => error.to_string(),
         };
-        lifecycle.begin(format!("waits for the database: {error}"));
+        lifecycle.begin(format!("waiting for the database: {error}"));
         if reasons.len() < REASONS_MAX && !reasons.contains(&error) {
             tracing::error!("waiting for the database: {error}");
             reasons.push(error);
@@ -86,10 +86,10 @@ pub(crate) async fn members(
     reloader: &Arc<Reloader>,
     lifecycle: &Lifecycle,
 ) -> Result<Arc<Members>, Error> {
-    lifecycle.begin("opens the database".to_owned());
+    lifecycle.begin("opening the database".to_owned());
     let eider_storage::Config::Postgres(postgres) = settings(reloader, None) else {
         return Err(Error::Other(
-            "members of a cluster share PostgreSQL".to_owned(),
+            "a cluster needs a PostgreSQL database that all members share".to_owned(),
         ));
     };
     let open = || Members::open(&postgres);

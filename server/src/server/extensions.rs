@@ -1,4 +1,4 @@
-//! The extensions, composed: what answers which iq request.
+//! Builds the protocol extensions, and collects the routes that map IQ requests to their handlers.
 
 use std::sync::{Arc, Weak};
 use std::time::Instant;
@@ -16,6 +16,7 @@ use crate::config::ConfigWatch;
 use crate::metrics::Metrics;
 use crate::pubsub::Engine;
 use crate::sessions::Sessions;
+use crate::uploads;
 use crate::uploads::store::Files;
 use crate::xep::archive::Archives;
 use crate::xep::avatar::{AvatarParts, Avatars};
@@ -133,7 +134,10 @@ fn plain_routes(parts: &ExtensionParts) -> Vec<Route> {
     routes.extend(xep::session::routes());
     routes.extend(xep::version::routes());
     routes.extend(xep::time::routes());
-    routes.extend(xep::upload::routes(&parts.storage, parts.files.as_ref()));
+    routes.extend(uploads::request::routes(
+        &parts.storage,
+        parts.files.as_ref(),
+    ));
     routes
 }
 

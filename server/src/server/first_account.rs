@@ -1,4 +1,4 @@
-//! The account with which a new service begins, made once
+//! Creates the account configured under `first_account`. This happens only once per database, even if it is deleted later.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ const MADE: &str = "first_account";
 /// Between two tries where the database is away.
 const RETRY: Duration = Duration::from_secs(5);
 
-/// Makes the account that the configuration names, unless that was done before. To be called where the accounts are served.
+/// Creates the configured account, unless that was done before. In a cluster, the keeper calls this.
 pub(super) async fn make(storage: &dyn Storage, changes: &AccountChanges, reloader: &Reloader) {
     let config = reloader.current();
     let first = &config.first_account;
@@ -41,13 +41,13 @@ pub(super) async fn make(storage: &dyn Storage, changes: &AccountChanges, reload
     };
     loop {
         match once().await {
-            Ok(true) => return tracing::info!(account = address, "the first account is there"),
+            Ok(true) => return tracing::info!(account = address, "created the first account"),
             Ok(false) => return,
             Err(Error::Storage(error)) => {
-                tracing::warn!("the first account is not made yet: {error}");
+                tracing::warn!("cannot create the first account yet, will retry: {error}");
                 tokio::time::sleep(RETRY).await;
             }
-            Err(error) => return tracing::error!("the first account is not made: {error}"),
+            Err(error) => return tracing::error!("cannot create the first account: {error}"),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Where clients, other servers and components come in: the ports, what each of them speaks, and sessions of BOSH.
+//! Binds the listeners for clients, remote servers and components, and passes each connection or BOSH session to its handler.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::listener::{self, Admitted};
 use crate::stream::{self, Authenticated, StreamParts};
 use crate::web::{self, Bosh, BoshForwarder};
 
-/// Who connects, if it is no client.
+/// The kind of an incoming connection that is not from a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StreamKind {
     /// Another server, whose TLS begins so.
@@ -21,7 +21,7 @@ pub(crate) enum StreamKind {
     Component(WebTls),
 }
 
-/// Takes the ports of all listeners, where clients and guests wait until they are served; a line for each.
+/// Binds all listeners, and returns them with a description of each. Connections wait in the backlog until [`accept`] is called.
 pub(crate) fn bind(config: &Config) -> Result<(Vec<listener::Bound>, Vec<String>), Error> {
     let mut all = Vec::new();
     let mut lines = Vec::new();
@@ -33,9 +33,9 @@ pub(crate) fn bind(config: &Config) -> Result<(Vec<listener::Bound>, Vec<String>
         let bound = match listener::bind(&config.listeners, listener) {
             Err(error) if config.listeners.is_unnamed(listener) => {
                 let whom = match listener {
-                    Listener::S2s(_) => "other servers cannot connect",
+                    Listener::S2s(_) => "remote servers cannot connect",
                     Listener::Component(_) => "components cannot connect",
-                    Listener::C2s(_) | Listener::Web(_) => "browsers are not served",
+                    Listener::C2s(_) | Listener::Web(_) => "browsers cannot connect",
                 };
                 tracing::warn!("{whom}: {what}: {error}");
                 continue;
@@ -48,8 +48,8 @@ pub(crate) fn bind(config: &Config) -> Result<(Vec<listener::Bound>, Vec<String>
     Ok((all, lines))
 }
 
-/// Accepts on every listener, while `open` says so; `router` has what browsers ask for, `serve` clients that have logged in,
-/// and `meet` guests.
+/// Accepts connections on every listener while `open` is true. `router` handles HTTP requests, `serve` authenticated clients, and
+/// `meet` remote servers and components.
 pub(crate) fn accept<S, F, M, G>(
     listeners: Vec<listener::Bound>,
     open: &watch::Receiver<bool>,
@@ -81,16 +81,18 @@ pub(crate) fn accept<S, F, M, G>(
                 tokio::spawn(listener::serve(bound, open, streams, tasks, (begin, serve)));
             }
             Listener::S2s(_) | Listener::Component(_) => {
-                let guest = match bound.listener {
+                let kind = match bound.listener {
                     Listener::Component(place) => {
                         StreamKind::Component(listeners.component[place].tls)
                     }
                     Listener::S2s(place) => StreamKind::Server(listeners.s2s[place].tls),
-                    Listener::C2s(_) | Listener::Web(_) => unreachable!("clients are no guests"),
+                    Listener::C2s(_) | Listener::Web(_) => {
+                        unreachable!("client listeners are handled above")
+                    }
                 };
                 let meet = meet.clone();
                 let begin = move |_, connection| {
-                    let served = meet(connection, guest);
+                    let served = meet(connection, kind);
                     async move {
                         served.await;
                         None

@@ -1,4 +1,4 @@
-//! Listeners for operators and for balancers, open before the server is ready
+//! The HTTP listeners for metrics and health checks. They open before the server is ready, so that probes can see it starting.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

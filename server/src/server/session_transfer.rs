@@ -1,4 +1,6 @@
-//! How sessions leave a core and come into one: with their slots, after a drain, and from mirrors after a death.
+//! Saves and restores sessions when they change process: in a slot move, across a restart, and from mirrors after a failover.
+//!
+//! `docs/cluster-failover.md` lists the steps of a slot move.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -21,16 +23,16 @@ use crate::sessions::SessionHandle;
 use crate::sessions::control::{Control, Onward, Parting};
 use crate::sessions::ledger::Acknowledged;
 
-/// Saved sessions read or written at once.
+/// The number of saved sessions that one query reads or writes.
 const PAGE: usize = 256;
-/// How long the steps of giving slots away may take that no single session holds up.
-const PATIENCE: Duration = Duration::from_secs(3);
+/// The timeout for those steps of a slot move that do not depend on a single session.
+const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Sessions that are taken out of the database, and have to be served from here.
+/// Sessions that have been removed from the database, and that this process must now serve.
 pub(crate) type Taken = Vec<(SavedSession, Watermark)>;
 
-/// Takes the saved sessions of the accounts that are wanted. `mirrored`: more of them; what a drain has saved is newer. What is
-/// done stays done where storage fails.
+/// Moves the saved sessions of the wanted accounts from the database into `taken`, together with those in `mirrored`. If a
+/// session is in both, the saved copy is newer and wins. Progress is kept after an error, so the caller can retry.
 pub(crate) async fn take(
     parts: &SessionParts,
     is_wanted: impl Fn(&str) -> bool,
@@ -42,7 +44,7 @@ pub(crate) async fn take(
     let saved = saved.filter(|(_, account)| is_wanted(account));
     let mut ids: HashSet<String> = saved.map(|(id, _)| id).collect();
     mirrored.retain(|session| !ids.contains(&session.id));
-    // By way of the database, which knows who has an account still, and what that has acknowledged.
+    // Mirrors go through the database, which knows whether each account still exists and what it has acknowledged.
     while !mirrored.is_empty() {
         let rest = mirrored.len().saturating_sub(PAGE);
         storage.sessions_save(&mirrored[rest..]).await?;
@@ -54,13 +56,13 @@ pub(crate) async fn take(
     Ok(())
 }
 
-/// Serves them, so that their clients find them (XEP-0198 §5); how many wait for theirs.
+/// Starts the sessions, so that their clients can resume them (XEP-0198 §5). Returns the number that have not expired.
 pub(crate) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
     let now = clock::timestamp();
     let limit = parts.config.borrow().limits.session_queue_bytes as usize;
     let waiting = taken.iter().filter(|one| one.0.expires_at > now).count();
-    // Whoever is taken up has seen the others. They end as any session does whose client does not come back, so that who logs
-    // in again is seen after that.
+    // If any session is restored, the expired ones are too, because it has seen their presence. They then end like any session
+    // whose client does not return, so their unavailable presence precedes that of a new login.
     if waiting == 0 && !parts.sessions.peers.is_member() {
         return 0;
     }
@@ -69,7 +71,7 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
         let Some(mut restored) =
             saved::restore((&saved.id, Some(saved.account)), &saved.state, limit)
         else {
-            tracing::error!("a saved session cannot be read; its client will log in anew");
+            tracing::error!("cannot read a saved session; its client must log in again");
             continue;
         };
         if saved.expires_at <= now {
@@ -80,9 +82,9 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
         known.add(restored.mirrored.clone().unwrap_or_default());
         all.push((saved, restored));
     }
-    // Where two have one name, the mirror is the older.
+    // If two sessions have the same full JID, the mirrored one is older and must lose.
     all.sort_by_key(|(_, restored)| restored.mirrored.is_some());
-    // All before any: each catches up from what its account's sessions hold together.
+    // Register all sessions before starting any: catching up depends on the debts that all sessions of the account hold.
     all.retain(|(saved, restored)| enter(parts, &saved.id, restored, &paid[&saved.account]));
     for (_, restored) in all {
         let session = Session::restored(parts.clone(), restored);
@@ -91,7 +93,7 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
     waiting
 }
 
-/// The same for sessions without an account; their streams follow them.
+/// Starts anonymous sessions that moved here with their slots. Their streams are forwarded afterwards.
 pub(crate) fn restore_anonymous(parts: &Arc<SessionParts>, all: Vec<Moving>) {
     let limit = parts.config.borrow().limits.session_queue_bytes as usize;
     for Moving { id, state, .. } in all {
@@ -104,7 +106,7 @@ pub(crate) fn restore_anonymous(parts: &Arc<SessionParts>, all: Vec<Moving>) {
     }
 }
 
-/// Puts a session in its place; false where another has that.
+/// Registers a restored session. Returns false if another session has its address.
 fn enter(parts: &SessionParts, id: &str, restored: &Restored, paid: &Acknowledged) -> bool {
     let (handle, sessions) = (&restored.handle, &parts.sessions);
     let is_young = (restored.sm.handled as usize) < parts.config.borrow().limits.uncounted();
@@ -134,7 +136,7 @@ fn enter(parts: &SessionParts, id: &str, restored: &Restored, paid: &Acknowledge
     true
 }
 
-/// Has sessions end because their home does.
+/// Tells the sessions to end as in a shutdown, and waits until they have.
 pub(crate) async fn ended_all(sessions: &[Arc<SessionHandle>]) {
     for handle in sessions {
         let _ = handle.mailbox.control(Control::Drain);
@@ -144,7 +146,7 @@ pub(crate) async fn ended_all(sessions: &[Arc<SessionHandle>]) {
     }
 }
 
-/// Has a session read no more, and end where it cannot move; done once it has handled what it had read.
+/// Tells a session to stop reading, and waits until it has finished its inbox. A session that cannot move is ended.
 async fn at_rest(handle: &Arc<SessionHandle>, onward: Arc<dyn Onward>) {
     let (done, can_move) = oneshot::channel();
     let done = Some(done);
@@ -154,22 +156,22 @@ async fn at_rest(handle: &Arc<SessionHandle>, onward: Arc<dyn Onward>) {
     }
 }
 
-/// Ends serving these slots, and saves their sessions for the next home; which that is done for. The others have sessions or
-/// work that did not come to rest with `patience`, and go on.
+/// Stops serving these slots, and saves their sessions for the next home. Returns the slots that were released. A slot stays if
+/// its sessions or other work do not finish within `time_limit`.
 pub(crate) async fn give_away(
     parts: &SessionParts,
     mut slots: Slots,
-    patience: Duration,
+    time_limit: Duration,
     onward: Arc<dyn Onward>,
 ) -> Slots {
     let peers = &parts.sessions.peers;
     let slot = |handle: &SessionHandle| peers.slot(handle.bare.as_str());
     peers.leave(&slots);
-    // While the slots are open: what these sessions still do may be for each other.
+    // The slots must still be open, because these sessions may still send to each other.
     let sessions = sessions_of(parts, &slots);
     let quiet = sessions
         .iter()
-        .map(|one| timeout(patience, at_rest(one, onward.clone())));
+        .map(|one| timeout(time_limit, at_rest(one, onward.clone())));
     for (handle, quiet) in sessions.iter().zip(join_all(quiet).await) {
         if quiet.is_err() {
             slots.remove(&slot(handle));
@@ -181,10 +183,10 @@ pub(crate) async fn give_away(
         }
     };
     stay_but(&slots);
-    slots = &slots - &peers.flush_slots(&slots, patience).await;
+    slots = &slots - &peers.flush_slots(&slots, time_limit).await;
     stay_but(&slots);
-    // Work in one of them may wait for a slot that is closed, here or at another member: that one stays, and the others go.
-    slots = peers.close(&slots, patience).await;
+    // Work in a slot may be waiting for a closed slot, here or on another member. Such a slot stays, and the others move.
+    slots = peers.close(&slots, time_limit).await;
     if !slots.is_empty() && parts.writer.settled().await {
         leave_closed(parts, &slots).await;
     } else {
@@ -200,11 +202,11 @@ fn sessions_of(parts: &SessionParts, slots: &Slots) -> Vec<Arc<SessionHandle>> {
     all
 }
 
-/// Stores the rooms and saves the sessions of slots in which nobody is at work.
+/// Stores the rooms and saves the sessions of slots that are closed and idle.
 async fn leave_closed(parts: &SessionParts, slots: &Slots) {
     let peers = &parts.sessions.peers;
     parts.router.rooms().close_slots(slots).await;
-    // Those that wait are saved with what the others have paid to the last.
+    // Save disconnected sessions last, so that their state includes the final acknowledgements of the connected ones.
     let (connected, waiting): (Vec<_>, Vec<_>) =
         (sessions_of(parts, slots).into_iter()).partition(|one| one.has_stream());
     ended_all(&connected).await;
@@ -212,25 +214,27 @@ async fn leave_closed(parts: &SessionParts, slots: &Slots) {
     parts
         .sessions
         .forget_left(|name| slots.contains(&peers.slot(name)));
-    // Nothing of these slots may be written once they have another home.
+    // Nothing may be written for these slots once they have another home.
     while !parts.writer.settled().await {}
-    if !peers.flush_slots(slots, PATIENCE).await.is_empty() {
-        tracing::warn!("slots are given away before other homes have taken all that they sent");
+    if !peers.flush_slots(slots, STEP_TIMEOUT).await.is_empty() {
+        tracing::warn!(
+            "moving slots although other members have not accepted all their messages yet"
+        );
     }
 }
 
-/// The same for slots of domains, which have no sessions. Those that are about to have a stream stay, where there is any
-/// `patience`.
+/// Like [`give_away`], for slots of remote domains, which have no sessions. Unless `time_limit` is zero, a slot stays while one
+/// of its streams is being opened.
 pub(crate) async fn give_domains(
     parts: &SessionParts,
     servers: &Federation,
     mut slots: Slots,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Slots {
-    if !patience.is_zero() {
+    if !time_limit.is_zero() {
         slots = &slots - &servers.connecting();
     }
-    slots = parts.sessions.peers.close(&slots, PATIENCE).await;
+    slots = parts.sessions.peers.close(&slots, STEP_TIMEOUT).await;
     if !parts.writer.settled().await {
         return Slots::new();
     }
