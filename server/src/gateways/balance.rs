@@ -1,6 +1,6 @@
-//! Which connection of a component gets what: stanzas fall into shares, and each share has one connection at a time
+//! Distributes stanzas among a component's connections. Each stanza is hashed to a share, which has one connection at a time.
 //!
-//! What has an order among itself is in one share, so that it keeps that whoever comes and goes.
+//! Stanzas that must stay in order are in the same share, so they keep their order when connections open and close.
 
 use eider_xmpp::jid::Jid;
 
@@ -54,7 +54,7 @@ pub struct Candidate {
     pub key: u64,
     /// Its number among `instances`.
     pub number: u32,
-    /// Whether its socket is at the member that has the accounts.
+    /// Whether its socket is on the keeper, rather than forwarded by another member.
     pub is_local: bool,
 }
 

@@ -1,4 +1,4 @@
-//! XEP-0114: components that wait until this server connects to them (`jabber:component:connect`)
+//! XEP-0114: connects to components that listen for the server (`jabber:component:connect`), and reconnects when a stream ends.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -48,16 +48,12 @@ async fn keep(shared: Arc<Shared>, target: (String, String)) {
             Some(Ok(Ok((channel, peer)))) => {
                 failures = 0;
                 serve_as(&shared, component, channel, (peer, true)).await;
-                "it has ended the stream".to_owned()
+                "the stream has ended".to_owned()
             }
             Some(Ok(Err(end))) => end.to_string(),
             Some(Err(_)) => "no answer".to_owned(),
         };
-        tracing::info!(
-            name,
-            address,
-            "a component is connected to again soon: {why}"
-        );
+        tracing::info!(name, address, "will reconnect to a component: {why}");
         failures += 1;
         let pausing = sleep(config.federation.pause(failures, random::chance()));
         if shared.stop.run_until_cancelled(pausing).await.is_none() {

@@ -1,4 +1,4 @@
-//! One component: which connections speak for it now, and what waits for them
+//! The state of one external component: its current connections, and the stanzas queued for them.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::BuildHasher as _;
@@ -133,7 +133,7 @@ struct Inner {
     left: Instant,
 }
 
-/// See the module's documentation.
+/// One component's connections and queues, which all its streams share.
 pub struct Gateway {
     inner: Mutex<Inner>,
     all_bytes: Arc<AtomicUsize>,
@@ -333,7 +333,7 @@ impl Gateway {
         self.inner.lock().answers_pings = true;
     }
 
-    /// See [`Gateway::note_pong`].
+    /// Whether a connection has answered a ping since the component was last completely disconnected.
     pub fn answers_pings(&self) -> bool {
         self.inner.lock().answers_pings
     }

@@ -1,8 +1,8 @@
-//! XEP-0114: external components, as gateways, which speak for domains of their own
+//! XEP-0114: external components, such as gateways, which serve their own domains through this server.
 //!
-//! A component is elsewhere, as another server is: its people are visitors, and what must reach it lies in the outbox. Only the
-//! way there differs. Stanzas of all domains here share the connections of a component ([`gateway`]); which of these gets what,
-//! [`balance`] says.
+//! A component is treated like a remote server: its users are federated users, and messages that must reach it are stored in the
+//! outbox. Only the transport differs. Stanzas from all local domains share the component's connections ([`gateway`]), and
+//! [`balance`] chooses the connection for each stanza.
 
 mod balance;
 mod connecting;
@@ -75,7 +75,7 @@ struct Shared {
     tasks: TaskTracker,
 }
 
-/// See the module's documentation.
+/// The component service: accepts the connections of all external components, and queues stanzas for them.
 pub struct Components(Arc<Shared>);
 
 impl Components {

@@ -1,4 +1,4 @@
-//! Whether a component may do something; if not, the log names the option that would allow it
+//! Checks a component's permissions. A refusal is logged with the option that would allow the action.
 
 use std::sync::LazyLock;
 

@@ -1,5 +1,5 @@
-//! What trusted components are told of accounts: what they may do for them (XEP-0355, XEP-0356), who comes and goes, and
-//! what rosters become
+//! Notifications for privileged components: their permissions and delegations (XEP-0355, XEP-0356), the presence of local
+//! accounts, and roster changes.
 
 use std::sync::Arc;
 

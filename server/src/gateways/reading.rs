@@ -1,4 +1,4 @@
-//! What a component sends: from its own addresses alone, on the way of what other servers send
+//! Reads a component's stream. Its stanzas must come from its own domains, and are then routed like those of a remote server.
 
 use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
 use eider_xmpp::jid::Jid;
@@ -14,7 +14,7 @@ use crate::s2s::intake::Intake;
 use crate::s2s::oversized::{Oversized, Refusal};
 use crate::sessions::federation::Outbound;
 
-/// See the module's documentation.
+/// The receiving side of one component connection.
 pub struct Reading<'a> {
     shared: &'a Shared,
     /// As the configuration has it now.
@@ -49,7 +49,7 @@ impl<'a> Reading<'a> {
         let now = now.filter(|now| now.name == self.component.name);
         let now = now.ok_or(StreamCondition::HostGone)?;
         if now.secret != self.component.secret {
-            let text = "the secret is another one now";
+            let text = "the component's secret has changed";
             return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
         }
         let class = now.class.as_deref().unwrap_or(COMPONENTS);

@@ -1,4 +1,5 @@
-//! Where a domain that is not here is: at a component, else at another server
+//! Routes stanzas for domains that are not local: to a component if one is configured for the domain, otherwise to a remote
+//! server.
 
 use std::sync::{Arc, OnceLock};
 
@@ -11,7 +12,7 @@ use crate::s2s::Federation;
 use crate::sessions::federation::{Outbound, OutboundRoute};
 use crate::sessions::mailbox::Refused;
 
-/// See the module's documentation.
+/// The [`OutboundRoute`] that chooses between components and federation.
 pub struct OutboundRouter {
     /// The configuration valid now.
     pub config: ConfigWatch,

@@ -1,4 +1,4 @@
-//! What administrators are shown of components
+//! The status of components as operators see it: their connections and queued stanzas.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! XEP-0114 §3: a component's stream, from its header to its end
+//! XEP-0114 §3: runs a component's stream, from its header and handshake until it closes.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::s2s::queue::BREAKS_MAX;
 use crate::stream::{Bytes, limits_after_login, limits_before_login, random};
 
 /// A component may take so long to confirm what it has when the server stops.
-const LAST_WORDS: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The log shows this much of a name that nobody has checked.
 const NAME_CHARS_MAX: usize = 253;
 
@@ -67,7 +67,9 @@ pub async fn serve(shared: Arc<Shared>, accepted: Accepted) {
     };
     let mut channel = match timeout_at(deadline, securing).await {
         Ok(Ok(socket)) => Channel::new(socket, limits),
-        Ok(Err(error)) => return tracing::info!(%peer, "a component came no further: {error}"),
+        Ok(Err(error)) => {
+            return tracing::info!(%peer, "the TLS handshake with a component failed: {error}");
+        }
         Err(_) => return,
     };
     let mut name = String::new();
@@ -83,7 +85,7 @@ pub async fn serve(shared: Arc<Shared>, accepted: Accepted) {
             serve_as(&shared, &component, channel, (peer, permit.is_some())).await;
         }
         Err(end) => {
-            tracing::warn!(%peer, name, "a component was not let in: {end}{}", advice(&end));
+            tracing::warn!(%peer, name, "rejected a component: {end}{}", advice(&end));
             channel
                 .writer
                 .close_after(&end, &shared.parts.metrics)
@@ -167,7 +169,7 @@ async fn begin(
         verify_slices_are_equal(own.as_bytes(), shown.text().trim().as_bytes()).is_ok()
     };
     if shown.name() != "handshake" || !component.secret.as_ref().is_some_and(is_right) {
-        let text = "the secret is not the one that the server has";
+        let text = "the secret does not match the server's";
         return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
     }
     let welcome = Element::new("handshake", ns::CLIENT).to_xml();
@@ -194,7 +196,7 @@ async fn run(
     let peer = from.0;
     let name = component.name.as_str();
     let gateway = shared.gateway(component);
-    let text = "another connection speaks for this component now";
+    let text = "replaced by a new connection for this component";
     let replaced = StreamError::with_text(StreamCondition::Conflict, text);
     let place = gateway.enter(component, from, replaced);
     tracing::info!(%peer, name, "a component is connected");
@@ -218,13 +220,13 @@ async fn run(
                     () = writing.finish(writer) => StreamCondition::SystemShutdown.into(),
                 }
             };
-            let last = timeout(LAST_WORDS, last).await;
+            let last = timeout(CLOSE_TIMEOUT, last).await;
             last.unwrap_or_else(|_| StreamCondition::SystemShutdown.into())
         }
     };
     match advice(&end) {
-        "" => tracing::info!(%peer, name, "a component has left: {end}"),
-        advice => tracing::warn!(%peer, name, "a component has left: {end}{advice}"),
+        "" => tracing::info!(%peer, name, "a component disconnected: {end}"),
+        advice => tracing::warn!(%peer, name, "a component disconnected: {end}{advice}"),
     }
     let causes = writing.leave(&end);
     reading.intake.handle_all().await;

@@ -1,4 +1,5 @@
-//! What waits for components that are not there: it is returned when its time is over
+//! The periodic task for components. It starts outgoing connections, and returns expired stanzas for disconnected components to
+//! their senders.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use crate::s2s::outbox;
 use crate::s2s::queue::{Bound, Waiting};
 
 /// Between two looks at what waits.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Sees to what no connection does, for as long as the server runs.
 pub async fn look_after(shared: Arc<Shared>) {
@@ -24,7 +25,7 @@ pub async fn look_after(shared: Arc<Shared>) {
 }
 
 async fn look(shared: &Arc<Shared>) {
-    let mut looks = interval(LOOK);
+    let mut looks = interval(POLL_INTERVAL);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut config = shared.parts.config.clone();
     loop {
@@ -67,11 +68,11 @@ impl Shared {
         let error = StanzaError::new(StanzaCondition::RemoteServerTimeout)
             .kind(ErrorType::Wait)
             .text("the component is not connected");
-        let patience = Duration::from_secs(config.federation.message_seconds.into());
+        let max_age = Duration::from_secs(config.federation.message_seconds.into());
         for line in gateway.lines_of_nobody(component) {
             self.read_outbox(config, component, &line).await;
             let is_over = |kept: bool, age: Duration| match kept {
-                true => age >= patience,
+                true => age >= max_age,
                 false => age >= RETURN,
             };
             let give_up = self.give_up(&line, &error, |one| {

@@ -1,4 +1,5 @@
-//! What a component is sent: what was written counts until the component has answered a request behind it
+//! Writes to a component's stream. XEP-0114 has no acknowledgements, so a stanza counts as confirmed once the component has
+//! answered a later ping.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::stream::random;
 /// How long stanzas wait for the first sign that a new connection is ready.
 const READY_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// See the module's documentation.
+/// The sending side of one component connection, with the stanzas that are not confirmed yet.
 pub struct Writing<'a> {
     shared: &'a Shared,
     name: &'a str,
@@ -87,7 +88,7 @@ impl<'a> Writing<'a> {
                     self.confirm_asked();
                 }
                 () = sleep_until(wake_at) => {
-                    if let Err(end) = self.look_at_patience(&config) {
+                    if let Err(end) = self.check_answer_timeout(&config) {
                         return end;
                     }
                 }
@@ -201,9 +202,13 @@ impl<'a> Writing<'a> {
                 self.probe(config, writer);
             }
             if writer.waiting() > 0 {
-                let patience = seconds(config.federation.answer_seconds);
-                let written = timeout(patience, writer.flush()).await;
-                written.unwrap_or_else(|_| Err(too_slow("nothing was read for too long")))?;
+                let time_limit = seconds(config.federation.answer_seconds);
+                let written = timeout(time_limit, writer.flush()).await;
+                written.unwrap_or_else(|_| {
+                    Err(too_slow(
+                        "timed out waiting for the component to read its stream",
+                    ))
+                })?;
                 if self.answers == Some(false) {
                     self.confirm(self.written);
                 }
@@ -306,10 +311,10 @@ impl<'a> Writing<'a> {
     }
 
     /// The component has had its time to answer.
-    fn look_at_patience(&mut self, config: &Config) -> Result<(), StreamEnd> {
-        let patience = seconds(config.federation.answer_seconds);
+    fn check_answer_timeout(&mut self, config: &Config) -> Result<(), StreamEnd> {
+        let time_limit = seconds(config.federation.answer_seconds);
         let is_answered = self.place.asked.lock().is_none();
-        if is_answered || self.last_pinged.elapsed() < patience {
+        if is_answered || self.last_pinged.elapsed() < time_limit {
             return Ok(());
         }
         if self.answers == Some(true) || self.gateway.answers_pings() {

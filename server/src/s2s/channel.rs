@@ -1,4 +1,4 @@
-//! RFC 6120 §4: the bytes of a stream with another server, whichever side has opened it
+//! RFC 6120 §4: reads and writes the XML stream of a connection with a remote server or a component, whichever side opened it.
 
 use std::future::poll_fn;
 use std::io;
@@ -49,10 +49,10 @@ impl StreamEnd {
 impl std::fmt::Display for StreamEnd {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            StreamEnd::Closed => f.write_str("the other server has closed the stream"),
-            StreamEnd::Told(text) => write!(f, "the other server says: {text}"),
+            StreamEnd::Closed => f.write_str("the peer closed the stream"),
+            StreamEnd::Told(text) => write!(f, "the peer reported an error: {text}"),
             StreamEnd::Wrong(error) => write!(f, "{error}"),
-            StreamEnd::Broken(error) => write!(f, "the connection broke: {error}"),
+            StreamEnd::Broken(error) => write!(f, "the connection failed: {error}"),
         }
     }
 }
@@ -392,7 +392,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Channel<T> {
     /// The connection, for TLS. Nothing may have come that belongs behind that: it was said in the clear.
     pub fn into_connection(self) -> Result<T, StreamEnd> {
         if !self.reader.buffered.is_empty() {
-            let text = "nothing may follow before TLS has begun";
+            let text = "no data may be sent between STARTTLS and the TLS handshake";
             return Err(StreamError::with_text(StreamCondition::PolicyViolation, text).into());
         }
         Ok(self.into_parts().0)

@@ -1,4 +1,6 @@
-//! XEP-0220: keys, by which a server shows that it speaks for a domain: whoever answers for that domain knows them
+//! XEP-0220 (server dialback): a server authenticates with a key, which is verified by connecting back to its domain.
+//!
+//! This file checks the keys of remote servers, and answers their queries about ours.
 
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -63,7 +65,10 @@ impl Stream {
         let (theirs, ours) = (answer.to, answer.from);
         match found {
             Ok(how) => self.believe(Proof { theirs, ours, how }),
-            Err(why) => tracing::info!(domain = theirs, "not believed: {why}"),
+            Err(why) => tracing::info!(
+                domain = theirs,
+                "rejected dialback from a remote server: {why}"
+            ),
         }
         let is_lie = matches!(answer.says, Says::Invalid);
         match is_lie && !self.is_proven() && self.checks.is_empty() {
@@ -120,15 +125,18 @@ impl Shared {
         let error = |condition| Says::Error(StanzaError::new(condition));
         if !self.is_ours(&asked.to) {
             let says = error(StanzaCondition::ItemNotFound);
-            return checked(says, "the domain it speaks to is not served here");
+            return checked(says, "the target domain is not served here");
         }
         if self.is_ours(&asked.from) {
             let says = error(StanzaCondition::NotAllowed);
-            return checked(says, "the domain is served here");
+            return checked(says, "it claims a domain that is served here");
         }
         let Some(terms) = terms else {
             let says = error(StanzaCondition::PolicyViolation);
-            return checked(says, "the rules ask for another proof, or forbid it");
+            return checked(
+                says,
+                "federation.rules forbids the domain or requires another authentication method",
+            );
         };
         if certified {
             return valid(How::Certificate);
@@ -142,7 +150,10 @@ impl Shared {
         match outgoing::ask_about(self, &question, &terms).await {
             Ok(Some(How::Certificate)) => valid(How::Dialback),
             Ok(Some(_)) => valid(How::Unproven),
-            Ok(None) => checked(Says::Invalid, "its domain does not know the key"),
+            Ok(None) => checked(
+                Says::Invalid,
+                "the domain's server did not confirm the dialback key",
+            ),
             Err(failure) => {
                 let condition = match failure.is_final() {
                     true => StanzaCondition::RemoteServerNotFound,

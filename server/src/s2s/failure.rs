@@ -1,4 +1,4 @@
-//! Why another server cannot be reached: what senders are told, what the metrics count, and what an operator can do
+//! The reasons why a remote server cannot be reached, each with its stanza error, its metric label and advice for the operator.
 
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError, StreamCondition};
 
@@ -53,28 +53,30 @@ impl Cause {
     /// What an operator can do.
     pub fn remedy(self) -> &'static str {
         match self {
-            Cause::Rule => "change [[federation.rules]], then: eider reload",
+            Cause::Rule => "change [[federation.rules]], then run: eider reload",
             Cause::NoDomain => {
-                "look at the spelling; where the DNS does not know that server, name it under [[federation.domains]]"
+                "check the spelling; if the server is not in DNS, set its address in [[federation.domains]]"
             }
             Cause::Dns => {
-                "look at /etc/resolv.conf; or name that server under [[federation.domains]]"
+                "check /etc/resolv.conf, or set the server's address in [[federation.domains]]"
             }
             Cause::Connection | Cause::Silence => {
-                "see whether a firewall here keeps this machine from that port, and whether federation.networks has that \
-                 address if it is a private one; else that server is down: tell its operator"
+                "check that no firewall blocks outgoing connections to that port, and that federation.networks includes the \
+                 address if it is private; otherwise the remote server is down: contact its operator"
             }
             Cause::Tls => {
-                "tell its operator; if this server asks for a newer TLS than they have, lower min_version in [[federation.rules]]"
+                "contact its operator; if it only supports an older TLS version, lower min_version in [[federation.rules]]"
             }
             Cause::Certificate => {
-                "ask its operator for a valid certificate; name an authority of their own in federation.authorities, or do \
-                 without by proof = \"unproven-dialback\" in [[federation.rules]]"
+                "ask its operator for a valid certificate; add its private CA to federation.authorities, or skip the check \
+                 with proof = \"unproven-dialback\" in [[federation.rules]]"
             }
             Cause::NotBelieved | Cause::WayBack => {
-                "eider check says what is wrong with the certificate, the SRV records or port 5269 of this server"
+                "run eider check to test this server's certificate, SRV records and port 5269"
             }
-            Cause::Refusal | Cause::Stream => "tell its operator what it says",
+            Cause::Refusal | Cause::Stream => {
+                "send this error to the operator of the remote server"
+            }
         }
     }
 }

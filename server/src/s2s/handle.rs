@@ -1,4 +1,4 @@
-//! What others may know and do about a stream with another server
+//! A shared handle to a stream with a remote server, through which other tasks inspect it, wake it or close it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -7,7 +7,7 @@ use tokio::sync::Notify;
 
 use super::verification::Proof;
 
-/// See the module's documentation.
+/// The part of a stream's state that is shared with other tasks.
 #[derive(Default)]
 pub struct StreamHandle {
     /// Who may send to us by it.

@@ -1,5 +1,7 @@
-//! A stream that another server opens comes in at any member, and names its domain behind TLS. There it is handed on to the home
-//! of that domain, which alone can answer by it (XEP-0288).
+//! Hands an incoming server stream over to the home of its domain.
+//!
+//! Any member can accept the stream, and learns the domain from the header that follows the TLS handshake. Only the domain's home
+//! can send answers on the same stream (XEP-0288).
 
 use std::net::SocketAddr;
 

@@ -1,4 +1,4 @@
-//! RFC 6120 §4 to §6: streams that other servers open to us
+//! RFC 6120 §4 to §6: negotiates streams that remote servers open to this one (header, TLS and SASL EXTERNAL).
 
 use std::future::ready;
 use std::net::SocketAddr;
@@ -93,8 +93,10 @@ async fn serve_once(
     match shared.stop.run_until_cancelled(beginning).await? {
         Ok(Ok(Ok(stream))) => stream.serve().await,
         Ok(Ok(Err(onward))) => return Some(*onward),
-        Ok(Err(end)) => tracing::info!(%peer, "another server came no further: {end}"),
-        Err(_) => tracing::info!(%peer, "another server took too long to begin"),
+        Ok(Err(end)) => {
+            tracing::info!(%peer, "stream negotiation with a remote server failed: {end}")
+        }
+        Err(_) => tracing::info!(%peer, "stream negotiation with a remote server timed out"),
     }
     None
 }
@@ -163,7 +165,7 @@ async fn starttls(
     features(channel, [starttls]);
     channel.writer.flush().await?;
     if !channel.reader.element().await?.is("starttls", ns::TLS) {
-        let text = "nothing is said before TLS";
+        let text = "STARTTLS is required";
         return Err(StreamError::with_text(StreamCondition::PolicyViolation, text).into());
     }
     let proceed = Element::new("proceed", ns::TLS).to_xml();

@@ -1,4 +1,4 @@
-//! What another server or a component has sent, until it is handled: how much of that there may be, and how fast it may come
+//! Flow control for stanzas from a remote server or a component: limits the unhandled backlog, and applies the rate limit.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ const LANES_MAX: usize = 256;
 /// What was read is handled though the stream has ended, within this time.
 const LAST_STANZAS: Duration = Duration::from_secs(5);
 
-/// See the module's documentation.
+/// The unhandled stanzas of one stream and its rate limit, which together decide whether more may be read.
 pub struct Intake {
     /// What is under way.
     pub lanes: Lanes,

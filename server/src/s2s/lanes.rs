@@ -1,7 +1,7 @@
-//! RFC 6120 §10.1: the order of what one stream brings
+//! RFC 6120 §10.1: keeps the stanzas of one incoming stream in order where the order matters.
 //!
-//! A stanza waits for earlier ones of the same sender, and for earlier ones that concern the same account or room. Unrelated
-//! stanzas are handled concurrently, so that they share commits and nobody waits for somebody else's slow request.
+//! A stanza waits for earlier ones from the same sender, and for earlier ones that concern the same account or room. Unrelated
+//! stanzas are handled concurrently, so that they share commits and one slow request does not delay other users.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap, VecDeque};

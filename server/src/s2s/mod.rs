@@ -1,8 +1,10 @@
-//! Other XMPP servers (RFC 6120 §3, §4.4, §13.7): streams to them and from them, and what waits for them
+//! Federation (RFC 6120 §3, §4.4, §13.7): streams to and from remote servers, and the queues of stanzas for them.
 //!
-//! Each pair of a domain here and one there has a queue ([`pair`]), and one [`stream`] at a time that sends what waits in it: one
-//! that we open ([`outgoing`]), or one that they have opened ([`incoming`]) and want to go both ways. In a cluster all
-//! that is at the home of their domain: streams are [`handed`] on to it, and [`moving`] says how domains come and go.
+//! Each pair of a local and a remote domain has a queue ([`pair`]), which one [`stream`] at a time sends. That is either a stream
+//! that this server opened ([`outgoing`]), or a bidirectional one that the remote server opened ([`incoming`]).
+//!
+//! In a cluster, all this runs at the remote domain's home. [`handover`] forwards incoming streams to that member, and [`moving`]
+//! takes and releases domains when their slots move.
 
 pub mod channel;
 mod dialback;
@@ -143,7 +145,7 @@ struct Shared {
     tasks: TaskTracker,
 }
 
-/// See the module's documentation.
+/// The federation service: accepts streams from remote servers, and queues and delivers stanzas to them.
 pub struct Federation(Arc<Shared>);
 
 impl Federation {

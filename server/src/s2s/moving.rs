@@ -1,4 +1,4 @@
-//! Domains come to a home with their slots, or with its start, and leave it with their slots
+//! Takes over remote domains at startup or when their slots arrive, and releases them when their slots move to another member.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use super::failure::{Cause, Failure};
 use super::handle::StreamHandle;
 use super::pair::Pair;
 use super::queue::{Bound, Waiting};
-use super::stream::LAST_WORDS;
+use super::stream::CLOSE_TIMEOUT;
 use super::{Federation, Shared, outbox};
 use crate::cluster::slots::Slots;
 use crate::tasks::until;
@@ -75,7 +75,7 @@ impl Federation {
         let streams = shared.streams_with(&pairs, |domain| shared.is_in(slots, domain));
         streams.iter().for_each(|stream| stream.end());
         // By then each has had all confirmed, or has said that some may come again.
-        until(2 * LAST_WORDS, || {
+        until(2 * CLOSE_TIMEOUT, || {
             !pairs.iter().any(|pair| pair.has_stream())
         })
         .await;
@@ -99,7 +99,11 @@ impl Shared {
     }
 
     async fn give_back(self: Arc<Self>, left: Vec<Waiting>) {
-        let error = Failure::new(Cause::Silence, "that server was not reached in time").to_error();
+        let error = Failure::new(
+            Cause::Silence,
+            "the remote server could not be reached in time",
+        )
+        .to_error();
         outbox::give_back(&*self.arrivals, &self.cleared, left, &error).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Messages that the database keeps until another server has them
+//! The outbox: messages that stay in the database until a remote server or a component has confirmed them.
 
 use std::time::Duration;
 
@@ -46,7 +46,7 @@ pub async fn read(
     from: i64,
 ) -> Option<Page> {
     let reading = storage.outbox_read(ours, theirs, from - 1, PAGE_MESSAGES, PAGE_BYTES);
-    let warn = |error: &_| tracing::warn!(%error, "the outbox is read later");
+    let warn = |error: &_| tracing::warn!(%error, "cannot read the outbox, will retry");
     let read = reading.await.inspect_err(warn).ok()?;
     let mut page = Page {
         found: Vec::with_capacity(read.len()),
@@ -58,7 +58,11 @@ pub async fn read(
         match waiting(kept) {
             Some(one) => page.found.push(one),
             None => {
-                tracing::error!(to = theirs, number, "a message of the outbox is unreadable");
+                tracing::error!(
+                    to = theirs,
+                    number,
+                    "discarding an unreadable message from the outbox"
+                );
                 cleared.add(number);
             }
         }
@@ -120,7 +124,7 @@ impl Cleared {
         let numbers = self.numbers.lock().clone();
         for some in numbers.chunks(CLEARED_MAX) {
             if let Err(error) = storage.outbox_clear(&[], some).await {
-                tracing::warn!(%error, "the outbox forgets what is delivered later");
+                tracing::warn!(%error, "cannot delete delivered messages from the outbox, will retry");
                 return false;
             }
             fault::reached(Point::OutboxCleared);

@@ -1,4 +1,4 @@
-//! RFC 6120 §3, §5, §6: opens a stream to another server, up to where stanzas may be sent
+//! RFC 6120 §3, §5, §6: connects to a remote server, and negotiates TLS and authentication until stanzas may be sent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,7 +56,7 @@ impl Opened {
 /// # Errors
 /// Why there is none, of the server that was tried last.
 pub async fn open(shared: &Arc<Shared>, from: &str, to: &str) -> Result<Stream, Failure> {
-    let opened = reach(shared, (from, to), true).await?;
+    let opened = connect(shared, (from, to), true).await?;
     let Offered {
         channel,
         peer,
@@ -78,11 +78,11 @@ pub async fn open(shared: &Arc<Shared>, from: &str, to: &str) -> Result<Stream, 
     Ok(stream)
 }
 
-/// The same up to where both know who the other is. `both_ways`: whether they may answer by it (XEP-0288).
+/// Connects and authenticates both sides. `both_ways` allows the remote server to send on this stream too (XEP-0288).
 ///
 /// # Errors
-/// See [`open`].
-pub async fn reach(
+/// The failure of the last server that was tried.
+pub async fn connect(
     shared: &Shared,
     (from, to): (&str, &str),
     both_ways: bool,
@@ -90,7 +90,7 @@ pub async fn reach(
     let config = shared.config.borrow().clone();
     let terms = rules::terms(&config, from, to, Direction::Outgoing);
     let terms = terms.filter(|_| shared.is_ours(from) && !shared.is_ours(to));
-    let forbidden = || Failure::new(Cause::Rule, format!("a rule forbids to talk to {to}"));
+    let forbidden = || Failure::new(Cause::Rule, format!("a rule forbids federation with {to}"));
     let terms = terms.ok_or_else(forbidden)?;
     let (config, terms) = (&config, &terms);
     let one = |target: Target| async move {
@@ -155,7 +155,7 @@ async fn at_any<T, F: Future<Output = Result<T, Failure>>>(
             ));
         }
     }
-    Err(last.unwrap_or_else(|| Failure::new(Cause::Dns, format!("no server speaks for {domain}"))))
+    Err(last.unwrap_or_else(|| Failure::new(Cause::Dns, format!("no server found for {domain}"))))
 }
 
 /// Connects, and has TLS with whoever speaks for the domain by the terms that hold for it.
@@ -262,7 +262,7 @@ async fn prove_by_key(
     let why = match ask(channel, &asked).await? {
         Says::Valid => return Ok(()),
         Says::Invalid | Says::Key(_) => {
-            format!("the server does not believe that this one speaks for {ours}")
+            format!("the remote server rejected the dialback key for {ours}")
         }
         Says::Error(error) => refusal(&error),
     };
@@ -272,7 +272,7 @@ async fn prove_by_key(
 fn refusal(error: &StanzaError) -> String {
     let text = error.text.as_deref().unwrap_or("dialback failed");
     format!(
-        "the other server says: {}, {text}",
+        "the remote server reported an error: {}, {text}",
         error.condition.as_str()
     )
 }

@@ -1,6 +1,7 @@
-//! Stanzas of other servers and components that exceed a limit.
+//! Handles stanzas from remote servers and components that exceed a limit.
 //!
-//! The peer only relays them, so any of its users can cause one. It costs the stanza, and not the stream that all users share.
+//! The peer only relays them, so any of its users can cause one. The stanza is therefore dropped, and the stream that all its
+//! users share stays open.
 
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;

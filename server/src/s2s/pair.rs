@@ -1,7 +1,7 @@
-//! From one of our domains to one of theirs: one stream at a time, one attempt for all that waits
+//! Delivery from one local domain to one remote domain: one stream at a time, and one connection attempt for all queued stanzas.
 //!
-//! The stream is one that we have opened, or one of theirs that goes both ways (XEP-0288). It takes from the queue itself;
-//! the pair's task does what needs the database or the DNS.
+//! The stream is one that this server opened, or a bidirectional one that the remote server opened (XEP-0288). The stream reads
+//! from the queue itself. The pair's task does the work that needs the database or DNS.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,7 +41,7 @@ struct State {
     gives_back: bool,
 }
 
-/// See the module's documentation.
+/// The queue, the streams and the last failure for one pair of a local and a remote domain.
 pub struct Pair {
     /// Ours.
     pub from: String,
@@ -255,16 +255,16 @@ impl Pair {
     /// end at.
     async fn give_up(&self, shared: &Shared, failure: &Failure, mut gives_up_first: bool) {
         let (from, to) = (&self.from, &self.to);
-        tracing::info!(from, to, "not reached: {}", failure.text);
+        tracing::info!(from, to, "cannot reach a remote server: {}", failure.text);
         shared.metrics.server_not_reached(failure.cause.as_str());
         self.state.lock().failure = Some(failure.text.clone());
-        let patience = shared.config.borrow().federation.message_seconds;
-        let patience = Duration::from_secs(patience.into());
+        let max_age = shared.config.borrow().federation.message_seconds;
+        let max_age = Duration::from_secs(max_age.into());
         loop {
             let given_up = self.queue.give_up(|one: &Waiting, is_first| {
                 failure.is_final()
                     || one.outbound.kept.is_none()
-                    || one.since.elapsed() >= patience
+                    || one.since.elapsed() >= max_age
                     || (is_first && gives_up_first)
             });
             gives_up_first = false;

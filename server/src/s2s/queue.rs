@@ -1,4 +1,4 @@
-//! What waits for another server: in order, with a bound, and with what the outbox keeps beyond that
+//! The ordered, bounded queue of stanzas for a remote domain. Messages that do not fit stay in the outbox and are read later.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -80,7 +80,7 @@ struct Inner {
     closed: bool,
 }
 
-/// See the module's documentation. Many fill it, one empties it.
+/// The stanzas for one pair of domains that are unsent or unconfirmed. It has many producers and one consumer.
 pub struct Queue {
     inner: Mutex<Inner>,
     /// Bytes of all queues.

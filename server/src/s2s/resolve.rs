@@ -1,7 +1,7 @@
-//! RFC 6120 §3.2, XEP-0368: where the server of a domain is, and the way there (RFC 8305)
+//! RFC 6120 §3.2, XEP-0368: finds a domain's servers in DNS, and connects to them with Happy Eyeballs (RFC 8305).
 //!
-//! What a stranger's DNS says decides where this server connects to. It leads to public addresses alone, and to networks
-//! that the operator names, so that nobody makes this machine speak with its own database.
+//! The DNS records are controlled by strangers. They may therefore lead only to public addresses and to `federation.networks`, so
+//! that nobody can make this server connect to an internal service such as its own database.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -133,7 +133,9 @@ impl Finder {
         }
         // A name that no DNS can have is asked for by nobody.
         let name = Name::from_ascii(format!("{}.{}.", SERVICES[0].0, own.host));
-        name.map_err(|error| NotFound::Nothing(format!("{domain} is no domain: {error}")))?;
+        name.map_err(|error| {
+            NotFound::Nothing(format!("{domain} is not a valid domain: {error}"))
+        })?;
         let dns = self.dns()?;
         let [direct, starttls] = SERVICES.map(|(service, direct)| {
             let name = format!("{service}.{}.", own.host);
@@ -161,7 +163,7 @@ impl Finder {
                 found.map(|_| vec![own]).map_err(|_| failed)
             }
             (true, None, true) => {
-                let what = format!("{domain} says that it has no server for others (SRV \".\")");
+                let what = format!("{domain} does not offer federation (its SRV target is \".\")");
                 Err(NotFound::Nothing(what))
             }
             (true, None, false) => {
@@ -206,7 +208,7 @@ impl Finder {
         let may = |ip: &IpAddr| target.is_named || is_open(*ip, networks);
         let allowed: Vec<_> = found.iter().copied().filter(may).collect();
         if let (true, Some(first)) = (allowed.is_empty(), found.first()) {
-            let what = "is no public address, and in none of federation.networks";
+            let what = "is not a public address, and is not in federation.networks";
             return Err(NotFound::Unknown(format!("{first} {what}")));
         }
         let connected = timeout(ACCEPT, race(in_turns(allowed, target.port))).await;
@@ -216,7 +218,7 @@ impl Finder {
 }
 
 fn unasked(name: &str, reason: &str) -> NotFound {
-    NotFound::Unknown(format!("the DNS does not answer for {name}: {reason}"))
+    NotFound::Unknown(format!("the DNS lookup failed for {name}: {reason}"))
 }
 
 /// The address that a host is written as, if it is one.
@@ -264,7 +266,7 @@ fn in_order(found: Vec<(SRV, bool)>, mut random: impl FnMut() -> f64) -> Vec<Tar
 }
 
 /// The addresses of a name. Once there is one, those of the other family are waited for so long.
-async fn addresses(dns: &Dns, name: &str, patience: Duration) -> Result<Vec<IpAddr>, NotFound> {
+async fn addresses(dns: &Dns, name: &str, time_limit: Duration) -> Result<Vec<IpAddr>, NotFound> {
     let full = format!("{name}.");
     let asked = [RecordType::AAAA, RecordType::A].map(|kind| dns.lookup(&full, kind));
     let mut asked: FuturesUnordered<_> = asked.into_iter().collect();
@@ -272,7 +274,7 @@ async fn addresses(dns: &Dns, name: &str, patience: Duration) -> Result<Vec<IpAd
     loop {
         let answer = match found.is_empty() {
             true => asked.next().await,
-            false => timeout(patience, asked.next()).await.ok().flatten(),
+            false => timeout(time_limit, asked.next()).await.ok().flatten(),
         };
         match answer {
             Some(Ok(data)) => found.extend(data.into_iter().filter_map(|data| match data {
@@ -287,7 +289,7 @@ async fn addresses(dns: &Dns, name: &str, patience: Duration) -> Result<Vec<IpAd
     match (found.is_empty(), failed) {
         (false, _) => Ok(found),
         (true, Some(reason)) => Err(unasked(name, &reason)),
-        (true, None) => Err(NotFound::Nothing(format!("{name} has no address"))),
+        (true, None) => Err(NotFound::Nothing(format!("{name} has no address in DNS"))),
     }
 }
 

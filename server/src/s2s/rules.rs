@@ -1,4 +1,4 @@
-//! What the rules of `federation.rules` say: who may talk to whom, and what is asked of other servers
+//! Evaluates `federation.rules`: which addresses may communicate, and which authentication and TLS version a remote server needs.
 
 use eider_xmpp::jid::Jid;
 

@@ -1,5 +1,5 @@
-//! XEP-0185: what keys of dialback are made from. It lies in the database, for the question about a key may reach another
-//! member than the one that made it, and is another one each day.
+//! XEP-0185: the secret from which dialback keys are derived. It is rotated daily, and stored in the database because the query
+//! about a key can reach a different member than the one that generated it.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ const SECRET_BYTES: usize = 32;
 /// How long one is used.
 const LIFE_SECONDS: u64 = 86_400;
 /// Between two looks at them.
-const LOOK: Duration = Duration::from_secs(600);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(600);
 
 type Secret = [u8; SECRET_BYTES];
 
@@ -37,7 +37,7 @@ impl StoredSecret {
     /// The one to make keys from first. A new one is that only once every member has looked.
     fn in_order(&self, now: Timestamp) -> [Secret; 2] {
         let [new, old] = self.secrets;
-        match self.since <= now.minus_seconds(2 * LOOK.as_secs()) {
+        match self.since <= now.minus_seconds(2 * REFRESH_INTERVAL.as_secs()) {
             true => [new, old],
             false => [old, new],
         }
@@ -66,7 +66,7 @@ impl StoredSecret {
     }
 }
 
-/// See the module's documentation.
+/// This process's copy of the current and the previous dialback secret.
 pub struct Secrets(Mutex<StoredSecret>);
 
 impl Secrets {
@@ -87,9 +87,9 @@ impl Secrets {
     pub async fn follow(&self, storage: &dyn Storage, is_keeper: impl Fn() -> bool) {
         loop {
             if let Err(error) = self.look(storage, is_keeper()).await {
-                tracing::warn!(%error, "the secret of dialback changes later");
+                tracing::warn!(%error, "cannot refresh the dialback secret, will retry");
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(REFRESH_INTERVAL).await;
         }
     }
 
@@ -107,7 +107,7 @@ impl Secrets {
 async fn read(storage: &dyn Storage) -> Result<StoredSecret, Error> {
     let fresh = StoredSecret::fresh(clock::timestamp()).to_bytes();
     let kept = StoredSecret::parse(&storage.meta_init(NAME, &fresh).await?);
-    kept.ok_or_else(|| Error::Corrupt(format!("{NAME} has a wrong length")))
+    kept.ok_or_else(|| Error::Corrupt(format!("{NAME} has the wrong length")))
 }
 
 #[cfg(test)]

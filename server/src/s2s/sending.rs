@@ -1,4 +1,5 @@
-//! What we send by a stream: it counts until the other server confirms it, and else goes by the next stream
+//! The sending side of a server stream. A stanza is kept until the remote server confirms it, and is otherwise sent again on the
+//! next stream.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -40,14 +41,14 @@ enum Acknowledges {
 }
 
 /// What the other server was asked.
-struct Asked {
+struct AckRequest {
     /// How many stanzas had been sent.
     sent: u64,
     /// The ping that asks a server which acknowledges nothing.
     ping: Option<Expected>,
 }
 
-/// See the module's documentation.
+/// Takes stanzas from the queues of a stream's domain pairs, and tracks which of them the remote server has confirmed.
 pub struct Sending {
     shared: Arc<Shared>,
     handle: Arc<StreamHandle>,
@@ -58,7 +59,7 @@ pub struct Sending {
     unconfirmed: VecDeque<(usize, Waiting)>,
     /// How many stanzas were sent by this stream.
     sent: u64,
-    asked: Option<Asked>,
+    asked: Option<AckRequest>,
     /// They are asked again at this time, or once so many were sent.
     ask_at: (Instant, u64),
     /// Since when they owe an answer that brings us further.
@@ -172,7 +173,7 @@ impl Sending {
             writer.send(Element::new("r", ns::SM).to_xml().as_bytes());
         }
         let sent = self.sent;
-        self.asked = Some(Asked { sent, ping });
+        self.asked = Some(AckRequest { sent, ping });
         self.waits_since.get_or_insert(now);
     }
 
@@ -200,7 +201,7 @@ impl Sending {
         // The counter has 32 bits and goes round.
         let up_to = before + u64::from(handled.wrapping_sub((before - from) as u32));
         if up_to > self.sent {
-            let text = "more was acknowledged than was sent";
+            let text = "more stanzas were acknowledged than were sent";
             return Err(StreamError::with_text(StreamCondition::UndefinedCondition, text).into());
         }
         let is_behind = self.asked.take().is_some_and(|asked| asked.sent > up_to);
@@ -251,12 +252,19 @@ impl Sending {
     ///
     /// # Errors
     /// The stream counts as broken.
-    pub fn look_at_patience(&mut self, patience: Duration, now: Instant) -> Result<(), StreamEnd> {
-        if self.waits_since.is_none_or(|since| now < since + patience) {
+    pub fn check_answer_timeout(
+        &mut self,
+        time_limit: Duration,
+        now: Instant,
+    ) -> Result<(), StreamEnd> {
+        if self
+            .waits_since
+            .is_none_or(|since| now < since + time_limit)
+        {
             return Ok(());
         }
         if self.acknowledges != Acknowledges::No {
-            let text = "nothing was acknowledged for too long";
+            let text = "timed out waiting for an acknowledgement";
             return Err(StreamError::with_text(StreamCondition::ConnectionTimeout, text).into());
         }
         // Some answer no ping: then it counts that all was written, and that the stream lives.
@@ -266,9 +274,9 @@ impl Sending {
     }
 
     /// When there is something to do though nothing happens.
-    pub fn wake_at(&self, patience: Duration) -> Option<Instant> {
+    pub fn wake_at(&self, time_limit: Duration) -> Option<Instant> {
         let asks = self.asked.is_none() && !self.unconfirmed.is_empty();
-        let gives_up = self.waits_since.map(|since| since + patience);
+        let gives_up = self.waits_since.map(|since| since + time_limit);
         let asks = asks.then_some(self.ask_at.0);
         gives_up.into_iter().chain(asks).min()
     }

@@ -1,4 +1,4 @@
-//! What operators see of other servers, and what they do about them
+//! Federation for operators: the queue metrics, and the commands that list, retry, close and test connections to remote servers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -125,15 +125,15 @@ impl Shared {
         if targets.is_err() {
             return steps;
         }
-        let opened = outgoing::reach(self, (from, to), false).await;
+        let opened = outgoing::connect(self, (from, to), false).await;
         let how = opened.as_ref().map(|opened| match opened.known_by {
-            "external" => "the other server believes our certificate",
-            _ => "the other server asks back whether we are who we say (dialback)",
+            "external" => "the remote server accepted this server's certificate",
+            _ => "the remote server verified this server by dialback",
         });
         steps.push(Step::new("stream", &opened, how.unwrap_or_default()));
         if let Ok(opened) = opened {
             let answered = self.answer_to_ping(opened, from, to).await;
-            let found = "answered, so that their way to us works too";
+            let found = "answered, so the remote server can connect to this one too";
             steps.push(Step::new("ping", &answered, found));
         }
         steps
@@ -154,7 +154,7 @@ impl Shared {
         Err(Failure::new(
             Cause::WayBack,
             format!(
-                "no answer within {seconds} s: {to} may not reach {from} (SRV records, port 5269)"
+                "no answer within {seconds} s: {to} may be unable to connect to {from} (check SRV records and port 5269)"
             ),
         ))
     }

@@ -1,7 +1,7 @@
-//! RFC 6120 §4: a stream with another server behind TLS, whichever side has opened it, from its first stanza to its end
+//! RFC 6120 §4: runs an encrypted stream with a remote server, whichever side opened it, from its first stanza until it closes.
 //!
-//! Stanzas go from who has opened it to the other, and back only where both want that (XEP-0288). It reads while it writes: two
-//! servers that both have much to say would else wait for each other.
+//! Stanzas flow from the side that opened the stream, and in both directions only if both sides agree (XEP-0288). The stream
+//! reads while it writes, because two servers that both have much to send would otherwise deadlock.
 
 use std::future::pending;
 use std::pin::pin;
@@ -38,7 +38,7 @@ use crate::stream::limits_after_login;
 /// Keys that are looked at at once on one stream; a further one waits.
 const CHECKS_MAX: usize = 16;
 /// Before a stream ends, the other server may say for so long what it has; and as long take to end its own.
-pub(super) const LAST_WORDS: Duration = Duration::from_secs(2);
+pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Who has opened a stream has so long to switch acknowledgements on before anything goes back by it.
 const HEAD_START: Duration = Duration::from_millis(500);
 
@@ -50,7 +50,7 @@ enum Over {
     Left(Option<StreamCondition>),
 }
 
-/// See the module's documentation.
+/// A stream with a remote server after the TLS handshake, with its authentication, sending and receiving state.
 pub struct Stream {
     pub(super) shared: Arc<Shared>,
     pub(super) channel: Channel<Secure>,
@@ -149,13 +149,13 @@ impl Stream {
             domain = theirs,
             host = ours,
             how = proof.how.as_str(),
-            "another server"
+            "authenticated a remote server"
         );
         self.count("incoming", proof.how);
         self.shared.retry(theirs, ours);
         if self.has_lost_its_home(theirs) {
             // Not at once: that would count as a failed attempt there.
-            self.ends_at = Some(Instant::now() + LAST_WORDS);
+            self.ends_at = Some(Instant::now() + CLOSE_TIMEOUT);
         }
         let may = self.peer.allowed(&self.shared, &proof, Direction::Outgoing);
         if self.is_both_ways && may.is_some() {
@@ -233,16 +233,16 @@ impl Stream {
             return Ok(Some(Over::Left(Some(StreamCondition::PolicyViolation))));
         }
         let settings = &self.config.federation;
-        let patience = seconds(settings.answer_seconds);
+        let time_limit = seconds(settings.answer_seconds);
         let writer = &mut self.channel.writer;
         let was_written = writer.waiting() == 0;
         let is_late = self.login.as_ref().is_some_and(|login| login.until <= now);
-        if (!was_written && self.last_written + patience <= now)
+        if (!was_written && self.last_written + time_limit <= now)
             || (is_late && self.handle.proven.lock().is_empty())
         {
             return Err(StreamCondition::ConnectionTimeout.into());
         }
-        self.sending.look_at_patience(patience, now)?;
+        self.sending.check_answer_timeout(time_limit, now)?;
         self.sends_from.take_if(|from| *from <= now);
         if self.sends_from.is_none() && self.sending.fill(writer, now) {
             self.last_used = now;
@@ -258,12 +258,12 @@ impl Stream {
         if self.leaving.is_none() {
             let is_unused = self.last_used + seconds(settings.idle_seconds) <= now;
             if self.shared.stop.is_cancelled() {
-                self.leaving = Some((now + LAST_WORDS, Some(StreamCondition::SystemShutdown)));
+                self.leaving = Some((now + CLOSE_TIMEOUT, Some(StreamCondition::SystemShutdown)));
             } else if is_unused
                 || self.handle.is_to_end()
                 || self.ends_at.is_some_and(|at| at <= now)
             {
-                self.leaving = Some((now + LAST_WORDS, None));
+                self.leaving = Some((now + CLOSE_TIMEOUT, None));
             }
         }
         let is_over = |(until, _): &(Instant, _)| self.sending.is_settled() || *until <= now;
@@ -273,10 +273,10 @@ impl Stream {
     /// When there is something to do though nothing happens.
     fn wake_at(&self) -> Instant {
         let settings = &self.config.federation;
-        let patience = seconds(settings.answer_seconds);
+        let time_limit = seconds(settings.answer_seconds);
         let writes_at = match self.channel.writer.waiting() {
             0 => self.last_written + seconds(settings.ping_seconds),
-            _ => self.last_written + patience,
+            _ => self.last_written + time_limit,
         };
         let unused_at = self.last_used + seconds(settings.idle_seconds);
         let login = self.login.as_ref().filter(|_| !self.is_proven());
@@ -285,7 +285,7 @@ impl Stream {
             login.map(|login| login.until),
             self.sends_from,
             self.ends_at.filter(|_| self.leaving.is_none()),
-            self.sending.wake_at(patience),
+            self.sending.wake_at(time_limit),
             self.intake.paused_until(),
         ];
         others.into_iter().flatten().fold(writes_at, Instant::min)
@@ -549,7 +549,7 @@ impl Stream {
                 }
             }
         };
-        let end: Result<Result<(), StreamEnd>, _> = timeout(LAST_WORDS, rest).await;
+        let end: Result<Result<(), StreamEnd>, _> = timeout(CLOSE_TIMEOUT, rest).await;
         self.intake.handle_all().await;
         self.channel.writer.shut_down().await;
         matches!(end, Ok(Err(StreamEnd::Closed)))

@@ -1,4 +1,4 @@
-//! Who is at the other end of a stream, and what the rules let it do there
+//! Records how a remote server has authenticated its domains, and checks whether that satisfies the federation rules.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -121,6 +121,6 @@ impl Peer {
 
 /// The end of who asks on and on.
 pub fn too_many() -> StreamEnd {
-    let text = "too many domains, or tries, on one stream";
+    let text = "too many domains or authentication attempts on one stream";
     StreamError::with_text(StreamCondition::PolicyViolation, text).into()
 }

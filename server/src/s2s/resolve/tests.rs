@@ -1,4 +1,4 @@
-//! Names, records and lies, from a name server of the test's own
+//! Tests of DNS resolution and connection order, against a local name server that also gives failing and hostile answers.
 
 use std::path::Path;
 
