@@ -1,4 +1,5 @@
-//! What a member of a cluster says of itself: to the others, and to administrators who ask any of them.
+//! The record that each cluster member publishes about itself. The other members read it, and so do `eider cluster status` and
+//! `eider check` on any member.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// do not know: only what these would take for something else needs a new number.
 const FORMAT: u8 = 1;
 
-/// See the module's documentation.
+/// A member's version, configuration digests, certificates, clock offset and health, as it reports them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct About {
     /// The version of its program.

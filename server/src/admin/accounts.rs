@@ -1,4 +1,4 @@
-//! Accounts as administrators name them and see them.
+//! Parses the account addresses given to commands, and reads accounts for `eider user list` and `eider user show`.
 
 use eider_storage::{AccountSummary, Storage, Timestamp};
 use time::OffsetDateTime;
@@ -18,14 +18,14 @@ pub fn named(text: &str, config: &Config) -> Result<Account, Failure> {
             .hosts
             .first()
             .map_or("example.org", |h| h.name.as_str());
-        let what = format!("\"{text}\" is no account");
-        Failure::new(FailureKind::Usage, what).hint(format!("write it as anna@{example}"))
+        let what = format!("\"{text}\" is not an account address");
+        Failure::new(FailureKind::Usage, what).hint(format!("for example, write anna@{example}"))
     })?;
     if config.host(&account.host).is_none() {
         let hosts: Vec<_> = config.hosts.iter().map(|h| h.name.as_str()).collect();
-        let what = format!("the host {} is not served here", account.host);
+        let what = format!("{} is not a host of this server", account.host);
         let hint = format!(
-            "served are: {}; add [[hosts]] to the configuration",
+            "the configured hosts are: {}; to serve another, add a [[hosts]] section",
             hosts.join(", ")
         );
         return Err(Failure::new(FailureKind::NotFound, what).hint(hint));

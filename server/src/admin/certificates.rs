@@ -1,4 +1,5 @@
-//! Certificates as administrators see them: what clients are shown for each name, and what becomes of orders.
+//! Handles `eider certificate`: lists the certificate presented for each name with the state of its ACME order, and requests
+//! renewals.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -77,7 +78,7 @@ pub async fn list(config: &Config, tls: &TlsContext) -> Result<Vec<CertificateIn
             let is_missing = problem.is_some() || matches!(origin, None | Some(Origin::Local));
             if let Some(until) = limited_until.filter(|_| is_missing) {
                 let limit =
-                    "the orders for this day are used up; `eider certificate renew` allows more";
+                    "the daily limit of orders is reached; `eider certificate renew` allows more";
                 problem = Some(problem.map_or(limit.to_owned(), |what| format!("{what}; {limit}")));
                 next_try = next_try.max(Some(until));
             }
@@ -105,7 +106,7 @@ pub async fn list(config: &Config, tls: &TlsContext) -> Result<Vec<CertificateIn
 pub async fn renew(config: &Config, tls: &TlsContext, host: Option<&str>) -> Result<u64, Failure> {
     let vault = vault(tls)?;
     if !config.acme.agree_terms {
-        let what = "this server orders no certificates";
+        let what = "ACME is disabled, so this server does not order certificates";
         return Err(Failure::new(FailureKind::Failed, what).hint("set acme.agree_terms = true"));
     }
     let hosts = config.hosts.iter().map(|one| one.name.as_str());
@@ -113,7 +114,7 @@ pub async fn renew(config: &Config, tls: &TlsContext, host: Option<&str>) -> Res
         .filter(|name| host.is_none_or(|host| host == *name))
         .collect();
     if hosts.is_empty() {
-        let what = format!("{} is no host of this server", host.unwrap_or_default());
+        let what = format!("{} is not a host of this server", host.unwrap_or_default());
         return Err(Failure::new(FailureKind::NotFound, what).hint("eider certificate list"));
     }
     for host in &hosts {
@@ -125,7 +126,8 @@ pub async fn renew(config: &Config, tls: &TlsContext, host: Option<&str>) -> Res
 fn vault(tls: &TlsContext) -> Result<&Vault, Failure> {
     let published = tls.published.get();
     published.map(|published| published.vault()).ok_or_else(|| {
-        Failure::new(FailureKind::NotRunning, "the server has only just begun").hint("eider status")
+        Failure::new(FailureKind::NotRunning, "the server is still starting")
+            .hint("try again when `eider status` shows that it is ready")
     })
 }
 

@@ -1,4 +1,4 @@
-//! What a member tells the command line of its cluster.
+//! The replies to `eider cluster` commands: the status of a cluster and its members, and the homes of names.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +15,7 @@ pub struct ClusterStatus {
     pub home: Option<String>,
     /// Who leads; `None`: nobody that is known.
     pub leader: Option<String>,
-    /// So many more members that decide may end at once, and the cluster goes on.
+    /// How many more voters can fail at once without stopping the cluster.
     pub deaths_borne: u32,
     /// What the leader does next with the membership, and why; `None` where it cannot be asked.
     pub next: Option<String>,

@@ -1,5 +1,5 @@
-//! Requests of administrators and what is done for them. The same code answers in the running server and,
-//! for what needs only the database, in the command itself.
+//! Handles the requests of the command line. The same code runs in the server and, if the server is stopped and a request needs
+//! only the database, in the command's own process.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -157,14 +157,14 @@ pub struct Commands {
     pub config: ConfigSource,
     /// The running server; `None` in a command beside a server that does not run.
     pub live: Option<Live>,
-    /// Answers what is asked of accounts and sessions, where another member serves them.
+    /// In a cluster, forwards the requests that another member must handle.
     pub home: Option<Arc<dyn HomeCommands>>,
 }
 
-/// The way to the member that serves the accounts.
+/// Forwards a request to the keeper or, for a trace, to the account's home.
 #[async_trait]
 pub trait HomeCommands: Send + Sync {
-    /// Asks it, and passes every reply on, the last included. False where it is this one.
+    /// Forwards the request and passes on all replies, including the last. Returns false if this member must handle it.
     async fn ask(&self, request: &Request, replies: &Replies) -> bool;
 }
 
@@ -274,7 +274,7 @@ impl Commands {
                 self.live()?.lifecycle.stop();
                 json(Value::Null)
             }
-            _ => Err(running("a new cluster")),
+            _ => Err(running("creating a new cluster")),
         }
     }
 
@@ -284,8 +284,8 @@ impl Commands {
 
     fn cluster(&self) -> Result<&Arc<dyn ClusterCommands>, Failure> {
         self.live()?.cluster.as_ref().ok_or_else(|| {
-            Failure::new(FailureKind::Failed, "this server is no member of a cluster")
-                .hint("set cluster.join_secret on every machine")
+            Failure::new(FailureKind::Failed, "this server is not a cluster member")
+                .hint("to form a cluster, set cluster.join_secret on every machine")
         })
     }
 
@@ -359,10 +359,7 @@ impl Commands {
                 let (host, search) = (host.as_deref(), search.as_deref());
                 json(accounts::list(storage, &config, host, search, limit).await?)
             }
-            _ => Err(Failure::new(
-                FailureKind::Usage,
-                "no request about accounts",
-            )),
+            _ => Err(Failure::new(FailureKind::Usage, "not an account request")),
         }
     }
 
@@ -462,11 +459,11 @@ impl Commands {
         let federation = self.live()?.federation.as_ref();
         let federation = federation.filter(|_| config.federation.enabled);
         let federation = federation.ok_or_else(|| {
-            let what = "this server talks to no others";
+            let what = "federation is disabled";
             Failure::new(FailureKind::Failed, what).hint("set federation.enabled = true")
         })?;
         let peers = &self.live()?.accounts.sessions.peers;
-        let done = |wanted| federation::everywhere(federation, peers, wanted);
+        let done = |wanted| federation::on_all_members(federation, peers, wanted);
         let named = |domain: String| federation::named(&config, &domain);
         let counted = match wanted {
             FederationRequest::List => return json(done(wanted).await?.pairs),
@@ -503,10 +500,10 @@ impl Commands {
     async fn kick(&self, jid: &str) -> Result<Value, Failure> {
         let count = self.live()?.accounts.kick(jid, Kick::Administrator).await;
         if count == 0 {
-            let what = format!("there is no session of {jid}");
+            let what = format!("no session for {jid}");
             return Err(Failure::new(FailureKind::NotFound, what).hint("eider session list"));
         }
-        tracing::info!(jid, count, "sessions ended by command");
+        tracing::info!(jid, count, "sessions closed by command");
         json(Count {
             count: count as u64,
         })
@@ -541,7 +538,7 @@ impl Commands {
         accounts::show(&*self.storage, &account).await?;
         let live = self.live()?;
         let mut reader = live.tracer.follow(&account.jid());
-        tracing::info!(account = account.jid(), "trace begins");
+        tracing::info!(account = account.jid(), "trace started");
         loop {
             let event = tokio::select! {
                 event = reader.next() => event,
@@ -553,7 +550,7 @@ impl Commands {
                 break;
             }
         }
-        tracing::info!(account = account.jid(), "trace ends");
+        tracing::info!(account = account.jid(), "trace stopped");
         json(Value::Null)
     }
 }
@@ -566,22 +563,24 @@ pub fn new_file(path: &Path) -> Result<PathBuf, Failure> {
     let path = std::path::absolute(path)
         .map_err(|e| Failure::new(FailureKind::Usage, format!("{}: {e}", path.display())))?;
     if path.exists() {
-        let what = format!("{} exists already", path.display());
-        return Err(Failure::new(FailureKind::Exists, what).hint("name a new file"));
+        let what = format!("{} already exists", path.display());
+        return Err(Failure::new(FailureKind::Exists, what).hint("choose another file name"));
     }
     Ok(path)
 }
 
-/// What is said where a server is needed and none runs.
+/// The failure of a request that needs a running server.
 pub fn not_running() -> Failure {
-    Failure::new(FailureKind::NotRunning, "the server is not running here")
-        .hint("start it with: eider serve (or name its configuration: eider --config FILE …)")
+    Failure::new(FailureKind::NotRunning, "the server is not running").hint(
+        "start it with `eider serve`; if it is running, pass its configuration with --config FILE",
+    )
 }
 
-/// What is said of `work` that no server may see.
+/// The failure of `work` that needs a stopped server, for example "restoring a backup".
 pub fn running(work: &str) -> Failure {
-    let what = format!("the server is running, and {work} needs it stopped");
-    let hint = "systemctl stop eider (or kill -TERM with the process of: eider status)";
+    let what = format!("the server is running, and must be stopped before {work}");
+    let hint =
+        "run `systemctl stop eider`, or send SIGTERM to the process that `eider status` shows";
     Failure::new(FailureKind::Failed, what).hint(hint)
 }
 

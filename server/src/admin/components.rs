@@ -1,4 +1,5 @@
-//! External components as administrators name them and see them, and those that were added by command: the database has these.
+//! Handles `eider component`: lists external components, and adds and removes them at run time. Components that were added by
+//! command are stored in the database, not in the configuration file.
 
 use std::sync::Arc;
 
@@ -38,11 +39,11 @@ pub struct Added {
     pub name: String,
     /// What it has to know.
     pub secret: Password,
-    /// See the option of that name.
+    /// Additional domains that it serves.
     pub further_names: Vec<String>,
-    /// See the option of that name.
+    /// The number of connections that share the load; 0 allows any number.
     pub instances: Option<u32>,
-    /// See the option of that name.
+    /// The addresses by which stanzas are distributed over its connections.
     pub balancing: Option<Balancing>,
 }
 
@@ -83,11 +84,11 @@ struct Stored {
     components: Vec<Added>,
 }
 
-/// Reads those that were added, for whoever serves the accounts from now on.
+/// Loads the components that were added by command into the running configuration.
 ///
 /// # Errors
 /// Storage's.
-pub async fn take_up(
+pub async fn load_added(
     storage: &dyn Storage,
     reloader: &Reloader,
 ) -> Result<(), eider_storage::Error> {
@@ -98,7 +99,9 @@ pub async fn take_up(
         Ok(stored) if stored.version == VERSION => {
             reloader.add_components(stored.components.iter().map(Into::into).collect());
         }
-        _ => tracing::error!("the list of components that were added cannot be read"),
+        _ => tracing::error!(
+            "cannot parse the stored list of components; those added with `eider component add` are not loaded"
+        ),
     }
     Ok(())
 }
@@ -165,9 +168,9 @@ impl Registry<'_> {
             return Err(match is_configured {
                 true => Failure::new(
                     FailureKind::Usage,
-                    format!("{name} stands in the configuration"),
+                    format!("{name} is defined in the configuration"),
                 )
-                .hint("take it out there, then: eider reload"),
+                .hint("remove it there, then run `eider reload`"),
                 false => Failure::new(
                     FailureKind::NotFound,
                     format!("there is no component {name}"),
@@ -198,7 +201,7 @@ fn named(config: &Config, name: &str) -> Result<String, Failure> {
     let prepared = prepare_domain(name).map(|name| name.into_owned());
     let name = prepared.unwrap_or_else(|_| name.to_owned());
     if config.component(&name).is_some() {
-        let what = format!("there is a component {name} already");
+        let what = format!("the component {name} already exists");
         return Err(Failure::new(FailureKind::Exists, what).hint("eider component list"));
     }
     match component_name_fault(config, config.components.len(), &name) {

@@ -1,4 +1,5 @@
-//! Other servers as administrators name them and see them.
+//! Handles `eider federation`: lists, retries and closes streams with remote servers. In a cluster, it combines the results of
+//! all members.
 
 use eider_xmpp::jid::prepare_domain;
 
@@ -10,7 +11,7 @@ use crate::s2s::Federation;
 use crate::s2s::status::PairInfo;
 
 /// Carries out a request on this member. A test is walked by the member that is asked for it alone.
-pub fn here(federation: &Federation, wanted: &FederationRequest) -> Done {
+pub fn local(federation: &Federation, wanted: &FederationRequest) -> Done {
     let mut done = Done::default();
     match wanted {
         FederationRequest::List => done.pairs = federation.list(),
@@ -25,16 +26,16 @@ pub fn here(federation: &Federation, wanted: &FederationRequest) -> Done {
 ///
 /// # Errors
 /// One that may have streams has not answered.
-pub async fn everywhere(
+pub async fn on_all_members(
     federation: &Federation,
     peers: &Peers,
     wanted: FederationRequest,
 ) -> Result<Done, Failure> {
-    let mut all = here(federation, &wanted);
-    let asked = messages::Federation { request: wanted };
-    for reply in peers.ask_homes_of_domains(&asked).await {
+    let mut all = local(federation, &wanted);
+    let message = messages::Federation { request: wanted };
+    for reply in peers.ask_homes_of_domains(&message).await {
         let done = reply.ok_or_else(|| {
-            let what = "a member that talks to other servers does not answer";
+            let what = "a member that is the home of remote domains did not answer";
             Failure::new(FailureKind::Failed, what).hint("eider cluster status")
         })?;
         all.pairs.extend(done.pairs);
@@ -62,9 +63,11 @@ pub async fn everywhere(
 pub fn named(config: &Config, domain: &str) -> Result<String, Failure> {
     let prepared = prepare_domain(domain);
     let wrong = |what: String| Failure::new(FailureKind::Usage, what);
-    let domain = prepared.map_err(|_| wrong(format!("{domain} is no domain")))?;
+    let domain = prepared.map_err(|_| wrong(format!("{domain} is not a valid domain")))?;
     match config.host(&domain) {
-        Some(_) => Err(wrong(format!("{domain} is served here"))),
+        Some(_) => Err(wrong(format!(
+            "{domain} is a host of this server, not a remote domain"
+        ))),
         None => Ok(domain.into_owned()),
     }
 }

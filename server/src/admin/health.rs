@@ -1,4 +1,5 @@
-//! Health: whether the database answers and messages are written, told to probes and in the log; pools as metrics.
+//! Health checks: watches whether the database answers and messages can be written, and reports that to readiness probes and
+//! the log. Also publishes the metrics of connection pools and queues.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,12 +13,12 @@ use crate::lifecycle::{Lifecycle, Readiness};
 use crate::metrics::Metrics;
 use crate::sessions::Sessions;
 
-/// Time between two looks at the database.
-const INTERVAL: Duration = Duration::from_secs(1);
+/// The time between two checks of the database.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long another server may have the database before this one ends. One that cannot start lets go of it at once, and a
 /// connection of our own that got lost holds it for 11 s at most.
-const TAKEN_MAX: Duration = Duration::from_secs(15);
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// What is written to see whether anything can be, and how long it is: more than one message would take.
 const TRIAL_KEY: &str = "written";
@@ -36,7 +37,7 @@ pub async fn trouble(storage: &dyn Storage, writer: &Pulse) -> Option<String> {
         .find(|pool| pool.name == "writer");
     if let Some(problem) = own.and_then(|pool| pool.problem) {
         return Some(format!(
-            "messages cannot be stored, the archive writer has no connection: {problem}"
+            "messages cannot be stored, because the archive writer has no connection: {problem}"
         ));
     }
     let trouble = writer.trouble(Instant::now())?;
@@ -47,7 +48,7 @@ pub async fn trouble(storage: &dyn Storage, writer: &Pulse) -> Option<String> {
                 writer.recovered(Instant::now());
                 return None;
             }
-            Err(error) => return Some(format!("{trouble}, and so does another: {error}")),
+            Err(error) => return Some(format!("{trouble}; a test write failed too: {error}")),
         }
     }
     Some(trouble.to_string())
@@ -68,19 +69,19 @@ pub async fn watch(storage: Arc<dyn Storage>, writer: Arc<Pulse>, lifecycle: Lif
     let mut well = true;
     loop {
         tokio::select! {
-            () = tokio::time::sleep(INTERVAL) => {}
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
             () = lifecycle.soft_stop().cancelled() => return,
         }
         match trouble(storage.as_ref(), &writer).await {
             None if well => {}
             None => {
                 well = true;
-                tracing::info!("the database answers and is written to again");
+                tracing::info!("the database is reachable and writable again");
                 lifecycle.set_readiness(Readiness::Ready);
             }
             Some(trouble) => {
                 if well {
-                    tracing::error!("not ready: {trouble}; type: eider check");
+                    tracing::error!("not ready: {trouble}; run `eider check` for details");
                 }
                 well = false;
                 lifecycle.set_readiness(Readiness::Degraded(trouble));
@@ -91,12 +92,12 @@ pub async fn watch(storage: Arc<dyn Storage>, writer: Arc<Pulse>, lifecycle: Lif
 
 /// Returns once another server has taken the database and kept it, or the cluster has declared this member dead: what this one
 /// knows of rosters, blocks and sessions need not hold any more, and nothing that it is sent is stored.
-pub async fn taken(storage: &dyn Storage) -> Error {
+pub async fn database_lost(storage: &dyn Storage) -> Error {
     let mut ours = Instant::now();
     loop {
-        tokio::time::sleep(INTERVAL * 3).await;
+        tokio::time::sleep(POLL_INTERVAL * 3).await;
         match storage.ping().await {
-            Err(error @ Error::InUse(_)) if ours.elapsed() >= TAKEN_MAX => return error,
+            Err(error @ Error::InUse(_)) if ours.elapsed() >= TAKEOVER_TIMEOUT => return error,
             Err(error @ Error::Fenced) => return error,
             Err(Error::InUse(_)) => {}
             _ => ours = Instant::now(),

@@ -1,4 +1,4 @@
-//! Metrics, health, readiness: for operators, and for balancers.
+//! The HTTP endpoints for monitoring and load balancers: `/metrics`, `/healthz` and `/readyz`.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ pub async fn serve(
         .with_graceful_shutdown(stop.cancelled_owned())
         .await;
     if let Err(e) = served {
-        tracing::error!("internal HTTP listener: {e}");
+        tracing::error!("the HTTP listener for metrics and health checks failed: {e}");
     }
 }
 
@@ -46,7 +46,7 @@ fn routes(
             true => StatusCode::OK,
             false => StatusCode::SERVICE_UNAVAILABLE,
         };
-        (status, told(&now))
+        (status, state_line(&now))
     };
     let router = Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
@@ -64,7 +64,7 @@ fn metrics_of(metrics: &Metrics) -> impl IntoResponse + use<> {
 }
 
 /// The state in a line, with its reason.
-fn told(readiness: &Readiness) -> String {
+fn state_line(readiness: &Readiness) -> String {
     match readiness.reason() {
         Some(reason) => format!("{}: {reason}\n", readiness.as_str()),
         None => format!("{}\n", readiness.as_str()),

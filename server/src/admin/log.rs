@@ -1,4 +1,4 @@
-//! The log: tracing to standard error, for people or as JSON, with levels that change while it runs.
+//! Logging: writes `tracing` events to standard error, as text or JSON. Levels can be changed while the server runs.
 
 mod renamed;
 
@@ -80,7 +80,7 @@ impl LogControl {
             let control = self.clone();
             tokio::spawn(async move {
                 tokio::time::sleep(lasting).await;
-                control.take_back(&module, number);
+                control.revert(&module, number);
             });
         }
     }
@@ -96,7 +96,7 @@ impl LogControl {
     }
 
     /// Takes a change back unless a later one replaced it.
-    fn take_back(&self, module: &str, number: u64) {
+    fn revert(&self, module: &str, number: u64) {
         let mut state = self.state.lock();
         if state.changed.get(module).is_some_and(|(_, n)| *n == number) {
             state.changed.remove(module);
@@ -144,12 +144,12 @@ fn filter(logging: &Logging, changed: &BTreeMap<String, (Level, u64)>) -> Target
         // It tells of each heartbeat what it thinks, and of each that a member misses: what follows, others say.
         .with_target(
             "openraft",
-            of_others(all, LevelFilter::OFF, LevelFilter::WARN),
+            library_level(all, LevelFilter::OFF, LevelFilter::WARN),
         )
         // PostgreSQL says what it did not have to do.
         .with_target(
             "sqlx::postgres::notice",
-            of_others(all, LevelFilter::WARN, LevelFilter::INFO),
+            library_level(all, LevelFilter::WARN, LevelFilter::INFO),
         )
         .with_targets(modules)
         // It repeats what it does not know of the database's address, as a password behind a mistyped name.
@@ -157,7 +157,7 @@ fn filter(logging: &Logging, changed: &BTreeMap<String, (Level, u64)>) -> Target
 }
 
 /// At most so much of what is told for programmers; more where whoever reads the log is one.
-fn of_others(all: Level, most: LevelFilter, to_programmers: LevelFilter) -> LevelFilter {
+fn library_level(all: Level, most: LevelFilter, to_programmers: LevelFilter) -> LevelFilter {
     match all {
         Level::Debug | Level::Trace => to_programmers,
         _ => level_filter(all).min(most),
@@ -246,14 +246,14 @@ mod tests {
         let control = start(&Logging::default());
         control.set(Level::Debug, None, None);
         control.set(Level::Trace, None, None);
-        control.take_back("", 1);
+        control.revert("", 1);
         assert_eq!(control.levels(), "trace");
         control.configure(&Logging {
             level: Level::Error,
             ..Logging::default()
         });
         assert_eq!(control.levels(), "trace");
-        control.take_back("", 2);
+        control.revert("", 2);
         assert_eq!(control.levels(), "error");
     }
 }

@@ -1,5 +1,5 @@
-//! Upkeep: what has to be done now and then: retention and quotas of archives (XEP-0313 §3.2), partitions
-//! for the next weeks, the rest of interrupted removals. All in small steps, so that nobody waits for it.
+//! Periodic database maintenance: applies the retention and quotas of archives (XEP-0313 §3.2), creates the partitions for the
+//! next weeks, and finishes interrupted removals. It works in small steps, so that it does not delay other queries.
 
 pub mod files;
 
@@ -28,8 +28,8 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// Between two looks at what has been delivered.
 const DELIVERED_INTERVAL: Duration = Duration::from_secs(60);
 /// A clock that has gone evenly for so long is believed, and one that moves by more at once was set.
-const STEADY: Duration = Duration::from_secs(3_600);
-const STEP: Duration = Duration::from_secs(60);
+const CLOCK_STEADY_TIME: Duration = Duration::from_secs(3_600);
+const CLOCK_JUMP: Duration = Duration::from_secs(60);
 /// Keys by which messages sent again are recognised are kept for so long: longer than they are looked at.
 const RESEND_KEYS_SECONDS: u64 = 24 * 60 * 60;
 
@@ -62,11 +62,11 @@ impl Steadiness {
         let passed = i64::try_from((now - at).as_micros()).unwrap_or(i64::MAX);
         let moved = time.0.saturating_sub(last.0.saturating_add(passed));
         self.set_by =
-            (moved.unsigned_abs() > STEP.as_secs() * 1_000_000).then_some(moved / 1_000_000);
+            (moved.unsigned_abs() > CLOCK_JUMP.as_secs() * 1_000_000).then_some(moved / 1_000_000);
         if self.set_by.is_some() {
             self.since = now;
         }
-        now - self.since >= STEADY
+        now - self.since >= CLOCK_STEADY_TIME
     }
 }
 
@@ -85,7 +85,7 @@ pub async fn run(storage: Arc<dyn Storage>, config: ConfigWatch, stop: Cancellat
             if let Some(seconds) = steadiness.set_by {
                 tracing::warn!(
                     seconds,
-                    "the clock was set; nothing is deleted for its age for an hour"
+                    "the system clock jumped; deleting expired data is paused for an hour"
                 );
             }
             if is_steady && !was_steady {
@@ -96,18 +96,18 @@ pub async fn run(storage: Arc<dyn Storage>, config: ConfigWatch, stop: Cancellat
             let _turn = match storage.upkeep_turn().await {
                 Ok(Some(turn)) => turn,
                 Ok(None) => return 0,
-                Err(error) => return done("taking a turn", Err(error)),
+                Err(error) => return done("acquiring the maintenance lock", Err(error)),
             };
             if due > Instant::now() {
                 return delivered(&*storage, believed, &mut walk).await;
             }
             let prepared = storage.prepare_ahead(time).await.map(|()| 0);
-            done("preparing the tables of the next weeks", prepared);
+            done("creating the partitions for the next weeks", prepared);
             let rows = once(&*storage, &now, believed, &mut walk).await;
             let hours = u64::from(now.archive.cleaning_interval_hours);
             due = Instant::now() + Duration::from_secs(hours * 3_600);
             if rows > 0 {
-                tracing::info!(rows, "removed what is past retention or quota");
+                tracing::info!(rows, "deleted expired and over-quota data");
             }
             rows
         };
@@ -132,18 +132,15 @@ async fn once(
 ) -> u64 {
     let mut rows = delivered(storage, now, walk).await;
     if let Some(now) = now {
-        rows += done("deleting old pubsub items", expire(storage, now).await);
+        rows += done("deleting expired pubsub items", expire(storage, now).await);
     }
     for host in &config.hosts {
         let keep = keep(config, host, now);
         if keep != Keep::default() {
             let retained = retain_host(storage, &host.name, keep).await;
-            rows += done("deleting what is past retention or quota", retained);
+            rows += done("applying retention and quota to account archives", retained);
             let retained = retain_rooms(storage, &host.rooms_domain(), keep).await;
-            rows += done(
-                "deleting what is past retention or quota in rooms",
-                retained,
-            );
+            rows += done("applying retention and quota to room archives", retained);
         }
     }
     rows
@@ -151,7 +148,7 @@ async fn once(
 
 fn done(what: &str, result: Result<u64, Error>) -> u64 {
     result.unwrap_or_else(|error| {
-        tracing::warn!(%error, "upkeep of the database: {what} broke off");
+        tracing::warn!(%error, "database maintenance: {what} failed and will be retried");
         0
     })
 }
@@ -165,9 +162,9 @@ async fn delivered(storage: &dyn Storage, now: Option<Timestamp>, walk: &mut Acc
         Some(now) => end_subscriptions(storage, now).await,
         None => Ok(0),
     };
-    done("deleting what was delivered", forgotten)
-        + done("deleting what is left over", swept)
-        + done("ending subscriptions to pubsub nodes", ended)
+    done("deleting delivered messages", forgotten)
+        + done("deleting leftover rows", swept)
+        + done("deleting expired pubsub subscriptions", ended)
 }
 
 /// Deletes what has been delivered, from where the last round stopped, once through all accounts or until it has
@@ -231,7 +228,7 @@ async fn expire(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
                 Ok(gone) => rows += gone,
                 // One node keeps no other from its turn.
                 Err(error) => {
-                    tracing::warn!(%error, node, "old items of a pubsub node are deleted later");
+                    tracing::warn!(%error, node, "cannot delete the expired items of a pubsub node; will retry");
                 }
             }
         }
@@ -278,7 +275,7 @@ async fn retain_host(storage: &dyn Storage, host: &str, keep: Keep) -> Result<u6
             match retain(storage, account.id, keep).await {
                 // One account that cannot be read keeps no other from its turn.
                 Err(error) if !error.is_transient() => {
-                    tracing::warn!(%error, account = %account.localpart, host, "the archive cannot be cleaned");
+                    tracing::warn!(%error, account = %account.localpart, host, "cannot apply retention and quota to an archive");
                 }
                 retained => rows += retained?,
             }

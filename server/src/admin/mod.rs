@@ -1,4 +1,5 @@
-//! Administration: control socket and its commands, metrics and health, log, trace, reload.
+//! Administration of a server: the control socket and its commands, health checks and the metrics endpoint, logging,
+//! configuration reloads, and background maintenance.
 
 pub mod about;
 pub mod accounts;

@@ -1,5 +1,5 @@
-//! What the command line and the server say to each other over the control socket: one JSON object per
-//! line, one request per connection, replies until `done` or `failed`.
+//! The protocol of the control socket, between the command line and the server. Each line is one JSON object. A connection
+//! carries one request, followed by replies up to a final `done` or `failed`.
 
 use std::fmt;
 
@@ -161,7 +161,7 @@ pub enum Request {
 }
 
 impl Request {
-    /// Whether it is about accounts and their sessions, not about one process or the database.
+    /// Whether a cluster member forwards it: to the keeper or, for a trace, to the account's home.
     pub fn is_of_accounts(&self) -> bool {
         match self {
             Self::UserAdd { .. }
@@ -311,7 +311,7 @@ impl From<eider_storage::Error> for Failure {
             eider_storage::Error::Conflict(_) => FailureKind::Exists,
             _ => FailureKind::Database,
         };
-        Self::new(kind, e.to_string()).hint("eider check")
+        Self::new(kind, e.to_string()).hint("run `eider check` to diagnose the database")
     }
 }
 
@@ -320,9 +320,9 @@ impl From<changes::Error> for Failure {
         use changes::Error;
         let what = error.to_string();
         match error {
-            Error::Exists(jid) => {
-                Self::new(FailureKind::Exists, what).hint(format!("eider user passwd {jid}"))
-            }
+            Error::Exists(jid) => Self::new(FailureKind::Exists, what).hint(format!(
+                "to change its password, run: eider user passwd {jid}"
+            )),
             Error::Missing(_) => Self::new(FailureKind::NotFound, what).hint("eider user list"),
             Error::Password(_) => Self::new(FailureKind::Usage, what),
             Error::Failed(_) => Self::new(FailureKind::Failed, what),

@@ -1,4 +1,4 @@
-//! Nodes of publish-subscribe services as administrators name them and see them.
+//! Handles `eider pubsub`: lists, shows and deletes the nodes of the publish-subscribe services.
 
 use eider_storage::{PubsubNode, PubsubRelation, Storage};
 use eider_xmpp::jid::BareJid;
@@ -103,11 +103,13 @@ pub async fn show(
     service: &BareJid,
     node: &str,
 ) -> Result<NodeInfo, Failure> {
-    look(storage, service, node).await.map(|(_, info)| info)
+    find_node(storage, service, node)
+        .await
+        .map(|(_, info)| info)
 }
 
 /// The same with the node's number.
-async fn look(
+async fn find_node(
     storage: &dyn Storage,
     service: &BareJid,
     node: &str,
@@ -155,7 +157,7 @@ pub async fn delete(
     service: &BareJid,
     node: &str,
 ) -> Result<NodeInfo, Failure> {
-    let (id, info) = look(storage, service, node).await?;
+    let (id, info) = find_node(storage, service, node).await?;
     let farewell = service::farewell(service, node);
     storage
         .pubsub_delete(service.as_str(), id, Some(&farewell))

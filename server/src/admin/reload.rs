@@ -1,4 +1,5 @@
-//! Reload: reads all layers again and swaps the configuration whole, or keeps the old one.
+//! Reloads the configuration: reads all its sources again and replaces it as a whole.
+//! If the new configuration is invalid, the old one stays in effect.
 
 use std::sync::Arc;
 
@@ -64,8 +65,8 @@ impl Reloader {
     /// The database's password as it is written now. Reads files, and may ask for it elsewhere: not for an async worker.
     pub fn database_password(&self) -> Option<String> {
         let config = self.sources.load();
-        let config =
-            config.inspect_err(|error| tracing::warn!("the password is not read again: {error}"));
+        let config = config
+            .inspect_err(|error| tracing::warn!("cannot reload the database password: {error}"));
         Some(config.ok()?.storage.password?.reveal().to_owned())
     }
 
@@ -84,7 +85,7 @@ impl Reloader {
         let new = match self.sources.load() {
             Ok(new) => new,
             Err(e) => {
-                tracing::error!("configuration not reloaded, the old one stays: {e}");
+                tracing::error!("configuration not reloaded; keeping the old one: {e}");
                 return Err(e);
             }
         };
@@ -103,7 +104,7 @@ impl Reloader {
         );
         if !changes.restart.is_empty() {
             tracing::warn!(
-                "these take effect after a restart: {}",
+                "these options take effect after a restart: {}",
                 changes.restart.join(", ")
             );
         }

@@ -1,4 +1,4 @@
-//! Reports of abuse (XEP-0377) as administrators see them.
+//! Reads spam and abuse reports (XEP-0377) for `eider report list`.
 
 use eider_storage::Storage;
 use serde::{Deserialize, Serialize};

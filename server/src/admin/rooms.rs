@@ -1,4 +1,4 @@
-//! Group chats as administrators name them and see them.
+//! Handles `eider room`: parses room addresses, and lists, shows, creates and changes rooms.
 
 use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomsListed, Storage};
 use eider_xmpp::jid::{BareJid, prepare_localpart};
@@ -92,19 +92,22 @@ pub fn named(text: &str, config: &Config) -> Result<BareJid, Failure> {
     let example = services
         .first()
         .map_or("conference.example.org", String::as_str);
-    let hint = format!("write it as coven@{example}");
+    let hint = format!("for example, write team@{example}");
     let jid = BareJid::parse(text).ok().filter(|jid| {
         jid.localpart()
             .is_some_and(|name| prepare_localpart(name).is_ok())
     });
     let jid = jid.ok_or_else(|| {
-        let what = format!("\"{text}\" is no room");
+        let what = format!("\"{text}\" is not a room address");
         Failure::new(FailureKind::Usage, what).hint(hint.clone())
     })?;
     if services.iter().any(|service| service == jid.domain()) {
         return Ok(jid);
     }
-    let what = format!("no rooms are served at {}", jid.domain());
+    let what = format!(
+        "{} is not a group chat service of this server",
+        jid.domain()
+    );
     Err(Failure::new(FailureKind::NotFound, what).hint(hint))
 }
 

@@ -1,4 +1,4 @@
-//! Sessions as administrators see them.
+//! Lists sessions for `eider session list` and `eider user show`. In a cluster, the list is collected from all members.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::UNIX_EPOCH;
@@ -19,12 +19,12 @@ pub async fn list(
     account: Option<&str>,
     replies: &Replies,
 ) -> Vec<SessionInfo> {
-    let mut infos = here(sessions, account);
-    let asked = messages::Sessions {
+    let mut infos = local(sessions, account);
+    let request = messages::Sessions {
         account: account.map(str::to_owned),
     };
     let mut silent = 0;
-    for reply in sessions.peers.ask_all(&asked).await {
+    for reply in sessions.peers.ask_all(&request).await {
         silent += u64::from(reply.is_none());
         infos.extend(reply.unwrap_or_default());
     }
@@ -37,8 +37,8 @@ pub async fn list(
     infos
 }
 
-/// Those of this home.
-pub fn here(sessions: &Sessions, account: Option<&str>) -> Vec<SessionInfo> {
+/// The sessions on this member.
+pub fn local(sessions: &Sessions, account: Option<&str>) -> Vec<SessionInfo> {
     let handles = match account {
         Some(account) => sessions.of(account),
         None => sessions.all(),

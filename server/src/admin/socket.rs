@@ -21,7 +21,7 @@ const COMMANDS_AT_ONCE: usize = 32;
 const REPLIES_WAITING: usize = 64;
 
 /// How long a request waits for the end of a start, before its asker is told what the start is at.
-const START: Duration = Duration::from_secs(3);
+const STARTUP_WAIT: Duration = Duration::from_secs(3);
 
 /// What answers, now and later.
 pub type Starting = watch::Receiver<Answers>;
@@ -70,7 +70,7 @@ impl ControlSocket {
             let stream = match accepted {
                 Ok((stream, _)) => stream,
                 Err(e) => {
-                    tracing::warn!("control socket: {e}");
+                    tracing::warn!("cannot accept a connection on the control socket: {e}");
                     tokio::time::sleep(std::time::Duration::from_millis(100)).await;
                     continue;
                 }
@@ -97,11 +97,11 @@ async fn started(
     lifecycle: &Lifecycle,
 ) -> Result<Answers, Failure> {
     let started = answers.wait_for(|answers| answers.know(request));
-    let started = tokio::time::timeout(START, started).await;
+    let started = tokio::time::timeout(STARTUP_WAIT, started).await;
     let answers = started.ok().and_then(Result::ok);
     answers.map(|there| there.clone()).ok_or_else(|| {
         let what = format!("the server has not started yet: it {}", lifecycle.phase());
-        Failure::new(FailureKind::Database, what).hint("journalctl -u eider -e")
+        Failure::new(FailureKind::Database, what).hint("see its log: journalctl -u eider -e")
     })
 }
 
@@ -127,9 +127,9 @@ pub async fn connection<S: AsyncRead + AsyncWrite>(
                 Err(failure) => drop(sender.send(Reply::Failed { failure }).await),
             },
             Err(e) => {
-                let what = format!("the server does not understand this: {e}");
+                let what = format!("the server cannot parse the request: {e}");
                 let failure = Failure::new(FailureKind::Usage, what)
-                    .hint("is this eider of the same version as the server?");
+                    .hint("check that this binary has the same version as the running server");
                 // The asker may be gone.
                 let _ = sender.send(Reply::Failed { failure }).await;
             }
@@ -157,13 +157,13 @@ pub async fn connection<S: AsyncRead + AsyncWrite>(
     tokio::join!(work, answer);
 }
 
-/// A request under way, seen from the asker.
-pub struct Asking {
+/// The command's end of a request that is in progress.
+pub struct ControlClient {
     lines: tokio::io::Lines<BufReader<tokio::net::unix::OwnedReadHalf>>,
     _write: tokio::net::unix::OwnedWriteHalf,
 }
 
-impl Asking {
+impl ControlClient {
     /// Sends a request to the server that listens there; `None` where none does.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! An address for a small file, as users get one: `eider check` puts a file there and gets it again.
+//! Issues an upload slot (XEP-0363) for `eider check`, which uploads a small file and downloads it again as a client would.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::uploads::store::Files;
 /// What is in the file.
 pub const CONTENT: &str = "eider check\n";
 /// The file goes after so many microseconds.
-const LIFE: i64 = 60_000_000;
+const LIFETIME_MICROS: i64 = 60_000_000;
 /// So many accounts are tried.
 const ACCOUNTS: u32 = 10;
 
@@ -39,7 +39,12 @@ pub async fn slot(
     config: &Config,
     host: &str,
 ) -> Result<Slot, Failure> {
-    let missing = || Failure::new(FailureKind::NotFound, format!("{host} takes no files"));
+    let missing = || {
+        Failure::new(
+            FailureKind::NotFound,
+            format!("{host} does not accept uploads"),
+        )
+    };
     let host = config.host(host).filter(|host| config.takes_uploads(host));
     let (host, files) = (host.ok_or_else(missing)?, files.ok_or_else(missing)?);
     if let Some(trouble) = &*files.trouble().borrow() {
@@ -50,13 +55,13 @@ pub async fn slot(
         .await?;
     let mut failure = missing();
     for account in accounts {
-        let asked = SlotRequest {
+        let wanted = SlotRequest {
             filename: "check.txt".to_owned(),
             size: CONTENT.len() as u64,
             content_type: Some("text/plain".to_owned()),
-            purpose: Purpose::Ephemeral(clock::timestamp().0 + LIFE),
+            purpose: Purpose::Ephemeral(clock::timestamp().0 + LIFETIME_MICROS),
         };
-        match request::give(storage, files, (config, host), account.id, asked).await {
+        match request::give(storage, files, (config, host), account.id, wanted).await {
             Ok((put, get)) => return Ok(Slot { put, get }),
             // That one has no room, or has uploaded enough for a day.
             Err(error) => {

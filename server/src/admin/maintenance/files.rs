@@ -1,5 +1,5 @@
-//! Uploaded files: those that came to a bucket are taken up, what has ended goes, and what a crash or a person has left without
-//! its other half.
+//! Maintenance of uploaded files. It registers files that clients uploaded directly to a bucket, and deletes expired files. It
+//! also cleans up files without a database row and rows without a file, which a crash or a manual change can leave behind.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::uploads::store::{self, BlobStore, Bucket, Files, Way, direct_uploads}
 /// Between two looks for files that have ended: those of a removed account are to go soon.
 const INTERVAL: Duration = Duration::from_secs(10);
 /// Between two comparisons of files and rows.
-const COMPARING: Duration = Duration::from_secs(60);
+const COMPARE_INTERVAL: Duration = Duration::from_secs(60);
 /// Ids are compared by their first two digits, one lot at a time.
 const LOTS: u8 = u8::MAX;
 /// Files taken up at the same time.
@@ -57,18 +57,18 @@ pub async fn run(
             let Some(store) = files.store() else { return };
             if let Way::Straight(bucket) = store.way() {
                 let quota = config.borrow().uploads.quota_bytes;
-                said(
-                    "taking up files",
+                log_result(
+                    "registering direct uploads",
                     take_up(&*storage, bucket, quota).await.map(|()| 0),
                 );
             }
-            said(
-                "removing files that have ended",
+            log_result(
+                "deleting expired uploads",
                 remove_ended(&*storage, store, now).await,
             );
-            if let Some(now) = now.filter(|_| compared.elapsed() >= COMPARING) {
-                said(
-                    "comparing files with their rows",
+            if let Some(now) = now.filter(|_| compared.elapsed() >= COMPARE_INTERVAL) {
+                log_result(
+                    "reconciling uploaded files with the database",
                     compare(&*storage, store, lot, now).await,
                 );
                 (lot, compared) = (if lot == LOTS { 0 } else { lot + 1 }, Instant::now());
@@ -85,11 +85,11 @@ pub async fn run(
     }
 }
 
-fn said(what: &str, done: Result<usize, Error>) {
+fn log_result(what: &str, done: Result<usize, Error>) {
     match done {
         Ok(0) => {}
         Ok(files) => tracing::info!(files, "{what}"),
-        Err(error) => tracing::warn!(%error, "{what} broke off"),
+        Err(error) => tracing::warn!(%error, "{what} failed and will be retried"),
     }
 }
 
@@ -148,7 +148,7 @@ async fn compare(
     });
     let lost: Vec<String> = lost.map(|(id, _)| id.clone()).collect();
     if !lost.is_empty() {
-        tracing::warn!(files = lost.len(), place = %store.place(), "uploaded files are gone");
+        tracing::warn!(files = lost.len(), place = %store.place(), "uploaded files are missing from storage");
         let day_before = now.minus_seconds(DAY_SECONDS);
         storage.upload_removed(&lost, day_before).await?;
     }
