@@ -1,5 +1,12 @@
-# The server's program, and its unit for systemd.
-{ lib, rustPlatform }:
+# The server's binary, with its systemd unit, shell completions and man pages.
+{
+  lib,
+  stdenv,
+  rustPlatform,
+  installShellFiles,
+  # Shown by `eider --version`. The build cannot ask git, because its source has no `.git`.
+  eiderCommit ? "",
+}:
 let
   workspace = (fromTOML (builtins.readFile ../Cargo.toml)).workspace.package;
 in
@@ -19,11 +26,22 @@ rustPlatform.buildRustPackage {
   cargoLock.lockFile = ../Cargo.lock;
   buildType = "dist";
   cargoBuildFlags = [ "--package=eider" ];
-  # They start databases and clients: `tests/run`.
+  nativeBuildInputs = [ installShellFiles ];
+  env.EIDER_COMMIT = eiderCommit;
+  # The tests start databases and clients; run them with `tests/run`.
   doCheck = false;
   postInstall = ''
     install -D --mode=644 server/src/eider.service $out/lib/systemd/system/eider.service
     substituteInPlace $out/lib/systemd/system/eider.service --replace-fail /usr/bin/eider $out/bin/eider
+  ''
+  # The binary generates these itself, so a cross build has to go without them.
+  + lib.optionalString (stdenv.buildPlatform.canExecute stdenv.hostPlatform) ''
+    for shell in bash fish zsh; do
+      $out/bin/eider completions $shell > eider.$shell
+    done
+    installShellCompletion eider.{bash,fish,zsh}
+    $out/bin/eider man man-pages
+    installManPage man-pages/*.1
   '';
   meta = {
     description = "An XMPP server";

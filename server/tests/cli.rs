@@ -1,4 +1,4 @@
-//! The command line as people and scripts use it: the built binary, with and without a running server.
+//! Tests the command line as people and scripts use it: they run the built binary, with and without a running server.
 
 #[path = "../../tests/src/harness/directory.rs"]
 mod directory;
@@ -371,7 +371,7 @@ fn backups_are_written_with_and_without_a_server() {
     assert_eq!(place.failure(&["backup", &file("online")], "").0, 4);
     let (code, said) = place.failure(&["restore", &file("online")], "");
     assert_eq!(code, 1);
-    assert!(said.contains("needs it stopped"), "{said}");
+    assert!(said.contains("must be stopped"), "{said}");
     assert_eq!(server.terminate(), Some(0));
 
     let (code, said) = place.failure(&["restore", &file("online")], "");
@@ -468,7 +468,7 @@ fn a_data_directory_belongs_to_one_process() {
     );
     let (code, said) = place.failure(&["user", "list"], "");
     assert!(
-        code != 0 && said.contains("another eider uses it"),
+        code != 0 && said.contains("in use by another eider"),
         "{said}"
     );
     drop(server);
@@ -531,4 +531,43 @@ fn a_list_says_when_it_is_cut_short() {
     let warning = |limit| place.failure(&["user", "list", "--limit", limit], "").1;
     assert!(warning("1").contains("raise --limit"));
     assert_eq!(warning("2"), "");
+}
+
+#[test]
+fn completions_and_man_pages_need_no_configuration() {
+    let place = Place::new("manual");
+    std::fs::write(&place.config, "not TOML").unwrap();
+    let run = |arguments: &[&str]| {
+        let mut command = environment::isolated(env!("CARGO_BIN_EXE_eider"));
+        command.current_dir(&place.folder).args(arguments);
+        command.output().unwrap()
+    };
+    for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
+        let output = run(&["completions", shell]);
+        assert!(output.status.success(), "{output:?}");
+        let script = String::from_utf8(output.stdout).unwrap();
+        assert!(script.contains("password-file"), "{shell}: {script}");
+    }
+    assert_eq!(run(&["completions", "cmd"]).status.code(), Some(2));
+    assert_eq!(run(&["man", "eider.toml"]).status.code(), Some(1));
+    assert!(run(&["man", "man/man1"]).status.success());
+    let mode = |path: &Path| path.metadata().unwrap().permissions().mode();
+    for name in ["eider.1", "eider-user.1", "eider-user-add.1"] {
+        let page = place.folder.join("man/man1").join(name);
+        assert!(std::fs::read_to_string(&page).unwrap().contains(".SH NAME"));
+        // The server's umask would hide the page from other users.
+        assert_eq!(mode(&page), mode(&place.config), "{name}");
+    }
+    // Only the configuration file and `man`: no data directory.
+    assert_eq!(std::fs::read_dir(&place.folder).unwrap().count(), 2);
+}
+
+#[test]
+fn only_the_long_version_has_the_commit() {
+    let place = Place::new("version");
+    let printed = |flag| String::from_utf8(place.eider(&[flag], "").stdout).unwrap();
+    let (short, long) = (env!("CARGO_PKG_VERSION"), env!("LONG_VERSION"));
+    assert_eq!(printed("-V"), format!("eider {short}\n"));
+    assert_eq!(printed("--version"), format!("eider {long}\n"));
+    assert_eq!(long.split(' ').next(), Some(short));
 }

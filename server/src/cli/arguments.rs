@@ -1,16 +1,20 @@
 //! The list of subcommands, and the dispatch to their modules.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use clap_complete::Shell;
 
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::cli::{self, Global};
 use crate::lifecycle;
 
-/// An XMPP server. Without a subcommand it serves.
+/// An XMPP server. Without a command, it runs the server.
 #[derive(Debug, Parser)]
 #[command(name = "eider", version, after_help = cli::EXIT_CODES)]
+// `build.rs` sets the variable: the version, followed by the commit if that is known.
+#[command(long_version = env!("LONG_VERSION"))]
 pub struct Cli {
     #[command(flatten)]
     global: Global,
@@ -20,68 +24,81 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Runs the server
+    /// Run the server in the foreground
     Serve,
-    /// Accounts: add, passwd, remove, list, show, disable, enable
+    /// Manage user accounts
     #[command(subcommand)]
     User(cli::user::User),
-    /// Sessions: list, kick
+    /// List or close client sessions
     #[command(subcommand)]
     Session(cli::session::Session),
-    /// Group chats: list, show, create, destroy
+    /// Manage group chat rooms (MUC)
     #[command(subcommand)]
     Room(cli::room::Room),
-    /// Nodes of publish-subscribe services: list, show, delete
+    /// Manage publish-subscribe nodes
     #[command(subcommand)]
     Pubsub(cli::pubsub::Pubsub),
-    /// What users say of whom they block: list
+    /// List spam and abuse reports
     #[command(subcommand)]
     Report(cli::report::Report),
-    /// Other XMPP servers: list, test, retry, close
+    /// Inspect and test connections to remote servers
     #[command(subcommand)]
     Federation(cli::federation::Federation),
-    /// Gateways and other external components: list, add, remove
+    /// Manage gateways and other external components
     #[command(subcommand)]
     Component(cli::component::Component),
-    /// Certificates: list, renew
+    /// List or renew TLS certificates
     #[command(subcommand)]
     Certificate(cli::certificate::Certificate),
-    /// Looks for what is wrong: configuration, ports, certificates, DNS, database, machine
+    /// Diagnose the configuration, ports, certificates, DNS, database and operating system
     Check(cli::check::Check),
-    /// Several servers that serve as one: status, secret, drain, remove, save
+    /// Inspect, manage and recover a cluster
     #[command(subcommand)]
     Cluster(cli::cluster::Cluster),
-    /// Tools for one machine: cluster
+    /// Tools for development and for trying Eider
     #[command(subcommand)]
     Dev(cli::dev::Dev),
-    /// The configuration: check, example, reference; the unit for systemd; supported specifications
+    /// Check the configuration, or print an example, the systemd unit or a reference page
     #[command(subcommand)]
     Config(cli::config::Config),
-    /// Shows how the server is
+    /// Show the status of the running server
     Status,
-    /// Has the server read its configuration and certificates again, as SIGHUP does
+    /// Reload the configuration and certificates, like SIGHUP
     Reload,
-    /// Writes a verified backup of the database, with the server running or not
+    /// Write a verified backup of the database; the server may be running
     Backup(cli::backup::Backup),
-    /// Fills an empty database from a backup, of either engine
+    /// Restore a backup into an empty database; the server must be stopped
     Restore(cli::backup::Restore),
-    /// The database: copy
+    /// Move the data to another database
     #[command(subcommand)]
     Storage(cli::storage::Storage),
-    /// Shows or changes the level of the log: debug eider::stream --for 10m
+    /// Show or change the log levels of the running server
+    ///
+    /// For example, `eider log debug eider::stream --for 10m` turns on debug logging for one module for ten minutes.
     Log(cli::log::Log),
-    /// Follows the stanzas of an account: headers, never bodies
+    /// Watch the stanzas of an account live; shows headers, never message bodies
     Trace {
-        /// The account
+        /// The account, for example anna@example.org
         account: String,
+    },
+    /// Print the completion script for a shell
+    Completions {
+        /// The shell that will load the script
+        shell: Shell,
+    },
+    /// Write man pages, one for each command
+    Man {
+        /// The directory to write them to; it is created if necessary
+        directory: PathBuf,
     },
 }
 
 impl Command {
-    /// Whether it works with the configuration of a server that was set up before.
+    /// Whether the command needs the configuration of an existing server.
     fn is_about_a_server(&self) -> bool {
         match self {
             Command::Serve | Command::Dev(_) => false,
+            Command::Completions { .. } | Command::Man { .. } => false,
             Command::Config(command) => matches!(command, cli::config::Config::Check),
             _ => true,
         }
@@ -94,21 +111,29 @@ pub fn main() -> ExitCode {
         mut global,
         command,
     } = Cli::parse();
-    lifecycle::keep_files_private();
     let command = command.unwrap_or(Command::Serve);
+    // Man pages are for all users of the machine, so they get the caller's umask.
+    if !matches!(command, Command::Man { .. }) {
+        lifecycle::keep_files_private();
+    }
     if command.is_about_a_server() {
         global.find_config_file();
     }
     let result = match command {
         Command::Serve => cli::serve::run(&global),
         Command::Config(command) => cli::config::run(&global, &command),
-        command => asking(&global, command),
+        Command::Completions { shell } => {
+            cli::output::text(cli::manual::completions(shell));
+            Ok(())
+        }
+        Command::Man { directory } => cli::manual::write_man_pages(&directory),
+        command => run_async(&global, command),
     };
     cli::exit(&global, result)
 }
 
-/// Runs the subcommands that ask the server or the database.
-fn asking(global: &Global, command: Command) -> Result<(), Failure> {
+/// Runs the subcommands that need a runtime, because they talk to the server or the database.
+fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
@@ -136,7 +161,10 @@ fn asking(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Storage(command) => cli::storage::run(global, command).await,
             Command::Log(command) => cli::log::run(global, command).await,
             Command::Trace { account } => cli::trace::run(global, account).await,
-            Command::Serve | Command::Config(_) => Ok(()),
+            Command::Serve
+            | Command::Config(_)
+            | Command::Completions { .. }
+            | Command::Man { .. } => Ok(()),
         }
     })
 }

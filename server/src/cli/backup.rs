@@ -1,5 +1,5 @@
-//! `eider backup`: a consistent copy of the database while the server runs, or while it does not.
-//! `eider restore`: fills an empty database from it.
+//! `eider backup` writes a consistent copy of the database, whether or not the server is running. `eider restore` loads such a
+//! copy into an empty database.
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ use super::request::{ask, own_data_directory};
 use super::{Global, output};
 use crate::admin::commands::{new_file, running};
 use crate::admin::protocol::{Failure, FailureKind, Request, Tables};
-use crate::admin::socket::Asking;
+use crate::admin::socket::ControlClient;
 use crate::config::{Config, Engine};
 use crate::lifecycle::patiently;
 
@@ -47,7 +47,7 @@ pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
 /// A backup to fill the database from.
 #[derive(Debug, Clone, Args)]
 pub struct Restore {
-    /// The file that `eider backup` wrote, from either engine
+    /// The file that `eider backup` wrote; it may come from SQLite or from PostgreSQL
     file: PathBuf,
 }
 
@@ -62,7 +62,7 @@ pub async fn restore(global: &Global, restore: Restore) -> Result<(), Failure> {
         return Err(Failure::new(FailureKind::NotFound, what));
     }
     let config = global.load()?;
-    stopped(&config, "a restore").await?;
+    stopped(&config, "restoring a backup").await?;
     announce_if_new(&config).await?;
     let _directory = own_data_directory(&config.data_directory).await?;
     let progress = Mutex::new(Progress::new(global));
@@ -71,7 +71,7 @@ pub async fn restore(global: &Global, restore: Restore) -> Result<(), Failure> {
     let restored = patiently(eider_storage::restore(&restore.file, &database, &show)).await;
     progress.lock().end();
     let tables = Tables::from(restored.map_err(|e| not_empty(e, &config))?);
-    report(global, &tables, "restored and compared with the backup");
+    report(global, &tables, "restored and verified against the backup");
     Ok(())
 }
 
@@ -80,7 +80,7 @@ pub async fn restore(global: &Global, restore: Restore) -> Result<(), Failure> {
 /// # Errors
 /// Where one answers.
 pub async fn stopped(config: &Config, work: &str) -> Result<(), Failure> {
-    match Asking::start(&config.control_socket(), &Request::Status).await {
+    match ControlClient::start(&config.control_socket(), &Request::Status).await {
         Ok(None) => Ok(()),
         _ => Err(running(work)),
     }
@@ -94,9 +94,10 @@ pub fn not_empty(error: eider_storage::Error, config: &Config) -> Failure {
     }
     let file = config.sqlite_file();
     failure.hint(match config.storage.engine {
-        Engine::Sqlite => format!("mv {0} {0}.old (and {0}-wal, {0}-shm)", file.display()),
+        Engine::Sqlite => format!("move the existing database away: mv {0} {0}.old (also {0}-wal and {0}-shm)", file.display()),
         Engine::Postgres => {
-            "sudo -u postgres createdb -O ROLE -E UTF8 -T template0 NAME; and put NAME into storage.dsn, where ROLE is"
+            "create an empty database with `sudo -u postgres createdb -O ROLE -E UTF8 -T template0 NAME`, \
+             where ROLE is the user in storage.dsn, then put NAME into storage.dsn"
                 .to_owned()
         }
     })
@@ -111,9 +112,9 @@ pub fn report(global: &Global, tables: &Tables, done: &str) {
     let rows: Vec<_> = filled
         .map(|t| vec![t.table.clone(), t.rows.to_string()])
         .collect();
-    output::table(&["table", "rows"], &rows, "nothing is in it");
+    output::table(&["table", "rows"], &rows, "all tables are empty");
     for row in tables.tables.iter().flat_map(|table| &table.left_out) {
-        output::line(format_args!("left out: {row}"));
+        output::line(format_args!("skipped: {row}"));
     }
     output::line(format_args!("{done}: {} rows", tables.rows));
 }

@@ -1,4 +1,4 @@
-//! `eider certificate`: what clients are shown, and new ones from the public authority.
+//! `eider certificate`: lists the TLS certificates that the server presents, and renews those that come from an ACME CA.
 
 use clap::Subcommand;
 
@@ -7,14 +7,14 @@ use super::{Global, output};
 use crate::admin::certificates::CertificateInfo;
 use crate::admin::protocol::{Count, Failure, Request};
 
-/// Certificates
+/// List or renew TLS certificates
 #[derive(Debug, Subcommand)]
 pub enum Certificate {
-    /// Lists the certificates that clients are shown, and why better ones are not there yet
+    /// List the certificates that the server presents, and any problems with ACME orders
     List,
-    /// Has new ones ordered from the public authority now, before their time or after something was mended
+    /// Order new certificates from the ACME CA now, for example after you fixed a DNS record
     Renew {
-        /// For this host alone
+        /// Renew only this host's certificate
         host: Option<String>,
     },
 }
@@ -33,7 +33,9 @@ pub async fn run(global: &Global, command: Certificate) -> Result<(), Failure> {
             let hosts: Count = ask(global, Request::CertificateRenew { host }).await?;
             match global.json {
                 true => output::json(&hosts),
-                false => output::line("ordered; see: eider certificate list"),
+                false => output::line(
+                    "renewal requested; to see the result, run: eider certificate list",
+                ),
             }
         }
     }
@@ -45,20 +47,23 @@ fn list(global: &Global, all: &[CertificateInfo]) {
         return all.iter().for_each(output::json);
     }
     let rows: Vec<_> = all.iter().map(row).collect();
-    let heading = ["name", "from", "ends", "renewed"];
+    let heading = ["name", "source", "expires", "next renewal"];
     output::table(&heading, &rows, "no hosts");
     for one in all {
         if let (Some(problem), Some(next_try)) = (&one.problem, &one.next_try) {
-            output::line(format_args!("{}, next try {next_try}: {problem}", one.name));
+            output::line(format_args!(
+                "{}: {problem} (next attempt at {next_try})",
+                one.name
+            ));
         }
     }
 }
 
 fn row(one: &CertificateInfo) -> Vec<String> {
     let from = match (one.from.as_deref(), &one.file) {
-        (None, _) => "nowhere: clients get none".to_owned(),
-        (Some("ordered"), _) => "public authority".to_owned(),
-        (Some("local"), _) => "own authority".to_owned(),
+        (None, _) => "no certificate".to_owned(),
+        (Some("ordered"), _) => "ACME CA".to_owned(),
+        (Some("local"), _) => "local CA".to_owned(),
         (Some(from), file) => file.clone().unwrap_or_else(|| from.to_owned()),
     };
     let ends = one.ends.clone().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! `eider check`: looks at everything and says what is wrong.
+//! `eider check`: runs the checks in `admin/check/` and prints their findings, the most severe first.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::UNIX_EPOCH;
@@ -23,17 +23,18 @@ use crate::dns::Dns;
 /// Where DNS servers listen.
 const DNS_PORT: u16 = 53;
 
-/// A check.
+/// Arguments of `eider check`.
 #[derive(Debug, Clone, Args)]
 pub struct Check {
-    /// Does not ask the DNS
+    /// Skip the checks that need DNS
     #[arg(long)]
     no_dns: bool,
-    /// Asks this DNS server instead of the system's, as 192.0.2.53 or 127.0.0.1:5353: it may have changes that others have
-    /// not seen yet, or names that nobody else knows
+    /// Query this DNS server instead of the system's resolver, for example 192.0.2.53 or 127.0.0.1:5353
+    ///
+    /// Use it to check records that have not propagated yet, or names in a private zone.
     #[arg(long, value_name = "ADDRESS", value_parser = dns_server, conflicts_with = "no_dns")]
     dns_server: Option<SocketAddr>,
-    /// Prints the troubleshooting page (Markdown) instead
+    /// Print the list of all possible findings as Markdown, instead of checking
     #[arg(long)]
     page: bool,
 }
@@ -213,12 +214,13 @@ fn report(global: &Global, mut findings: Vec<Finding>) -> Result<(), Failure> {
         .count();
     if errors > 0 {
         let what = format!("errors found: {errors}");
-        return Err(Failure::new(FailureKind::Findings, what).hint("see server/TROUBLESHOOTING.md"));
+        return Err(Failure::new(FailureKind::Findings, what)
+            .hint("`eider check --page` explains each finding"));
     }
     if !global.json {
         match findings.len() {
-            0 => output::line("everything is in order"),
-            _ => output::line("nothing is broken"),
+            0 => output::line("no problems found"),
+            _ => output::line("no errors found"),
         }
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! `eider cluster`: several servers that serve as one.
+//! `eider cluster`: shows the state of a cluster, manages its members and pins, and recovers it after members are lost.
 
 use std::path::PathBuf;
 
@@ -17,55 +17,64 @@ use crate::cluster::member::recovery::{self, Recovered};
 use crate::config::Config;
 use crate::lifecycle::{DataDirectory, patiently};
 
-/// The cluster
+/// Inspect, manage and recover a cluster
 #[derive(Debug, Subcommand)]
 pub enum Cluster {
-    /// Shows who serves the accounts, who leads, and how every member is
+    /// Show the members with their state and slots, the leader, and how many failures the cluster tolerates
     Status,
-    /// Prints a new join secret for the configuration of all machines
+    /// Generate a join secret; all members must be configured with the same one
     Secret,
-    /// Gives accounts, clients and leadership to other members, and stops this one
+    /// Hand this member's slots, clients and leadership over to the others, then stop it
     Drain,
-    /// Takes a member out for ever: its disk can join again as a new member
+    /// Remove a member permanently
+    ///
+    /// If its server is started again, it joins as a new member.
     Remove {
-        /// Its id, as `eider cluster status` shows it; without one, this member
+        /// The member's ID from `eider cluster status`; by default, this member
         member: Option<String>,
     },
-    /// Shows which member is the home of accounts, rooms or other servers
+    /// Show which member is the home of an account, a room or a remote domain
     Home {
-        /// Their addresses
+        /// The JIDs of accounts or rooms, or remote domains
         #[arg(required = true)]
         names: Vec<String>,
     },
-    /// Shows the accounts, rooms and other servers that have sent and got most between members in the last minutes. What
-    /// is said in a room counts once, however many hear it
+    /// List the accounts, rooms and remote domains that cause the most traffic between members
+    ///
+    /// The rates cover the last one to two minutes. A room message counts once, regardless of the number of occupants.
     Busiest,
-    /// Has one member be the home of a busy account, room or other server, and of the few names that share its slot
+    /// Make a member the home of an account, a room or a remote domain
+    ///
+    /// The whole slot moves, including the other names in it.
     Pin {
-        /// Its address
+        /// The JID of an account or a room, or a remote domain
         name: String,
-        /// The member's id, as `eider cluster status` shows it
+        /// The member's ID from `eider cluster status`
         member: String,
     },
-    /// Lets a pinned name go to whichever member should have it
+    /// Remove a pin, so that the cluster chooses the home again
     Unpin {
-        /// Its address
+        /// The pinned JID or domain
         name: String,
     },
-    /// Saves what the members agree on into a file; messages are in `eider backup`
+    /// Save the cluster's own state to a file in the data directory, and print its path
+    ///
+    /// The file includes pins and ACME certificates. For accounts and messages, use `eider backup`.
     Save,
-    /// Makes a new cluster when most members are lost for good: of this machine's member, whose server must not run; or,
-    /// when all disks are lost, of nothing, on a new machine whose server waits. Accounts and messages stay as they are
+    /// Create a new cluster after the majority of members is lost permanently
+    ///
+    /// If a member survived, stop its server and run this command on its machine. If all disks are lost, start the server on a
+    /// new machine, and run this command there while the server waits for the old cluster. Accounts and messages are not changed.
     Recover {
-        /// The cluster to which the database belongs, where that is not this member's own
+        /// The ID of the cluster that the database belongs to; needed if that is not this member's own cluster
         #[arg(long, value_name = "CLUSTER", value_parser = cluster)]
         replaces: Option<ClusterId>,
     },
-    /// Makes a new cluster of what `eider cluster save` wrote, as `recover` does of a member
+    /// Create a new cluster from saved state; the server must be stopped
     Restore {
-        /// The file
+        /// The file that `eider cluster save` wrote
         file: PathBuf,
-        /// The cluster to which the database belongs
+        /// The ID of the cluster that the database belongs to
         #[arg(long, value_name = "CLUSTER", value_parser = cluster)]
         replaces: Option<ClusterId>,
     },
@@ -76,7 +85,8 @@ fn cluster(text: &str) -> Result<ClusterId, String> {
     let digits = text.replace('-', "");
     let number = u128::from_str_radix(&digits, 16);
     let number = number.ok().filter(|_| digits.len() == 32);
-    let wrong = "a cluster is 32 hexadecimal digits, as `eider cluster status` shows them";
+    let wrong =
+        "expected a cluster ID of 32 hexadecimal digits, as shown by `eider cluster status`";
     number
         .map(|number| ClusterId(number.to_be_bytes()))
         .ok_or_else(|| wrong.to_owned())
@@ -98,12 +108,12 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
         Cluster::Secret => output::line(JoinSecret::mint(&SystemRandom).text()),
         Cluster::Drain => {
             ask::<()>(global, Request::ClusterDrain).await?;
-            output::line("this member gives everything away and stops");
+            output::line("this member is handing its work over to the others, and will then stop");
         }
         Cluster::Remove { member } => {
             let done = match member {
-                Some(_) => "removed",
-                None => "this member gives everything away, stops, and is removed",
+                Some(_) => "member removed",
+                None => "this member is handing its work over, and will then stop and be removed",
             };
             ask::<()>(global, Request::ClusterRemove { member }).await?;
             output::line(done);
@@ -130,9 +140,9 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
                 let what = format!("{}: no such file", file.display());
                 return Err(Failure::new(FailureKind::NotFound, what));
             }
-            let (config, _directory) = alone_here(global).await?;
+            let (config, _directory) = lock_stopped_member(global).await?;
             let restored = patiently(recovery::restore(&config, &file, replaces)).await?;
-            tell(global, &config, &restored);
+            print_next_steps(global, &config, &restored);
         }
     }
     Ok(())
@@ -140,7 +150,12 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
 
 async fn pin(global: &Global, name: String, member: Option<String>) -> Result<(), Failure> {
     let program = global.program();
-    let done = format!("{name} goes where it should be; see: {program} cluster home {name}");
+    let state = if member.is_some() {
+        "pinned"
+    } else {
+        "unpinned"
+    };
+    let done = format!("{name} is {state}; to see its home, run: {program} cluster home {name}");
     ask::<()>(global, Request::ClusterPin { name, member }).await?;
     output::line(done);
     Ok(())
@@ -155,7 +170,7 @@ fn show_homes(global: &Global, homes: &[NameHome]) {
 }
 
 fn home_row(home: &NameHome) -> Vec<String> {
-    let member = home.member.as_deref().unwrap_or("nobody");
+    let member = home.member.as_deref().unwrap_or("none");
     vec![home.name.clone(), home.slot.to_string(), member.to_owned()]
 }
 
@@ -165,21 +180,21 @@ fn show_talkers(global: &Global, talkers: &[Talker]) {
     }
     let row = |one: &Talker| [home_row(&one.home), vec![format!("{:.1}", one.per_second)]].concat();
     let rows: Vec<_> = talkers.iter().map(row).collect();
-    let heads = ["name", "slot", "home", "stanzas a second"];
-    output::table(&heads, &rows, "nothing has gone between members lately");
+    let heads = ["name", "slot", "home", "stanzas per second"];
+    output::table(&heads, &rows, "no recent traffic between members");
 }
 
 /// A server that waits for a lost cluster begins the new one itself.
 async fn recover(global: &Global, replaces: Option<ClusterId>) -> Result<(), Failure> {
-    of_a_cluster(&global.load_without_secrets()?)?;
-    let asked = Request::ClusterRecover {
+    require_cluster(&global.load_without_secrets()?)?;
+    let request = Request::ClusterRecover {
         replaces: replaces.map(|cluster| cluster.to_string()),
     };
-    let cluster: String = match ask(global, asked).await {
+    let cluster: String = match ask(global, request).await {
         Err(failure) if failure.kind == FailureKind::NotRunning => {
-            let (config, _directory) = alone_here(global).await?;
+            let (config, _directory) = lock_stopped_member(global).await?;
             let recovered = patiently(recovery::recover(&config, replaces)).await?;
-            tell(global, &config, &recovered);
+            print_next_steps(global, &config, &recovered);
             return Ok(());
         }
         answered => answered?,
@@ -194,53 +209,57 @@ async fn recover(global: &Global, replaces: Option<ClusterId>) -> Result<(), Fai
         return Ok(());
     }
     output::line(format_args!(
-        "cluster {cluster} begins here, and other machines that wait join it by themselves; see: {} cluster status",
+        "created cluster {cluster}; other waiting machines join it automatically. To watch them, run: {} cluster status",
         global.program()
     ));
     Ok(())
 }
 
-fn of_a_cluster(config: &Config) -> Result<(), Failure> {
+fn require_cluster(config: &Config) -> Result<(), Failure> {
     if config.cluster.is_on() {
         return Ok(());
     }
-    let what = "the configuration makes this server no member of a cluster";
+    let what = "this server is not configured as a cluster member";
     Err(Failure::new(FailureKind::Configuration, what)
-        .hint("set cluster.join_secret_file, as on the other machines"))
+        .hint("set cluster.join_secret_file to the same secret as on the other machines"))
 }
 
 /// Holds the data directory, so that no server starts on it meanwhile.
-async fn alone_here(global: &Global) -> Result<(Config, DataDirectory), Failure> {
+async fn lock_stopped_member(global: &Global) -> Result<(Config, DataDirectory), Failure> {
     let config = global.load()?;
-    of_a_cluster(&config)?;
-    stopped(&config, "a new cluster").await?;
+    require_cluster(&config)?;
+    stopped(&config, "creating a new cluster").await?;
     let directory = own_data_directory(&config.data_directory).await?;
     Ok((config, directory))
 }
 
 /// Says what is to be done next, here and on the other machines.
-fn tell(global: &Global, config: &Config, recovered: &Recovered) {
+fn print_next_steps(global: &Global, config: &Config, recovered: &Recovered) {
     if global.json {
         return output::json(recovered);
     }
     output::line(format_args!(
-        "cluster {} is made: this machine is its only member",
+        "created cluster {} with this machine as its only member",
         recovered.cluster
     ));
     if recovered.uncertain > 0 {
         output::line(format_args!(
-            "changes at the end of its log that may never have been acknowledged, and hold now: {}",
+            "changes to the cluster's state that may never have been acknowledged, and are now in effect: {}",
             recovered.uncertain
         ));
     }
     if let Some(before) = &recovered.before {
-        output::line(format_args!("what was here is in {}", before.display()));
+        output::line(format_args!(
+            "the old state was moved to {}",
+            before.display()
+        ));
     }
     let (program, directory) = (global.program(), config.data_directory.join("cluster"));
     let directory = directory.display();
     output::line(format_args!(
-        "Next, here: {program} serve (with systemd: systemctl start eider)\n\
-         Then on each other machine, with eider stopped: mv {directory} {directory}-before; started again, it joins"
+        "Next, start the server on this machine: {program} serve (with systemd: systemctl start eider)\n\
+         Then, on each other machine, stop the server and run: mv {directory} {directory}-before\n\
+         When you start it again, it joins the new cluster."
     ));
 }
 
@@ -274,16 +293,17 @@ fn show(status: &ClusterStatus) {
             .members
             .iter()
             .find(|one| Some(&one.member) == member.as_ref());
-        found.map_or("nobody".to_owned(), |one| {
+        found.map_or("none".to_owned(), |one| {
             format!("{} ({})", one.member, one.address)
         })
     };
     output::line(format_args!("cluster     {}", status.cluster));
-    output::line(format_args!("accounts    {}", name(&status.home)));
-    output::line(format_args!("leads       {}", name(&status.leader)));
+    output::line(format_args!("leader      {}", name(&status.leader)));
+    output::line(format_args!("keeper      {}", name(&status.home)));
     match status.deaths_borne {
-        0 => output::line("may end     none: nobody would serve the accounts any more"),
-        borne => output::line(format_args!("may end     {borne} more at once")),
+        0 => output::line("tolerates   no failure: losing one more voter would stop the cluster"),
+        1 => output::line("tolerates   1 failure"),
+        count => output::line(format_args!("tolerates   {count} failures")),
     }
     for member in &status.members {
         if let Some(reason) = degraded(member) {

@@ -1,4 +1,4 @@
-//! `eider component`: gateways and other services that connect to the server.
+//! `eider component`: lists, adds and removes gateways and other external components (XEP-0114) while the server runs.
 
 use clap::{Subcommand, ValueEnum};
 
@@ -9,38 +9,38 @@ use crate::admin::components::{Added, ComponentInfo, ComponentRequest};
 use crate::admin::protocol::{Failure, Request};
 use crate::config::Balancing;
 
-/// External components, as gateways (XEP-0114)
+/// Manage gateways and other external components
 #[derive(Debug, Subcommand)]
 pub enum Component {
-    /// Lists them, with who is connected and what waits
+    /// List components with their connections and queued stanzas
     List,
-    /// Lets a component connect from now on; asks for the password that it has to know
+    /// Allow a component to connect (XEP-0114); prompts for its password, the shared secret
     Add {
-        /// Its domain, as irc.example.org
+        /// The component's domain, for example irc.example.org
         name: String,
         #[command(flatten)]
         password: PasswordSource,
-        /// Another domain that its connections speak for; may be given more than once
+        /// An additional domain that the component serves; can be repeated
         #[arg(long = "further-name", value_name = "DOMAIN")]
         further_names: Vec<String>,
-        /// Connections that serve at once; 0 for any number. Without it 1, with --balancing 0
+        /// The number of connections that share the load, or 0 for any number; by default 1, or 0 with `--balancing`
         #[arg(long)]
         instances: Option<u32>,
-        /// By what each of them gets its share
+        /// The addresses by which stanzas are distributed over several connections; by default `local`
         #[arg(long, value_enum)]
-        balancing: Option<Share>,
+        balancing: Option<BalancingArg>,
     },
-    /// Lets a component connect no more; what waits for it is returned
+    /// Remove a component that was added by command; its queued stanzas are returned to their senders
     Remove {
-        /// Its domain
+        /// The component's domain
         name: String,
     },
 }
 
-/// [`Balancing`], as typed.
+/// The command-line spelling of [`Balancing`].
 #[derive(Debug, Clone, Copy, ValueEnum)]
 #[expect(missing_docs, reason = "each is documented where it is configured")]
-pub enum Share {
+pub enum BalancingArg {
     Local,
     Random,
     Source,
@@ -49,15 +49,15 @@ pub enum Share {
     BareDestination,
 }
 
-impl From<Share> for Balancing {
-    fn from(share: Share) -> Self {
-        match share {
-            Share::Local => Balancing::Local,
-            Share::Random => Balancing::Random,
-            Share::Source => Balancing::Source,
-            Share::Destination => Balancing::Destination,
-            Share::BareSource => Balancing::BareSource,
-            Share::BareDestination => Balancing::BareDestination,
+impl From<BalancingArg> for Balancing {
+    fn from(arg: BalancingArg) -> Self {
+        match arg {
+            BalancingArg::Local => Balancing::Local,
+            BalancingArg::Random => Balancing::Random,
+            BalancingArg::Source => Balancing::Source,
+            BalancingArg::Destination => Balancing::Destination,
+            BalancingArg::BareSource => Balancing::BareSource,
+            BalancingArg::BareDestination => Balancing::BareDestination,
         }
     }
 }
@@ -83,9 +83,12 @@ pub async fn run(global: &Global, command: Component) -> Result<(), Failure> {
                 instances,
                 balancing: balancing.map(Into::into),
             };
-            (ComponentRequest::Add { component }, Some("may connect"))
+            (
+                ComponentRequest::Add { component },
+                Some("was added and can connect"),
+            )
         }
-        Component::Remove { name } => (ComponentRequest::Remove { name }, Some("is no more")),
+        Component::Remove { name } => (ComponentRequest::Remove { name }, Some("was removed")),
     };
     let found: Vec<ComponentInfo> = ask(global, Request::Component(request)).await?;
     match done {
@@ -128,6 +131,6 @@ fn list(components: &[ComponentInfo]) {
         ]
     };
     let rows: Vec<_> = components.iter().map(row).collect();
-    let head = ["component", "from", "waiting", "oldest", "connected"];
+    let head = ["component", "defined by", "queued", "oldest", "connections"];
     output::table(&head, &rows, "no components");
 }

@@ -1,30 +1,32 @@
-//! `eider config`: the example, the option reference, the unit for systemd, a check.
+//! `eider config`: checks the configuration, and prints the example file, the systemd unit and the generated reference pages.
 
 use clap::Subcommand;
 
-use super::{Global, output};
+use super::{Global, manual, output};
 use crate::admin::protocol::Failure;
 use crate::config::render;
 use crate::xep::published;
 
-/// The configuration
+/// Check the configuration, or print an example, the systemd unit or a reference page
 #[derive(Debug, Subcommand)]
 pub enum Config {
-    /// Prints a file with every option, documented
+    /// Print an example configuration file that documents every option
     Example,
-    /// Prints the unit for systemd
+    /// Print the systemd unit
     Unit,
-    /// Prints the option reference (Markdown)
+    /// Print the option reference as Markdown
     Reference,
-    /// Prints the supported specifications (Markdown)
+    /// Print the command reference as Markdown
+    Commands,
+    /// Print the supported RFCs and XEPs as Markdown
     Specs,
-    /// Prints the supported specifications as DOAP
+    /// Print the supported RFCs and XEPs as a DOAP file
     Doap,
-    /// Checks the configuration and says which keys differ from the defaults
+    /// Validate the configuration, and list the options that differ from their defaults
     Check,
 }
 
-/// The one confinement of the server; whoever installs it takes it from here.
+/// The systemd unit, including the sandbox settings. Every way of installing Eider uses this one file.
 const UNIT: &str = include_str!("../eider.service");
 
 /// Runs the subcommand.
@@ -36,6 +38,7 @@ pub fn run(global: &Global, command: &Config) -> Result<(), Failure> {
         Config::Example => output::text(format_args!("{}", render::example())),
         Config::Unit => output::text(UNIT),
         Config::Reference => output::text(format_args!("{}", render::reference())),
+        Config::Commands => output::text(manual::markdown()),
         Config::Specs => output::text(published::table()),
         Config::Doap => output::text(published::doap()),
         Config::Check => check(global)?,
@@ -59,8 +62,11 @@ fn check(global: &Global) -> Result<(), Failure> {
         return Ok(());
     }
     match keys.as_slice() {
-        [] => output::line("valid; every option has its default"),
-        keys => output::line(format_args!("valid; set: {}", keys.join(", "))),
+        [] => output::line("the configuration is valid; all options have their defaults"),
+        keys => output::line(format_args!(
+            "the configuration is valid; options set: {}",
+            keys.join(", ")
+        )),
     }
     Ok(())
 }

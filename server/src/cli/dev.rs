@@ -1,4 +1,4 @@
-//! `eider dev`: what helps to try things on one machine.
+//! `eider dev cluster`: runs a cluster and its PostgreSQL on one machine, for development and for trying Eider.
 
 use std::fmt::Write as _;
 use std::fs::{self, File};
@@ -20,32 +20,32 @@ use tokio_util::sync::CancellationToken;
 use super::{Global, output};
 use crate::admin::protocol::{Failure, FailureKind};
 
-/// Tools for one machine
+/// Tools for development and for trying Eider
 #[derive(Debug, Subcommand)]
 pub enum Dev {
-    /// Starts a cluster on this machine, with a PostgreSQL of its own, until it is stopped with Ctrl-C
+    /// Run a cluster with its own PostgreSQL on this machine, until you press Ctrl-C
     Cluster {
-        /// Where everything is kept, to go on with the next time
+        /// The directory for the database, configuration files and logs; the next run continues with its contents
         #[arg(long, default_value = "eider-cluster")]
         directory: PathBuf,
-        /// How many members
+        /// The number of members
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
         members: u16,
-        /// Port of the first member's clients; that of each next one is 100 higher
+        /// The client port of the first member; each following member adds 100
         #[arg(long, default_value_t = 5222, value_parser = clap::value_parser!(u16).range(1024..=60_000))]
         port: u16,
     },
 }
 
-/// Browsers find a member so far above its port for clients.
-const WEB_PORTS: u16 = 21;
-/// Members talk to each other from here on.
-const CLUSTER_PORTS: u16 = 58;
-/// How long a member may take to end.
-const DRAIN: Duration = Duration::from_secs(20);
-/// Until a member that has ended is started again.
-const PAUSE: Duration = Duration::from_millis(250);
-const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+/// A member's web port is its client port plus this.
+const WEB_PORT_OFFSET: u16 = 21;
+/// A member's cluster port is its client port plus this.
+const CLUSTER_PORT_OFFSET: u16 = 58;
+/// How long a member may take to shut down.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
+/// The delay before a member that has exited is restarted. It doubles while the member keeps failing.
+const RESTART_DELAY: Duration = Duration::from_millis(250);
+const RESTART_DELAY_MAX: Duration = Duration::from_secs(10);
 
 /// Runs the subcommand.
 ///
@@ -60,14 +60,14 @@ pub async fn run(_: &Global, command: Dev) -> Result<(), Failure> {
     let directory = std::path::absolute(&directory).map_err(|e| failure(&directory, &e))?;
     let database = Database::start(&directory).await?;
     let files = configure(&directory, &database, members, port)?;
-    tell(&directory, &files, port);
+    print_instructions(&directory, &files, port);
     let stop = CancellationToken::new();
-    let told = async {
-        told_to_stop().await?;
+    let signalled = async {
+        stop_signal().await?;
         stop.cancel();
         Ok(())
     };
-    let ended = tokio::try_join!(supervise(&files, &directory, &stop), told);
+    let ended = tokio::try_join!(supervise(&files, &directory, &stop), signalled);
     // The members need it until they have ended.
     database.stop().await;
     ended.map(drop).map_err(|e| failure(&directory, &e))
@@ -77,7 +77,7 @@ fn failure(path: &Path, error: &io::Error) -> Failure {
     Failure::new(FailureKind::Failed, format!("{}: {error}", path.display()))
 }
 
-async fn told_to_stop() -> io::Result<()> {
+async fn stop_signal() -> io::Result<()> {
     let (mut interrupt, mut terminate) = (
         signal(SignalKind::interrupt())?,
         signal(SignalKind::terminate())?,
@@ -89,15 +89,19 @@ async fn told_to_stop() -> io::Result<()> {
     Ok(())
 }
 
-fn tell(directory: &Path, files: &[PathBuf], port: u16) {
+fn print_instructions(directory: &Path, files: &[PathBuf], port: u16) {
     let mut text = format!(
-        "{} members on this machine, in {}\n",
+        "Starting {} members on this machine, in {}\n",
         files.len(),
         directory.display()
     );
     for (place, file) in files.iter().enumerate() {
         let port = usize::from(port) + 100 * place;
-        let _ = writeln!(text, "  clients    127.0.0.1:{port}, as {}", file.display());
+        let _ = writeln!(
+            text,
+            "  clients    127.0.0.1:{port}, configured in {}",
+            file.display()
+        );
     }
     let first = files
         .first()
@@ -106,7 +110,7 @@ fn tell(directory: &Path, files: &[PathBuf], port: u16) {
     let _ = write!(
         text,
         "Next, in another terminal:\n  eider --config {first} user add anna@localhost\n  \
-         eider --config {first} cluster status\nEnd any member as you like: it is started again. Ctrl-C stops them all."
+         eider --config {first} cluster status\nTo try a failover, kill any member: it is restarted. Ctrl-C stops them all."
     );
     output::line(text);
 }
@@ -135,10 +139,10 @@ fn configure(
              [cluster]\njoin_secret_file = {secret:?}\naddress = \"127.0.0.1\"\nport = {port}\n",
             data = directory.join(format!("member-{}", place + 1)),
             clients = port + 100 * place,
-            web = port + 100 * place + WEB_PORTS,
+            web = port + 100 * place + WEB_PORT_OFFSET,
             dsn = database.dsn(),
             files = directory.join("uploads"),
-            port = port + 100 * place + CLUSTER_PORTS,
+            port = port + 100 * place + CLUSTER_PORT_OFFSET,
         );
         fs::write(&file, text).map_err(|e| failure(&file, &e))?;
         Ok(file)
@@ -153,28 +157,28 @@ async fn supervise(
     stop: &CancellationToken,
 ) -> io::Result<()> {
     let members = files.iter().map(|file| async move {
-        let mut pause = PAUSE;
+        let mut pause = RESTART_DELAY;
         loop {
             let began = Instant::now();
             let mut member = start(file, directory)?;
             let ended = tokio::select! {
                 ended = member.wait() => ended?,
-                () = stop.cancelled() => return end(member).await,
+                () = stop.cancelled() => return terminate(member).await,
             };
             if stop.is_cancelled() {
                 return Ok(());
             }
             let log = file.with_extension("log");
             output::line(format_args!(
-                "{} has ended ({ended}); see {}",
+                "the member of {} exited ({ended}) and will be restarted; see {}",
                 file.display(),
                 log.display()
             ));
             // One that cannot start is not tried all the time.
-            pause = if began.elapsed() > LONGEST_PAUSE {
-                PAUSE
+            pause = if began.elapsed() > RESTART_DELAY_MAX {
+                RESTART_DELAY
             } else {
-                (pause * 2).min(LONGEST_PAUSE)
+                (pause * 2).min(RESTART_DELAY_MAX)
             };
             tokio::time::sleep(pause).await;
         }
@@ -184,14 +188,14 @@ async fn supervise(
         .map(|_: Vec<()>| ())
 }
 
-/// Has a member end as it does anywhere else.
-async fn end(mut member: Child) -> io::Result<()> {
+/// Stops a member with SIGTERM, as a service manager would.
+async fn terminate(mut member: Child) -> io::Result<()> {
     let id = member.id().and_then(|id| Pid::from_raw(id.cast_signed()));
     if let Some(id) = id {
         // It may have ended by the same Ctrl-C.
         let _ = kill_process(id, Signal::TERM);
     }
-    let _ = tokio::time::timeout(DRAIN, member.wait()).await;
+    let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, member.wait()).await;
     Ok(())
 }
 
@@ -234,9 +238,9 @@ impl Database {
         let programs = programs().ok_or_else(|| {
             Failure::new(
                 FailureKind::Failed,
-                "members share a PostgreSQL, and this machine has none",
+                "a cluster needs PostgreSQL, but `initdb` was not found on this machine",
             )
-            .hint("sudo apt install postgresql, or: brew install postgresql")
+            .hint("install it with `sudo apt install postgresql` or `brew install postgresql`")
         })?;
         let database = Database {
             directory,
@@ -301,10 +305,11 @@ impl Database {
         let ended = command.stdout(copy).stderr(log).status().await;
         match ended.as_ref().map(ExitStatus::success) {
             Ok(true) => Ok(()),
-            _ => Err(
-                Failure::new(FailureKind::Database, format!("{program} has failed"))
-                    .hint(format!("less {}", output.display())),
-            ),
+            _ => Err(Failure::new(
+                FailureKind::Database,
+                format!("PostgreSQL's {program} failed"),
+            )
+            .hint(format!("its output is in {}", output.display()))),
         }
     }
 

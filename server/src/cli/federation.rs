@@ -1,4 +1,4 @@
-//! `eider federation`: streams with other servers.
+//! `eider federation`: lists, tests, retries and closes the streams to and from remote servers.
 
 use clap::Subcommand;
 
@@ -8,27 +8,27 @@ use crate::admin::federation::FederationRequest;
 use crate::admin::protocol::{Count, Failure, FailureKind, Request};
 use crate::s2s::status::{PairInfo, Step};
 
-/// Other XMPP servers
+/// Inspect and test connections to remote servers
 #[derive(Debug, Subcommand)]
 pub enum Federation {
-    /// Lists the servers that something goes to or comes from, with what waits for them
+    /// List remote domains with their streams and queued stanzas
     List,
-    /// Walks the way to a domain, from the DNS to an answer, and says where it ends
+    /// Test federation with a domain step by step, from the DNS lookup to a reply, and show which step fails
     Test {
-        /// The domain, as example.org
+        /// The remote domain, for example example.net
         domain: String,
-        /// The host here that asks; without it the first one
+        /// The local host to connect as; by default, the first one in the configuration
         #[arg(long, value_name = "HOST")]
         from: Option<String>,
     },
-    /// Tries at once what waits for a domain
+    /// Retry delivering the stanzas queued for a domain now
     Retry {
-        /// The domain
+        /// The remote domain, for example example.net
         domain: String,
     },
-    /// Ends the streams with a domain; what waits goes by new ones
+    /// Close the streams to and from a domain; queued stanzas are sent over new streams
     Close {
-        /// The domain
+        /// The remote domain, for example example.net
         domain: String,
     },
 }
@@ -48,24 +48,24 @@ pub async fn run(global: &Global, command: Federation) -> Result<(), Failure> {
         Federation::Test { domain, from } => {
             let request = FederationRequest::Test { domain, from };
             let steps: Vec<Step> = ask(global, about(request)).await?;
-            tell(global, &steps)
+            print_steps(global, &steps)
         }
         Federation::Retry { domain } => {
             let request = about(FederationRequest::Retry { domain });
             let count: Count = ask(global, request).await?;
-            count_told(global, &count, "tried now");
+            print_count(global, &count, "retried");
             Ok(())
         }
         Federation::Close { domain } => {
             let request = about(FederationRequest::Close { domain });
             let count: Count = ask(global, request).await?;
-            count_told(global, &count, "ended");
+            print_count(global, &count, "closed");
             Ok(())
         }
     }
 }
 
-fn count_told(global: &Global, count: &Count, done: &str) {
+fn print_count(global: &Global, count: &Count, done: &str) {
     match global.json {
         true => output::json(count),
         false => output::line(format_args!("streams {done}: {}", count.count)),
@@ -78,12 +78,14 @@ fn list(global: &Global, pairs: &[PairInfo]) {
     }
     let row = |pair: &PairInfo| {
         let how = match (&pair.proof, &pair.failure) {
-            (Some(proof), _) => format!("connected, by {proof}"),
+            (Some(proof), _) => format!("connected, verified by {proof}"),
             (None, Some(failure)) => failure.clone(),
             (None, None) => "no stream".to_owned(),
         };
         let theirs = pair.their_proof.as_ref();
-        let theirs = theirs.map_or("no stream".to_owned(), |how| format!("connected, by {how}"));
+        let theirs = theirs.map_or("no stream".to_owned(), |how| {
+            format!("connected, verified by {how}")
+        });
         let oldest = match pair.waiting {
             0 => String::new(),
             _ => format!("{} s", pair.oldest_seconds),
@@ -92,15 +94,22 @@ fn list(global: &Global, pairs: &[PairInfo]) {
         vec![to, from, pair.waiting.to_string(), oldest, theirs, how]
     };
     let rows: Vec<_> = pairs.iter().map(row).collect();
-    let head = ["domain", "here", "waiting", "oldest", "from it", "to it"];
+    let head = [
+        "domain",
+        "local host",
+        "queued",
+        "oldest",
+        "inbound",
+        "outbound",
+    ];
     output::table(
         &head,
         &rows,
-        "nothing goes to other servers, or comes from them",
+        "no streams to or from remote servers, and no queued stanzas",
     );
 }
 
-fn tell(global: &Global, steps: &[Step]) -> Result<(), Failure> {
+fn print_steps(global: &Global, steps: &[Step]) -> Result<(), Failure> {
     for step in steps {
         match global.json {
             true => output::json(step),
@@ -108,7 +117,7 @@ fn tell(global: &Global, steps: &[Step]) -> Result<(), Failure> {
                 let mark = if step.ok { "ok  " } else { "FAIL" };
                 output::line(format_args!("{mark}  {:7} {}", step.what, step.found));
                 if let Some(remedy) = &step.remedy {
-                    output::line(format_args!("      to do:  {remedy}"));
+                    output::line(format_args!("      fix:    {remedy}"));
                 }
             }
         }
@@ -117,7 +126,7 @@ fn tell(global: &Global, steps: &[Step]) -> Result<(), Failure> {
         None => Ok(()),
         Some(step) => Err(Failure::new(
             FailureKind::Failed,
-            format!("the way ends at this step: {}", step.what),
+            format!("the test failed at this step: {}", step.what),
         )),
     }
 }

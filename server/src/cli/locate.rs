@@ -1,4 +1,4 @@
-//! Finds the configuration file and the database of a command, and says so if they may not be the server's.
+//! Finds the configuration file and the database for a command, and warns if they may not be the server's.
 
 use std::path::{Path, PathBuf};
 
@@ -72,7 +72,7 @@ pub async fn require_database(config: &Config) -> Result<(), Failure> {
         return Ok(());
     }
     let what = format!("there is no Eider database {}", database_location(config));
-    let hint = "name the server's configuration: eider --config FILE … (a new server creates its database with: eider serve)";
+    let hint = "pass the server's configuration with --config FILE; for a new server, `eider serve` creates the database";
     Err(Failure::new(FailureKind::NotFound, what).hint(hint))
 }
 

@@ -1,4 +1,4 @@
-//! `eider log`: levels of the running server's log.
+//! `eider log`: shows or changes the log levels of the running server.
 
 use std::time::Duration;
 
@@ -9,14 +9,14 @@ use super::{Global, output, span};
 use crate::admin::protocol::{Failure, Levels, Request};
 use crate::config::Level;
 
-/// Levels of the log.
+/// Arguments of `eider log`.
 #[derive(Debug, Clone, Args)]
 pub struct Log {
-    /// The new level; without one the present levels are shown
+    /// The new log level; omit it to show the current levels
     level: Option<LevelWord>,
-    /// Of this module alone, as eider::stream
+    /// Change only this module, for example `eider::stream`
     module: Option<String>,
-    /// For so long, as 10m; without it until the restart
+    /// Undo the change after this time, for example 30s, 10m or 2h; by default it lasts until the next restart
     #[arg(long = "for", value_name = "TIME", value_parser = span)]
     lasting: Option<Duration>,
 }

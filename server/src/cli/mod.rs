@@ -1,5 +1,5 @@
-//! The command line: one file per subcommand. Each asks the running server over its control socket or,
-//! for what needs only the database, opens the database itself.
+//! The command line, with one file per subcommand. A command sends a request to the running server over the control socket.
+//! If no server is running and the request needs only the database, the command opens the database itself.
 
 mod arguments;
 pub mod backup;
@@ -12,6 +12,7 @@ pub mod dev;
 pub mod federation;
 mod locate;
 pub mod log;
+mod manual;
 pub mod output;
 pub mod password;
 pub mod pubsub;
@@ -35,26 +36,35 @@ use crate::config::{Config, Sources};
 
 pub use arguments::{Cli, main};
 
-/// Told by `eider help`.
+/// The end of `eider --help`.
 pub const EXIT_CODES: &str = "\
-Exit codes: 0 done; 1 failed; 2 wrong arguments; 3 no such account, session or file; 4 exists already;
-5 the server is not running; 6 the configuration has problems; 7 the database cannot be used;
-8 check found problems.";
+Exit codes:
+  0  Success
+  1  Other failure
+  2  Wrong arguments
+  3  No such account, session or file
+  4  Already exists
+  5  The server is not running
+  6  Invalid configuration
+  7  The database cannot be used
+  8  `eider check` or `eider reload` found problems";
 
 /// Options of every subcommand.
 #[derive(Debug, Clone, Args)]
 pub struct Global {
-    /// The configuration file (TOML). Without it `serve` uses defaults and the environment; other commands also look for
-    /// ./eider.toml and /etc/eider/eider.toml, unless ./eider-data exists
+    /// The configuration file (TOML)
+    ///
+    /// Without this option, `serve` uses the defaults and the environment. Other commands also look for ./eider.toml and
+    /// /etc/eider/eider.toml, unless ./eider-data exists.
     #[arg(long, short, global = true, value_name = "FILE", env = "EIDER_CONFIG")]
     pub config: Option<PathBuf>,
-    /// Sets a configuration key, over file and environment: --set logging.level=debug
+    /// Override a configuration option, for example `--set logging.level=debug`
     #[arg(long, global = true, value_name = "KEY=VALUE", value_parser = key_value)]
     pub set: Vec<(String, String)>,
-    /// The data directory, as --set data_directory=DIR
+    /// The data directory; short for `--set data_directory=DIR`
     #[arg(long, global = true, value_name = "DIR")]
     pub data_directory: Option<PathBuf>,
-    /// JSON for scripts: one object per line
+    /// Print JSON for scripts, one object per line
     #[arg(long, global = true)]
     pub json: bool,
 }
@@ -78,7 +88,7 @@ impl Global {
         self.read(&self.sources())
     }
 
-    /// The configuration for whoever asks a server that runs, which has the secrets: those that are kept elsewhere are left there.
+    /// The configuration without fetching externally stored secrets. A command that only talks to the server needs none.
     ///
     /// # Errors
     /// Every problem of it.
@@ -91,8 +101,10 @@ impl Global {
 
     fn read(&self, sources: &Sources) -> Result<Config, Failure> {
         sources.load().map_err(|e| {
-            Failure::new(FailureKind::Configuration, e.to_string())
-                .hint(format!("{} config example", self.program()))
+            Failure::new(FailureKind::Configuration, e.to_string()).hint(format!(
+                "`{} config example` shows all options",
+                self.program()
+            ))
         })
     }
 
@@ -111,7 +123,7 @@ impl Global {
     }
 }
 
-/// Ends the program: nothing more on success, the failure and what to type next else.
+/// Prints a failure with its hint, and returns the exit code.
 pub fn exit(global: &Global, result: Result<(), Failure>) -> ExitCode {
     let Err(failure) = result else {
         return ExitCode::SUCCESS;
@@ -122,7 +134,7 @@ pub fn exit(global: &Global, result: Result<(), Failure>) -> ExitCode {
     } else {
         eprintln!("eider: {failure}");
         if let Some(hint) = &failure.hint {
-            eprintln!("  try: {hint}");
+            eprintln!("  hint: {hint}");
         }
     }
     ExitCode::from(failure.kind.exit_code())
@@ -131,16 +143,16 @@ pub fn exit(global: &Global, result: Result<(), Failure>) -> ExitCode {
 fn key_value(text: &str) -> Result<(String, String), String> {
     let (key, value) = text
         .split_once('=')
-        .ok_or("write KEY=VALUE, as logging.level=debug")?;
+        .ok_or("expected KEY=VALUE, for example logging.level=debug")?;
     Ok((key.trim().to_owned(), value.to_owned()))
 }
 
-/// A span of time as typed: `30s`, `10m`, `2h`.
+/// Parses a duration such as `30s`, `10m` or `2h`.
 ///
 /// # Errors
-/// A text for people where it is none.
+/// A message for the user if the text is not a duration.
 pub fn span(text: &str) -> Result<std::time::Duration, String> {
-    let wrong = || format!("\"{text}\" is no time: write 30s, 10m or 2h");
+    let wrong = || format!("\"{text}\" is not a duration such as 30s, 10m or 2h");
     let unit = text.chars().last().ok_or_else(wrong)?;
     let seconds: u64 = match unit {
         's' => 1,

@@ -1,4 +1,4 @@
-//! What is printed: tables and lines for people, JSON for scripts, progress on standard error.
+//! Output of commands: tables and lines for people, JSON for scripts, and warnings and progress on standard error.
 
 use std::fmt::Display;
 use std::io::{IsTerminal, Write};
@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::Global;
 
-/// Prints a text. Who reads along may have seen enough (`eider user list | head`): then the program ends.
+/// Prints a text. Exits quietly if the output is closed, as in `eider user list | head`.
 pub fn text(text: impl Display) {
     if write!(std::io::stdout(), "{text}").is_err() {
         std::process::exit(0);
@@ -99,7 +99,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 pub struct Progress {
     silent: bool,
     terminal: bool,
-    shown: Option<Instant>,
+    last_update: Option<Instant>,
     began: Instant,
 }
 
@@ -110,18 +110,18 @@ impl Progress {
         Self {
             silent: global.json,
             terminal,
-            shown: None,
+            last_update: None,
             began: Instant::now(),
         }
     }
 
     /// Shows how far a step is.
     pub fn show(&mut self, what: &str, done: u64) {
-        let last = self.shown.unwrap_or(self.began);
+        let last = self.last_update.unwrap_or(self.began);
         if self.silent || !self.terminal && last.elapsed() < PROGRESS_INTERVAL {
             return;
         }
-        self.shown = Some(Instant::now());
+        self.last_update = Some(Instant::now());
         let mut out = std::io::stderr();
         // Progress that cannot be shown is no reason to stop.
         let _ = match self.terminal {
@@ -132,7 +132,7 @@ impl Progress {
 
     /// Clears the changing line.
     pub fn end(&self) {
-        if self.terminal && self.shown.is_some() {
+        if self.terminal && self.last_update.is_some() {
             eprint!("\r\x1b[K");
         }
     }

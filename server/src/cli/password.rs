@@ -1,4 +1,4 @@
-//! Passwords: from a prompt, standard input or a file, never from arguments (others see those).
+//! Reads a password from a prompt, standard input or a file. It is never an argument, because other users can see arguments.
 
 use std::io::{IsTerminal, Read};
 use std::path::{Path, PathBuf};
@@ -14,8 +14,9 @@ const PASSWORD_BYTES: u64 = 1_024;
 /// Where a password comes from.
 #[derive(Debug, Clone, Args)]
 pub struct PasswordSource {
-    /// Reads the password from the first line of a file; without this, a prompt asks or, where standard
-    /// input is no terminal, its first line is taken
+    /// Read the password from the first line of this file
+    ///
+    /// Without this option, the command prompts for the password, or reads it from standard input if that is not a terminal.
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
 }
@@ -30,7 +31,7 @@ impl PasswordSource {
             Some(path) if path == Path::new("-") => first_line(std::io::stdin())?,
             Some(path) => {
                 let file = std::fs::File::open(path).map_err(|e| {
-                    let what = format!("{}: {e}", path.display());
+                    let what = format!("cannot read the password file {}: {e}", path.display());
                     Failure::new(FailureKind::NotFound, what)
                 })?;
                 first_line(file)?
@@ -47,19 +48,31 @@ impl PasswordSource {
 
 fn prompt(account: &str) -> Result<String, Failure> {
     let ask = |text: String| {
-        rpassword::prompt_password(text)
-            .map_err(|e| Failure::new(FailureKind::Failed, format!("no password read: {e}")))
+        rpassword::prompt_password(text).map_err(|e| {
+            Failure::new(
+                FailureKind::Failed,
+                format!("cannot read the password: {e}"),
+            )
+        })
     };
     let password = ask(format!("Password for {account}: "))?;
-    let again = ask("The same again: ".to_owned())?;
-    if password != again {
-        return Err(Failure::new(FailureKind::Usage, "the two passwords differ"));
+    let repeated = ask("Repeat the password: ".to_owned())?;
+    if password != repeated {
+        return Err(Failure::new(
+            FailureKind::Usage,
+            "the passwords do not match",
+        ));
     }
     Ok(password)
 }
 
 fn first_line(from: impl Read) -> Result<String, Failure> {
-    let failed = |e: String| Failure::new(FailureKind::Failed, format!("no password read: {e}"));
+    let failed = |e: String| {
+        Failure::new(
+            FailureKind::Failed,
+            format!("cannot read the password: {e}"),
+        )
+    };
     let mut bytes = Vec::new();
     let read = from.take(PASSWORD_BYTES).read_to_end(&mut bytes);
     read.map_err(|e| failed(e.to_string()))?;

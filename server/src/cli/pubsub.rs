@@ -1,4 +1,4 @@
-//! `eider pubsub`: nodes of publish-subscribe services.
+//! `eider pubsub`: lists, shows and deletes the nodes of the publish-subscribe services (XEP-0060).
 
 use clap::Subcommand;
 
@@ -7,27 +7,27 @@ use super::{Global, output};
 use crate::admin::protocol::{Failure, Request};
 use crate::admin::pubsub::{NodeInfo, PubsubRequest};
 
-/// Nodes of publish-subscribe services
+/// Manage publish-subscribe nodes
 #[derive(Debug, Subcommand)]
 pub enum Pubsub {
-    /// Lists nodes
+    /// List nodes
     List {
-        /// Of this host alone
+        /// List only the nodes of this host's service
         #[arg(long)]
         host: Option<String>,
     },
-    /// Shows one node and who belongs to it
+    /// Show a node with its owners, publishers, members and banned users
     Show {
-        /// The service, as pubsub.example.org
+        /// The service, for example pubsub.example.org
         service: String,
-        /// The node
+        /// The name of the node
         node: String,
     },
-    /// Deletes a node with its items; subscribers are told
+    /// Delete a node with its items, and notify its subscribers
     Delete {
-        /// The service
+        /// The service, for example pubsub.example.org
         service: String,
-        /// The node
+        /// The name of the node
         node: String,
     },
 }
@@ -53,7 +53,7 @@ pub async fn run(global: &Global, command: Pubsub) -> Result<(), Failure> {
             let info: NodeInfo = ask(global, request).await?;
             match global.json {
                 true => output::json(&info),
-                false => output::line(format_args!("{} is no more", info.node)),
+                false => output::line(format_args!("{} was deleted", info.node)),
             }
         }
     }
@@ -70,7 +70,7 @@ fn list(global: &Global, nodes: &[NodeInfo]) {
         vec![service, name, title, made, node.subscriptions.to_string()]
     };
     let rows: Vec<_> = nodes.iter().map(row).collect();
-    let head = ["service", "node", "title", "made", "subscriptions"];
+    let head = ["service", "node", "title", "created", "subscriptions"];
     output::table(&head, &rows, "no nodes");
 }
 
@@ -81,7 +81,7 @@ fn show(global: &Global, info: &NodeInfo) {
     output::line(format_args!("service        {}", info.service));
     output::line(format_args!("node           {}", info.node));
     output::line(format_args!("title          {}", info.title));
-    output::line(format_args!("made           {}", info.created));
+    output::line(format_args!("created        {}", info.created));
     output::line(format_args!("subscriptions  {}", info.subscriptions));
     for (what, jids) in [
         ("owners    ", &info.owners),

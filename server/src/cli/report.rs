@@ -1,4 +1,4 @@
-//! `eider report`: what users say of whom they block.
+//! `eider report`: lists the spam and abuse reports that users send when they block someone (XEP-0377).
 
 use clap::Subcommand;
 
@@ -7,15 +7,15 @@ use super::{Global, output};
 use crate::admin::protocol::{Failure, Request};
 use crate::admin::reports::ReportInfo;
 
-/// What users say of whom they block
+/// List spam and abuse reports
 #[derive(Debug, Subcommand)]
 pub enum Report {
-    /// Lists reports, the newest first
+    /// List the reports that users sent when they blocked someone, newest first
     List {
-        /// Of this host alone
+        /// List only reports from users of this host
         #[arg(long)]
         host: Option<String>,
-        /// At most so many
+        /// The maximum number of reports to list
         #[arg(long, default_value_t = 100)]
         limit: u32,
     },
@@ -57,7 +57,7 @@ pub async fn run(global: &Global, command: Report) -> Result<(), Failure> {
         ]
     };
     let rows: Vec<_> = reports.iter().map(row).collect();
-    let head = ["when", "who", "blocked", "reason", "messages", "text"];
+    let head = ["time", "reporter", "reported", "reason", "messages", "text"];
     output::table(&head, &rows, "no reports");
     Ok(())
 }

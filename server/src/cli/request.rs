@@ -1,4 +1,5 @@
-//! Asking the running server; where none runs and the request needs only the database, opening that.
+//! Sends a request to the running server. If no server is running and the request needs only the database, the command opens
+//! the database and handles the request itself.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -18,11 +19,14 @@ use crate::admin::protocol::{Failure, FailureKind, Reply, Request};
 use crate::admin::pubsub::PubsubRequest;
 use crate::admin::rooms::RoomRequest;
 use crate::admin::sessions::SILENT_MEMBERS;
-use crate::admin::socket::Asking;
+use crate::admin::socket::ControlClient;
 use crate::cluster::member::recovery;
 use crate::lifecycle::DataDirectory;
 
-/// Sends the request and gives the typed result.
+/// The hint for a command that cannot access the server's files.
+const RUN_AS_SERVER_USER: &str = "run this command as the server's user: sudo -u eider …";
+
+/// Sends the request and returns the typed result.
 ///
 /// # Errors
 /// Why it was not done.
@@ -42,9 +46,9 @@ pub async fn ask<T: DeserializeOwned>(global: &Global, request: Request) -> Resu
     serde_json::from_value(value?).map_err(|e| {
         Failure::new(
             FailureKind::Failed,
-            format!("the server's answer is not understood: {e}"),
+            format!("cannot parse the server's reply: {e}"),
         )
-        .hint("is this eider of the same version as the server?")
+        .hint("check that this binary has the same version as the running server")
     })
 }
 
@@ -59,25 +63,27 @@ pub async fn ask_with(
 ) -> Result<Value, Failure> {
     let config = global.load_without_secrets()?;
     let socket = config.control_socket();
-    let asking = Asking::start(&socket, &request).await.map_err(|e| {
-        let failure = Failure::new(FailureKind::Failed, format!("{}: {e}", socket.display()));
+    let client = ControlClient::start(&socket, &request).await.map_err(|e| {
+        let what = format!(
+            "cannot connect to the control socket {}: {e}",
+            socket.display()
+        );
+        let failure = Failure::new(FailureKind::Failed, what);
         match e.kind() {
-            io::ErrorKind::PermissionDenied => {
-                failure.hint("run this as the user the server runs as: sudo -u eider …")
-            }
+            io::ErrorKind::PermissionDenied => failure.hint(RUN_AS_SERVER_USER),
             _ => failure,
         }
     })?;
-    let Some(mut asking) = asking else {
+    let Some(mut client) = client else {
         return offline(global, request, on_reply).await;
     };
     loop {
-        match asking.next().await {
+        match client.next().await {
             Ok(Some(Reply::Done { result })) => return Ok(result),
             Ok(Some(Reply::Failed { failure })) => return Err(failure),
             Ok(Some(reply)) => on_reply(reply),
             Ok(None) => {
-                let what = "the server stopped before the answer";
+                let what = "the server stopped before it replied";
                 return Err(Failure::new(FailureKind::NotRunning, what));
             }
             Err(e) => return Err(Failure::new(FailureKind::Failed, e.to_string())),
@@ -146,7 +152,10 @@ async fn offline(
     // Owns the sender: it goes with the work, which ends the reading below.
     let work = async move { commands.run(request, &sender).await };
     let read = async {
-        let mut last = Err(Failure::new(FailureKind::Failed, "no answer"));
+        let mut last = Err(Failure::new(
+            FailureKind::Failed,
+            "the request got no reply",
+        ));
         while let Some(reply) = replies.recv().await {
             match reply {
                 Reply::Done { result } => last = Ok(result),
@@ -162,38 +171,47 @@ async fn offline(
 }
 
 /// How often and how long a command waits for another one, or for a server that is stopping.
-const TAKE_PAUSE: Duration = Duration::from_millis(100);
-const TAKE_TRIES: u32 = 50;
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(100);
+const LOCK_ATTEMPTS: u32 = 50;
 
-/// Takes the data directory, which is made where there is none, and sees that it is this user's: files of
-/// another's making would keep the server from starting.
+/// Locks the data directory, and creates it if necessary. It must belong to this user, because files created by another user
+/// would prevent the server from starting.
 ///
 /// # Errors
 /// Where it is another user's, in use, or cannot be made.
 pub async fn own_data_directory(path: &Path) -> Result<DataDirectory, Failure> {
     match path.metadata() {
         Ok(meta) if meta.uid() != rustix::process::geteuid().as_raw() => {
-            let what = format!("{} is another user's", path.display());
-            let hint = format!("run this as that user: sudo -u '#{}' …", meta.uid());
+            let what = format!(
+                "the data directory {} belongs to another user",
+                path.display()
+            );
+            let hint = format!("run this command as that user: sudo -u '#{}' …", meta.uid());
             return Err(Failure::new(FailureKind::Failed, what).hint(hint));
         }
         _ => {}
     }
     let mut taken = DataDirectory::take(path);
-    for _ in 0..TAKE_TRIES {
+    for _ in 0..LOCK_ATTEMPTS {
         if !matches!(&taken, Err(e) if e.kind() == io::ErrorKind::WouldBlock) {
             break;
         }
-        tokio::time::sleep(TAKE_PAUSE).await;
+        tokio::time::sleep(LOCK_RETRY_INTERVAL).await;
         taken = DataDirectory::take(path);
     }
     taken.map_err(|e| match e.kind() {
         io::ErrorKind::WouldBlock => {
-            let what = format!("{}: another eider uses it", path.display());
-            let hint = "wait until it has started or stopped, and run this again";
+            let what = format!(
+                "{}: the data directory is in use by another eider process",
+                path.display()
+            );
+            let hint = "wait until that process has finished starting or stopping, then try again";
             Failure::new(FailureKind::Failed, what).hint(hint)
         }
-        _ => Failure::new(FailureKind::Failed, format!("{}: {e}", path.display()))
-            .hint("run this as the user the server runs as: sudo -u eider …"),
+        _ => Failure::new(
+            FailureKind::Failed,
+            format!("cannot use the data directory {}: {e}", path.display()),
+        )
+        .hint(RUN_AS_SERVER_USER),
     })
 }

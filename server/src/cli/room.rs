@@ -1,4 +1,4 @@
-//! `eider room`: group chats.
+//! `eider room`: lists, creates, changes and destroys group chat rooms (XEP-0045).
 
 use clap::Subcommand;
 
@@ -7,58 +7,58 @@ use super::{Global, output};
 use crate::admin::protocol::{Failure, FailureKind, Request};
 use crate::admin::rooms::{RoomInfo, RoomRequest};
 
-/// Group chats
+/// Manage group chat rooms (MUC)
 #[derive(Debug, Subcommand)]
 pub enum Room {
-    /// Lists rooms, hidden ones too
+    /// List rooms, including hidden ones
     List {
-        /// Of this host alone
+        /// List only the rooms of this host
         #[arg(long)]
         host: Option<String>,
     },
-    /// Shows one room and who belongs to it
+    /// Show a room with its owners, admins, members and banned users
     Show {
-        /// The room, as coven@conference.example.org
+        /// The room, for example team@conference.example.org
         room: String,
     },
-    /// Makes a room that stays when everybody has left
+    /// Create a persistent room
     Create {
-        /// The room
+        /// The room, for example team@conference.example.org
         room: String,
-        /// The account that owns it
+        /// The account that will own the room
         #[arg(long)]
         owner: String,
     },
-    /// Changes a room: who belongs to it, and what its owners see in its form
+    /// Change a room's configuration and affiliations
     Set {
-        /// The room
+        /// The room, for example team@conference.example.org
         room: String,
-        /// Fields with their values, as roomname="A Dark Cave" membersonly=1
+        /// Fields of the room's configuration form, for example `roomname="Our team" membersonly=1`
         fields: Vec<String>,
-        /// Makes an account an owner
+        /// Make an account an owner
         #[arg(long, value_name = "ACCOUNT")]
         owner: Vec<String>,
-        /// Makes an account an admin
+        /// Make an account an admin
         #[arg(long, value_name = "ACCOUNT")]
         admin: Vec<String>,
-        /// Makes an account, or all users of a domain, a member
+        /// Make an account, or all users of a domain, a member
         #[arg(long, value_name = "JID")]
         member: Vec<String>,
-        /// Takes an account off every list
+        /// Remove an account's affiliation; this also lifts a ban
         #[arg(long, value_name = "ACCOUNT")]
         none: Vec<String>,
-        /// Bans an account or a domain
+        /// Ban an account or a domain
         #[arg(long, value_name = "JID")]
         outcast: Vec<String>,
     },
-    /// Deletes a room and its archive; the name of a persistent room is reserved for 30 days
+    /// Delete a room and its archive; the name of a persistent room is reserved for 30 days
     Destroy {
-        /// The room
+        /// The room, for example team@conference.example.org
         room: String,
-        /// Where people shall go instead
+        /// The address of a room that occupants should join instead
         #[arg(long)]
         to: Option<String>,
-        /// What they are told
+        /// The reason to show to occupants
         #[arg(long)]
         reason: Option<String>,
     },
@@ -119,7 +119,7 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
             let info: RoomInfo = ask(global, request).await?;
             match global.json {
                 true => output::json(&info),
-                false => output::line(format_args!("{} is no more", info.room)),
+                false => output::line(format_args!("{} was destroyed", info.room)),
             }
         }
     }
@@ -130,8 +130,8 @@ fn field(text: &str) -> Result<(String, String), Failure> {
     let parts = text.split_once('=');
     let parts = parts.map(|(name, value)| (name.to_owned(), value.to_owned()));
     parts.ok_or_else(|| {
-        let what = format!("\"{text}\" is no field with a value");
-        Failure::new(FailureKind::Usage, what).hint("write it as membersonly=1")
+        let what = format!("\"{text}\" is not of the form FIELD=VALUE");
+        Failure::new(FailureKind::Usage, what).hint("for example, write membersonly=1")
     })
 }
 
@@ -150,7 +150,7 @@ fn list(global: &Global, rooms: &[RoomInfo]) {
         vec![address, name, made, kind(room).to_owned()]
     };
     let rows: Vec<_> = rooms.iter().map(row).collect();
-    output::table(&["room", "name", "made", ""], &rows, "no rooms");
+    output::table(&["room", "name", "created", ""], &rows, "no rooms");
 }
 
 fn show(global: &Global, info: &RoomInfo) {
@@ -159,7 +159,7 @@ fn show(global: &Global, info: &RoomInfo) {
     }
     output::line(format_args!("room     {}", info.room));
     output::line(format_args!("name     {}", info.name));
-    output::line(format_args!("made     {}", info.created));
+    output::line(format_args!("created  {}", info.created));
     for (what, jids) in [
         ("owners ", &info.owners),
         ("admins ", &info.admins),

@@ -1,4 +1,4 @@
-//! `eider serve`: runs the server until it is told to stop.
+//! `eider serve`: runs the server in the foreground until it is stopped.
 
 use super::Global;
 use crate::admin::log;
@@ -41,6 +41,9 @@ pub fn run(global: &Global) -> Result<(), Failure> {
         _ => FailureKind::Failed,
     };
     result.map_err(|e| {
-        Failure::new(kind(&e), e.to_string()).hint(format!("{} check", global.program()))
+        Failure::new(kind(&e), e.to_string()).hint(format!(
+            "to diagnose the problem, run: {} check",
+            global.program()
+        ))
     })
 }

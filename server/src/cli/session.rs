@@ -1,4 +1,4 @@
-//! `eider session`: live sessions.
+//! `eider session`: lists and closes client sessions.
 
 use clap::Subcommand;
 
@@ -7,17 +7,17 @@ use super::{Global, output};
 use crate::admin::protocol::{Count, Failure, Request};
 use crate::admin::sessions::SessionInfo;
 
-/// Sessions
+/// List or close client sessions
 #[derive(Debug, Subcommand)]
 pub enum Session {
-    /// Lists sessions
+    /// List sessions, including disconnected ones that can still be resumed
     List {
-        /// Of this account alone
+        /// List only the sessions of this account
         account: Option<String>,
     },
-    /// Ends one session (anna@example.org/phone) or all of an account (anna@example.org)
+    /// Close one session, or all sessions of an account
     Kick {
-        /// Full or bare JID
+        /// A session (anna@example.org/phone) or an account (anna@example.org)
         jid: String,
     },
 }
@@ -37,7 +37,7 @@ pub async fn run(global: &Global, command: Session) -> Result<(), Failure> {
             if global.json {
                 output::json(&ended);
             } else {
-                output::line(format_args!("sessions ended: {}", ended.count));
+                output::line(format_args!("sessions closed: {}", ended.count));
             }
         }
     }
@@ -53,14 +53,14 @@ pub fn list(global: &Global, sessions: &[SessionInfo]) {
         return;
     }
     let rows: Vec<_> = sessions.iter().map(row).collect();
-    let heading = ["session", "from", "TLS", "login", "age", "idle", "state"];
+    let heading = ["session", "address", "TLS", "login", "age", "idle", "state"];
     output::table(&heading, &rows, "no sessions");
 }
 
 fn row(session: &SessionInfo) -> Vec<String> {
     let mut state = match (session.waiting_seconds, session.priority) {
-        (Some(left), _) => format!("away, waits {}", output::seconds(left)),
-        (None, Some(priority)) => format!("available {priority}"),
+        (Some(left), _) => format!("disconnected, resumable for {}", output::seconds(left)),
+        (None, Some(priority)) => format!("available (priority {priority})"),
         (None, None) => "not available".to_owned(),
     };
     for (on, word) in [

@@ -1,4 +1,4 @@
-//! `eider status`: how the server is. `eider reload`: reads the configuration again.
+//! `eider status` shows the state of the running server. `eider reload` makes it read its configuration and certificates again.
 
 use super::request::ask;
 use super::{Global, output};
@@ -24,7 +24,7 @@ pub async fn run(global: &Global) -> Result<(), Failure> {
         status.version, status.process_id
     ));
     output::line(format_args!(
-        "running     {}",
+        "uptime      {}",
         output::seconds(status.uptime_seconds)
     ));
     output::line(format_args!("hosts       {}", status.hosts.join(", ")));
@@ -60,17 +60,17 @@ pub async fn reload(global: &Global) -> Result<(), Failure> {
         return found(&reloaded);
     }
     match reloaded.applied.as_slice() {
-        [] => output::line("certificates read again; nothing else changed"),
+        [] => output::line("certificates reloaded; no options were applied"),
         keys => output::line(format_args!("changed: {}", keys.join(", "))),
     }
     if !reloaded.restart.is_empty() {
         output::line(format_args!(
-            "after a restart: {}",
+            "takes effect after a restart: {}",
             reloaded.restart.join(", ")
         ));
     }
     for finding in &reloaded.findings {
-        output::line(format_args!("wrong: {finding}"));
+        output::line(format_args!("problem: {finding}"));
     }
     found(&reloaded)
 }
@@ -79,9 +79,10 @@ pub async fn reload(global: &Global) -> Result<(), Failure> {
 fn found(reloaded: &Reloaded) -> Result<(), Failure> {
     match reloaded.findings.len() {
         0 => Ok(()),
-        count => Err(
-            Failure::new(FailureKind::Findings, format!("found wrong: {count}"))
-                .hint("eider check"),
-        ),
+        count => Err(Failure::new(
+            FailureKind::Findings,
+            format!("problems found during the reload: {count}"),
+        )
+        .hint("run `eider check` for details")),
     }
 }

@@ -1,4 +1,4 @@
-//! `eider storage`: moving everything from one database to another.
+//! `eider storage copy`: copies all data to another database, for example from SQLite to PostgreSQL.
 
 use std::path::PathBuf;
 
@@ -14,14 +14,15 @@ use crate::admin::protocol::{Failure, FailureKind, Tables};
 use crate::config::{Engine, Sources};
 use crate::lifecycle::patiently;
 
-/// The database
+/// Move the data to another database
 #[derive(Debug, Subcommand)]
 pub enum Storage {
-    /// Copies everything into another, empty database: SQLite to PostgreSQL or back. Stopped half-way, the
-    /// same command goes on; at the end rows and checksums of both are compared
+    /// Copy all data into an empty database, for example from SQLite to PostgreSQL
+    ///
+    /// The server must be stopped. If the copy is interrupted, run the same command again to continue. At the end, the row
+    /// counts and checksums of both databases are compared.
     Copy {
-        /// The configuration file whose section `[storage]` names the target; the server serves with it
-        /// afterwards
+        /// A configuration file whose `[storage]` section names the target; start the server with this file afterwards
         #[arg(long, value_name = "FILE")]
         to: PathBuf,
     },
@@ -48,12 +49,15 @@ pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
             Engine::Postgres => from.storage.dsn == target.storage.dsn,
         };
     if same {
-        let what = format!("{} names the database that is in use", to.display());
+        let what = format!(
+            "the target in {} is the same database as the source",
+            to.display()
+        );
         return Err(Failure::new(FailureKind::Usage, what)
-            .hint("set another storage.engine, storage.dsn or data_directory in it"));
+            .hint("set a different storage.engine, storage.dsn or data_directory in that file"));
     }
-    stopped(&from, "a copy").await?;
-    stopped(&target, "a copy").await?;
+    stopped(&from, "copying the database").await?;
+    stopped(&target, "copying the database").await?;
     require_database(&from).await?;
     announce_if_new(&target).await?;
     let _target = own_data_directory(&target.data_directory).await?;
@@ -68,6 +72,6 @@ pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
     let copied = patiently(eider_storage::copy(&source, &copy, &show)).await;
     progress.lock().end();
     let tables = Tables::from(copied.map_err(|e| not_empty(e, &target))?);
-    report(global, &tables, "copied and compared");
+    report(global, &tables, "copied and verified");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! `eider trace`: headers of an account's stanzas as they come and go, until interrupted.
+//! `eider trace`: prints the headers of an account's incoming and outgoing stanzas until it is interrupted.
 
 use super::request::ask_with;
 use super::{Global, output};
@@ -12,7 +12,7 @@ use crate::trace::{Direction, TraceEvent};
 /// Where no server runs or there is no such account.
 pub async fn run(global: &Global, account: String) -> Result<(), Failure> {
     if !global.json {
-        eprintln!("tracing {account}; Ctrl-C ends");
+        eprintln!("tracing {account}; press Ctrl-C to stop");
     }
     let json = global.json;
     ask_with(global, Request::Trace { account }, |reply| {

@@ -1,4 +1,4 @@
-//! `eider user`: accounts.
+//! `eider user`: creates, changes, lists and removes accounts.
 
 use std::collections::HashMap;
 
@@ -9,56 +9,56 @@ use super::request::ask;
 use super::{Global, output, session};
 use crate::admin::protocol::{AccountInfo, Count, Failure, Request};
 
-/// Accounts
+/// Manage user accounts
 #[derive(Debug, Subcommand)]
 pub enum User {
-    /// Makes an account
+    /// Create an account
     Add {
-        /// The account, as anna@example.org
+        /// The account, for example anna@example.org
         account: String,
         #[command(flatten)]
         password: PasswordSource,
     },
-    /// Replaces the password; sessions end
+    /// Change an account's password and close its sessions
     Passwd {
-        /// The account
+        /// The account, for example anna@example.org
         account: String,
         #[command(flatten)]
         password: PasswordSource,
     },
-    /// Removes an account with its roster, archive and files, and the rooms and pubsub nodes that only it could use
+    /// Remove an account with its roster, archive and files, and the rooms and pubsub nodes that only it could use
     ///
     /// Members-only rooms without another member, and nodes without another owner or publisher, are deleted. Other users'
     /// archives, other rooms and nodes, and abuse reports keep what the account sent to them.
     Remove {
-        /// The account
+        /// The account, for example anna@example.org
         account: String,
     },
-    /// Lists accounts
+    /// List accounts
     List {
-        /// Of this host alone
+        /// List only the accounts of this host
         #[arg(long)]
         host: Option<String>,
-        /// Those whose name contains this
+        /// List only accounts whose user name contains this text
         #[arg(long)]
         search: Option<String>,
-        /// At most so many of each host
+        /// The maximum number of accounts to list per host
         #[arg(long, default_value_t = 10_000)]
         limit: u32,
     },
-    /// Shows one account and its sessions
+    /// Show an account and its sessions
     Show {
-        /// The account
+        /// The account, for example anna@example.org
         account: String,
     },
-    /// Lets nobody log in to the account any more; sessions end, nothing is removed
+    /// Block logins to an account and close its sessions; its data is kept
     Disable {
-        /// The account
+        /// The account, for example anna@example.org
         account: String,
     },
-    /// Takes `disable` back
+    /// Allow logins to a disabled account again
     Enable {
-        /// The account
+        /// The account, for example anna@example.org
         account: String,
     },
 }
@@ -72,7 +72,9 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
         User::Add { account, password } => {
             let password = password.read(&account)?;
             let info: AccountInfo = ask(global, Request::UserAdd { account, password }).await?;
-            report(global, &info, || format!("{} can log in", info.account))
+            report(global, &info, || {
+                format!("{} was created and can log in", info.account)
+            })
         }
         User::Passwd { account, password } => {
             let password = password.read(&account)?;
@@ -83,7 +85,7 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
             let ended: Count = ask(global, request).await?;
             report(global, &ended, || {
                 format!(
-                    "{account} has a new password; sessions ended: {}",
+                    "{account} has a new password; sessions closed: {}",
                     ended.count
                 )
             })
@@ -97,7 +99,7 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
             )
             .await?;
             report(global, &ended, || {
-                format!("{account} is removed; sessions ended: {}", ended.count)
+                format!("{account} was removed; sessions closed: {}", ended.count)
             })
         }
         User::List {
@@ -131,8 +133,8 @@ async fn enable(global: &Global, account: String, enabled: bool) -> Result<(), F
     };
     let ended: Count = ask(global, request).await?;
     report(global, &ended, || match enabled {
-        true => format!("{account} can log in"),
-        false => format!("{account} cannot log in; sessions ended: {}", ended.count),
+        true => format!("{account} is enabled and can log in"),
+        false => format!("{account} is disabled; sessions closed: {}", ended.count),
     })
 }
 
@@ -182,10 +184,10 @@ fn list(global: &Global, accounts: &[AccountInfo]) {
         })
         .collect();
     let none = format!(
-        "no accounts; make one: {} user add anna@HOST",
+        "no accounts; create one with: {} user add anna@HOST",
         global.program()
     );
-    output::table(&["account", "made", "last seen", ""], &rows, &none);
+    output::table(&["account", "created", "last seen", ""], &rows, &none);
 }
 
 fn show(global: &Global, info: &AccountInfo) {
@@ -194,10 +196,10 @@ fn show(global: &Global, info: &AccountInfo) {
     }
     output::line(format_args!("account    {}", info.account));
     output::line(format_args!(
-        "log in     {}",
+        "login      {}",
         if info.enabled { "allowed" } else { "disabled" }
     ));
-    output::line(format_args!("made       {}", info.created));
+    output::line(format_args!("created    {}", info.created));
     output::line(format_args!(
         "last seen  {}",
         info.last_seen.as_deref().unwrap_or("never")
