@@ -1,4 +1,4 @@
-//! How many connections, and how much before login, per listener, per address and in all
+//! Limits on connections, sessions and bytes received before login: per listener, per address and in total.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

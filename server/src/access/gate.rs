@@ -1,4 +1,4 @@
-//! Weights of traffic classes: who is served first and shed first when the server is full
+//! Applies the weights of traffic classes under overload: heavier classes are served first, and lighter ones are refused first.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ struct State {
 
 /// The server is saturated with heavier work; to be tried again later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the server is saturated")]
+#[error("the server is overloaded")]
 pub struct Shed;
 
 /// A place, free again when dropped.

@@ -1,8 +1,7 @@
-//! Who may do what, from where and how often: rules, classes, tries, admission
+//! Access control: access rules, traffic classes, limits on login attempts, and limits on connections.
 //!
-//! [`Policy`] is compiled from the configuration and replaced whole on reload.
-//! The counters ([`Attempts`], [`Admission`]) live as long as the process and are
-//! given the limits that hold now.
+//! [`Policy`] is compiled from the configuration and replaced as a whole on reload. The counters ([`Attempts`] and [`Admission`])
+//! live as long as the process, and each call passes them the current limits.
 
 mod admission;
 mod attempts;

@@ -1,4 +1,4 @@
-//! Access rules: the first that names the action and fits decides
+//! Access rules. The first rule that names the action and matches the subject decides.
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;

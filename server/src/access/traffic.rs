@@ -1,4 +1,4 @@
-//! Traffic classes: token buckets whose pressure is back on the socket
+//! Traffic classes: token buckets that limit a session's rate. The server stops reading the socket of a client that exceeds it.
 
 use std::collections::HashMap;
 use std::sync::Arc;

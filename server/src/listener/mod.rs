@@ -1,7 +1,6 @@
-//! Listeners: they accept sockets, decide nothing but limits, and start streams
+//! Listeners accept sockets, apply connection limits and access rules, and start streams.
 //!
-//! One task per connection: negotiation is a boxed future that is gone before the
-//! session begins.
+//! Each connection has one task. Negotiation is a boxed future that is freed before the session starts.
 
 pub mod plain_http;
 pub mod proxy_protocol;
@@ -28,12 +27,12 @@ use crate::stream::{self, Accepted, Authenticated, Start, StreamParts};
 
 pub use tcp::{Bound, bind};
 
-/// Why a connection did not become a stream.
+/// Why a connection was refused before it became a stream.
 #[derive(Debug, thiserror::Error)]
 enum Refused {
-    #[error("over the limit {}", .0.as_str())]
+    #[error("the limit {} was exceeded", .0.as_str())]
     Limit(Refusal),
-    #[error("no access rule allows it")]
+    #[error("no access rule allows this address")]
     Rule,
     #[error("PROXY protocol: {0}")]
     Proxy(#[from] proxy_protocol::Error),
@@ -47,8 +46,8 @@ impl From<Refusal> for Refused {
     }
 }
 
-/// Accepts connections while `open` says so, until `parts.stop` is cancelled. Each is taken by `begin` to its login and
-/// handed to `serve` then; its task is one of `tasks`.
+/// Accepts connections while `open` is true, until `parts.stop` is cancelled. Each connection gets a task in `tasks`, in which
+/// `begin` runs the login and `serve` then runs the session.
 pub async fn serve<B, N, S, F>(
     bound: Bound,
     open: watch::Receiver<bool>,
@@ -64,7 +63,7 @@ pub async fn serve<B, N, S, F>(
     let limits = Arc::new(ListenerLimits::default());
     let stop = parts.stop.clone();
     let (listener, at_start) = (bound.listener, bound.settings.clone());
-    // The listener's section as it is after reloads, which take none away and move none.
+    // The listener's current configuration. A reload never removes or reorders listeners.
     let settings = || {
         let now = parts.config.borrow().listeners.accepting(listener);
         now.unwrap_or_else(|| at_start.clone())
@@ -88,8 +87,8 @@ pub async fn serve<B, N, S, F>(
         };
         let open = Counted::new(&parts.metrics.connections);
         let (parts, begin, serve) = (parts.clone(), begin.clone(), serve.clone());
-        // What is boxed here, before the task is made, is gone before the session runs: an idle
-        // connection's task holds the session and nothing of how it began.
+        // This future is boxed before the task is spawned, and freed before the session runs. The task of an idle connection
+        // therefore holds only the session, and no state of the negotiation.
         let session = Box::pin(async move {
             parts.metrics.connections_accepted.inc();
             let negotiating = async {
@@ -117,7 +116,7 @@ pub async fn serve<B, N, S, F>(
     }
 }
 
-/// Takes a connection that speaks XMPP from its first byte to its login.
+/// Runs the login on a connection that speaks XMPP from its first byte.
 pub async fn xmpp(
     parts: Arc<StreamParts>,
     connection: Admitted,
@@ -136,26 +135,26 @@ pub async fn xmpp(
     stream::negotiate(&parts, accepted).await
 }
 
-/// A connection that limits and rules let in.
+/// A connection that has passed the connection limits and access rules.
 #[derive(Debug)]
 pub struct Admitted {
-    /// Nothing is read from it but a PROXY protocol header.
+    /// Nothing has been read from the socket, except a PROXY protocol header.
     pub socket: TcpStream,
-    /// Who connects: behind a proxy that tells it by that protocol, its client.
+    /// The client's address. Behind a proxy that uses the PROXY protocol, it comes from the header.
     pub peer: SocketAddr,
-    /// The connection's place at the listener.
+    /// Counts the connection against the listener's limits.
     pub permit: ConnectionPermit,
     /// When it was accepted.
     pub at: Instant,
-    /// Whether an HTTP proxy connects, which tells with each request whom it is for. Neither rules nor limits of one
-    /// address have been asked then.
+    /// Whether the peer is an HTTP proxy, which names the client in each request. If so, the access rules and the limits per
+    /// address have not been applied yet.
     pub via_proxy: bool,
 }
 
 impl Admitted {
-    /// Finds out who connects, then asks rules and limits.
+    /// Determines the client's address, then applies the limits and access rules for it.
     async fn admit(mut self, parts: &StreamParts, settings: &Accepting) -> Option<Self> {
-        let refused = match self.look_at(parts, settings).await {
+        let refused = match self.check(parts, settings).await {
             Ok(()) => return Some(self),
             Err(refused) => refused,
         };
@@ -166,7 +165,7 @@ impl Admitted {
         None
     }
 
-    async fn look_at(&mut self, parts: &StreamParts, settings: &Accepting) -> Result<(), Refused> {
+    async fn check(&mut self, parts: &StreamParts, settings: &Accepting) -> Result<(), Refused> {
         self.socket.set_nodelay(true)?;
         if within(&settings.proxy_networks, self.peer.ip()) {
             let client = proxy_protocol::read(&mut self.socket, self.at).await?;

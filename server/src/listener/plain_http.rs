@@ -1,4 +1,4 @@
-//! Plain HTTP for short visits: proofs of authorities, redirects, probes of balancers
+//! A plain HTTP server for short requests: ACME challenges, redirects and load balancer health checks.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! The PROXY protocol, versions 1 and 2: who is behind the proxy that connects
+//! The PROXY protocol, versions 1 and 2, with which a proxy passes on its client's address.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -12,10 +12,10 @@ use tokio::time::timeout_at;
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// Longest header of version 1, in bytes, its line end included.
 const MAX_V1_BYTES: usize = 107;
-/// Starts one.
+/// Starts a header of version 1.
 const V1_BEGINS: &[u8] = b"PROXY ";
-/// Between two looks at what has come of one.
-const LOOK: Duration = Duration::from_millis(10);
+/// How often an incomplete header of version 1 is checked for more bytes.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Starts a header of version 2.
 const V2_SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
 /// Bytes of version 2 before the part whose length they tell.
@@ -34,7 +34,7 @@ pub enum Error {
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The header did not come in time.
-    #[error("no header in time")]
+    #[error("timed out waiting for the header")]
     Timeout,
 }
 
@@ -70,7 +70,7 @@ pub async fn skip(socket: &mut TcpStream, accepted_at: Instant) -> Result<(), Er
                 0 => return Ok(false),
                 _ if !like(&V2_SIGNATURE) && !like(V1_BEGINS) => return Ok(false),
                 _ if length == seen.len() => return Ok(true),
-                _ => tokio::time::sleep(LOOK).await,
+                _ => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
     };
@@ -116,7 +116,7 @@ async fn read_header(socket: &mut (impl AsyncRead + Unpin)) -> Result<Option<Soc
 /// # Errors
 /// [`Error::Malformed`].
 pub fn parse_v1(line: &[u8]) -> Result<Option<SocketAddr>, Error> {
-    let malformed = || Error::Malformed("broken line");
+    let malformed = || Error::Malformed("malformed line");
     let line = std::str::from_utf8(line).map_err(|_| malformed())?;
     let line = line
         .strip_prefix("PROXY ")

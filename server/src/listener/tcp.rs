@@ -1,4 +1,4 @@
-//! TCP: binding and accepting, through errors and at a limited rate
+//! Binds TCP listeners and accepts connections at a limited rate. An accept error never stops a listener.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,33 +9,32 @@ use tokio::sync::watch;
 
 use crate::config::{Accepting, Listener, Listeners, TlsMode, WebTls};
 
-/// Connections the system holds for us; it cuts this to its own maximum.
+/// The length of the kernel's accept queue. The kernel reduces it to its own maximum.
 const BACKLOG: u32 = 4096;
-/// Pause after an error that trying again at once would only repeat.
+/// The pause after an accept error that an immediate retry would only repeat.
 const ERROR_PAUSE: Duration = Duration::from_millis(100);
 const SECOND: Duration = Duration::from_secs(1);
 
-/// A socket that listens.
+/// A listening socket.
 #[derive(Debug)]
 pub struct Bound {
-    /// Where it listens.
+    /// The local address.
     pub address: SocketAddr,
-    /// What it accepted at the start.
+    /// The listener's settings at start-up.
     pub settings: Accepting,
-    /// Its place in the configuration.
+    /// Identifies the listener in the configuration.
     pub listener: Listener,
     kind: &'static str,
     ipv6_alone: bool,
     socket: TcpListener,
 }
 
-/// Binds a listener: for `*` both IPv6 and IPv4 on one socket, on a machine
-/// without IPv6 the latter alone.
+/// Binds a listener. For `*`, one socket serves both IPv6 and IPv4, or only IPv4 on a machine without IPv6.
 ///
 /// # Errors
-/// What the system says of the last address tried.
+/// Returns the operating system's error for the last address that was tried.
 pub fn bind(listeners: &Listeners, listener: Listener) -> io::Result<Bound> {
-    let invalid = || io::Error::new(io::ErrorKind::InvalidInput, "not an address");
+    let invalid = || io::Error::new(io::ErrorKind::InvalidInput, "not a valid IP address");
     let settings = listeners.accepting(listener).ok_or_else(invalid)?;
     let ipv6_alone = listeners.is_ipv6_alone(listener);
     let addresses = settings.socket_addresses().ok_or_else(invalid)?;
@@ -55,7 +54,7 @@ pub fn bind(listeners: &Listeners, listener: Listener) -> io::Result<Bound> {
             }
             Err(error) => last = error,
         }
-        // Only a machine without the one is a reason to try the other alone.
+        // Fall back to IPv4 only if IPv6 is unavailable, not if the port is in use.
         if last.kind() == io::ErrorKind::AddrInUse {
             break;
         }
@@ -74,8 +73,8 @@ fn kind(listeners: &Listeners, listener: Listener) -> &'static str {
             WebTls::None => "browsers, behind a proxy",
         },
         Listener::S2s(place) => match listeners.s2s[place].tls {
-            TlsMode::Starttls => "other servers, STARTTLS",
-            TlsMode::Direct => "other servers, direct TLS",
+            TlsMode::Starttls => "federation, STARTTLS",
+            TlsMode::Direct => "federation, direct TLS",
         },
         Listener::Component(place) => match listeners.component[place].tls {
             WebTls::Direct => "components, direct TLS",
@@ -102,13 +101,13 @@ fn bind_address(address: SocketAddr, ipv6_alone: bool) -> io::Result<TcpListener
 }
 
 impl Bound {
-    /// One line for who started the server.
+    /// Describes the listener in one line of the start-up output.
     pub fn describe(&self) -> String {
         format!("{} {}", self.address, self.kind)
     }
 
-    /// Accepts for ever, no more a second than `per_second` says, 0 for any number; what comes faster
-    /// waits in the system's queue. While `open` says no, nothing listens: clients find that at once, and try elsewhere.
+    /// Accepts connections forever, at most `per_second` each second (0 means no limit). Additional connections wait in the
+    /// kernel's queue. While `open` is false the socket is closed, so clients are refused at once and try another server.
     pub(super) async fn accept(
         self,
         mut open: watch::Receiver<bool>,
@@ -120,10 +119,10 @@ impl Bound {
         loop {
             let incoming = tokio::select! {
                 incoming = socket.accept() => incoming,
-                () = says(&mut open, false) => {
+                () = wait_until(&mut open, false) => {
                     drop(socket);
-                    says(&mut open, true).await;
-                    socket = bind_again(self.address, self.ipv6_alone).await;
+                    wait_until(&mut open, true).await;
+                    socket = rebind(self.address, self.ipv6_alone).await;
                     continue;
                 }
             };
@@ -135,8 +134,8 @@ impl Bound {
                 }
                 Err(error) if concerns_one_connection(&error) => {}
                 Err(error) => {
-                    // Out of files or memory: what there is goes on being served.
-                    tracing::error!(address = %self.address, "accepting: {error}");
+                    // Out of file descriptors or memory. Existing connections are still served.
+                    tracing::error!(address = %self.address, "cannot accept a connection, retrying: {error}");
                     tokio::time::sleep(ERROR_PAUSE).await;
                 }
             }
@@ -150,26 +149,26 @@ impl Bound {
     }
 }
 
-/// Waits until `open` has that value: for ever, where nobody is left to change it.
-async fn says(open: &mut watch::Receiver<bool>, value: bool) {
+/// Waits until `open` has this value. Never returns if the sender is dropped before that.
+async fn wait_until(open: &mut watch::Receiver<bool>, value: bool) {
     if open.wait_for(|open| *open == value).await.is_err() {
         std::future::pending().await
     }
 }
 
-async fn bind_again(address: SocketAddr, ipv6_alone: bool) -> TcpListener {
+async fn rebind(address: SocketAddr, ipv6_alone: bool) -> TcpListener {
     loop {
         match bind_address(address, ipv6_alone) {
             Ok(socket) => return socket,
             Err(error) => {
-                tracing::error!(%address, "listening again: {error}");
+                tracing::error!(%address, "cannot reopen the listener, retrying every second: {error}");
                 tokio::time::sleep(SECOND).await;
             }
         }
     }
 }
 
-/// Errors of the connection that was to be accepted, not of the listener.
+/// Whether the error concerns only the incoming connection, and not the listener.
 fn concerns_one_connection(error: &io::Error) -> bool {
     use io::ErrorKind as Kind;
     matches!(

@@ -1,4 +1,4 @@
-//! PROXY protocol headers, good and bad
+//! Tests of valid and invalid PROXY protocol headers.
 
 use std::net::SocketAddr;
 use std::time::Instant;

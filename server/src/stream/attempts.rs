@@ -1,4 +1,4 @@
-//! What a client has tried on one stream: programs walk through all mechanisms with one password
+//! The login attempts on one stream. Many clients try every mechanism in turn with the same password, which must count only once.
 
 use std::num::NonZeroU32;
 use std::time::Instant;
@@ -8,7 +8,7 @@ use eider_xmpp::sasl::{ChannelBindings, ClientFirst, Mechanism, Password, ScramH
 
 /// The tries on one stream. A mechanism that is tried again begins a new walk.
 #[derive(Debug, Default)]
-pub struct Walk {
+pub struct StreamAttempts {
     /// Failures by mechanism; all that are not offered are one.
     failures: Vec<(Option<Mechanism>, u32)>,
     /// Tried since the walk began.
@@ -17,7 +17,7 @@ pub struct Walk {
     proofs: Vec<WrongProof>,
 }
 
-impl Walk {
+impl StreamAttempts {
     /// A mechanism is tried; whether that begins a new walk.
     pub fn begins_with(&mut self, mechanism: Mechanism) -> bool {
         let is_new = self.tried.is_empty() || self.tried.contains(&mechanism);

@@ -1,4 +1,4 @@
-//! RFC 6120 §6.3: what each mechanism must prove, and who may log in then
+//! RFC 6120 §6.3: verifies the credentials for each SASL mechanism, then decides whether the account may log in.
 
 use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
@@ -20,16 +20,16 @@ use crate::config::{Action, Host};
 use crate::metrics::LoginOutcome;
 use crate::tls::xmpp_addresses;
 
-/// Bytes of randomness in the server's half of a nonce.
+/// The number of random bytes in the server's half of a SCRAM nonce.
 const NONCE_BYTES: usize = 18;
-/// Tried in this order against a password: the cheapest first that is not SHA-1.
+/// A PLAIN password is checked with the first of these hashes that has keys: cheapest first, but SHA-1 last.
 const PLAIN_HASHES: [ScramHash; 3] = [ScramHash::Sha256, ScramHash::Sha512, ScramHash::Sha1];
-/// The longest that a try waits for its turn; some clients wait ten seconds for an answer.
-const PATIENCE: Duration = Duration::from_secs(8);
-/// Between two looks whether it has come.
-const LOOK_AGAIN: Duration = Duration::from_millis(250);
+/// The longest time that an attempt waits for its turn. Some clients time out after ten seconds.
+const TURN_TIMEOUT: Duration = Duration::from_secs(8);
+/// How often a waiting attempt checks whether its turn has come.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A login that was proven and is allowed.
+/// A login that is authenticated and allowed.
 #[derive(Debug)]
 pub struct Proven {
     pub identity: Identity,
@@ -38,7 +38,7 @@ pub struct Proven {
 }
 
 impl Negotiation<'_> {
-    /// Runs one mechanism; with the proof the data that goes with success.
+    /// Runs one mechanism. Returns the login and the additional data for `<success/>`.
     pub async fn authenticate(
         &mut self,
         host: &Host,
@@ -50,7 +50,7 @@ impl Negotiation<'_> {
             self.attempt = None;
         }
         let message = match (mechanism, initial) {
-            // RFC 6120 §6.4.2: nobody asks who sends nothing for a trace.
+            // RFC 6120 §6.4.2: the trace is optional, so a client that sends none gets no challenge.
             (Mechanism::Anonymous, initial) => initial.unwrap_or_default(),
             (_, initial) => self.initial(initial).await?,
         };
@@ -82,7 +82,7 @@ impl Negotiation<'_> {
         self.wait_for_turn(&account).await?;
         let login = self.look_up(&account).await?;
         let keys = login.as_ref().and_then(|login| stored_keys(login, hash));
-        // An account without keys for this hash fails as one that does not exist.
+        // An account without keys for this hash fails like an account that does not exist.
         let keys = keys.unwrap_or_else(|| self.decoy(hash, &account));
         let exchange = Exchange {
             hash,
@@ -134,7 +134,7 @@ impl Negotiation<'_> {
                 .into_iter()
                 .find_map(|hash| stored_keys(login, hash))
         });
-        // Who does not exist costs as much time as who does.
+        // An unknown account takes as long as a real one, so timing does not reveal which exist.
         let keys = found.unwrap_or_else(|| self.decoy(PLAIN_HASHES[0], &account));
         let password = plain.password;
         let forms: Vec<&str> = password.forms().collect();
@@ -144,7 +144,7 @@ impl Negotiation<'_> {
             .as_mut()
             .and_then(|a| a.again(mark, Instant::now()));
         match again {
-            // Before the work: its proofs keep their places meanwhile, so that nobody can have much of it done.
+            // Pause before deriving keys: the SCRAM proofs still count meanwhile, which limits the work a client can cause.
             Some(pause) => self.connection.pause(pause).await?,
             None => self.wait_for_turn(&account).await?,
         }
@@ -155,7 +155,7 @@ impl Negotiation<'_> {
             return self.admit(account, Mechanism::Plain, Some(login));
         }
         if let Some(attempt) = &self.attempt {
-            // One password is one try, with however many mechanisms.
+            // One password counts as one attempt, however many mechanisms tried it.
             counted.into_iter().for_each(|at| attempt.give_back(at));
         }
         if again.is_none() {
@@ -166,8 +166,8 @@ impl Negotiation<'_> {
         Err(refusal.account(&account).into())
     }
 
-    /// Whether a password fits that is not known to be wrong, and when those proofs were counted that were made with it
-    /// in this walk.
+    /// Checks a password, unless it `is_wrong` already. Returns whether it matches, and the times at which failed SCRAM proofs of
+    /// the same password were counted in this round of mechanisms.
     async fn verify(
         &mut self,
         account: &BareJid,
@@ -176,7 +176,7 @@ impl Negotiation<'_> {
         is_wrong: bool,
     ) -> Result<(bool, Vec<Instant>), Refusal> {
         let proofs = self.walk.take_proofs(account);
-        // As much work for a right password: where neither is told, its time would tell.
+        // A right password costs the same work. Otherwise timing would reveal a result that is withheld.
         let checked = self.parts.passwords.run(move || {
             let fits = !is_wrong && keys.verify(&password);
             (fits, made_with(&proofs, &password))
@@ -194,13 +194,12 @@ impl Negotiation<'_> {
         let account = BareJid::new(Some(&localpart), &host.name)
             .map_err(|_| Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable))?;
         tracing::info!(peer = %self.peer, %account, trace, "anonymous login");
-        // It says nothing of an account whose password was tried before, and forgives nothing there.
+        // An anonymous login must not clear the failures of an account that was tried before.
         self.attempt = None;
         self.admit(account, Mechanism::Anonymous, None)
     }
 
-    /// XEP-0178 §2: the certificate was verified during the handshake; here it
-    /// only remains to be said which of its addresses is meant.
+    /// XEP-0178 §2: selects one of the addresses in the client certificate, which the TLS handshake has already verified.
     async fn external(&mut self, host: &Host, message: &[u8]) -> Result<Proven, Failed> {
         let wished = sasl::requested_identity(message).map_err(Refusal::malformed)?;
         let invalid = || Refusal::malformed(Failure::InvalidAuthzid);
@@ -225,7 +224,7 @@ impl Negotiation<'_> {
         }
     }
 
-    /// The accounts of the host that the client's certificate states.
+    /// The accounts of this host that the client certificate names.
     fn certified(&self, host: &Host) -> Vec<BareJid> {
         let certificate = self
             .tls
@@ -247,7 +246,7 @@ impl Negotiation<'_> {
         !self.certified(host).is_empty()
     }
 
-    /// What remains once identity is proven: may it log in, here and now?
+    /// Decides whether an authenticated user may log in now, from this address.
     fn admit(
         &mut self,
         account: BareJid,
@@ -259,7 +258,7 @@ impl Negotiation<'_> {
                 .text(text)
                 .account(&account)
         };
-        // A certificate is no guess: what passwords were tried does not matter to it.
+        // A certificate cannot be guessed, so the limit on wrong passwords does not apply to it.
         if mechanism != Mechanism::External
             && let Some(attempt) = &self.attempt
         {
@@ -276,7 +275,7 @@ impl Negotiation<'_> {
             address: Some(self.peer.ip()),
         };
         if !self.parts.policy.allows(Action::Login, &subject) {
-            return Err(refused(Failure::NotAuthorized, "not allowed from here").into());
+            return Err(refused(Failure::NotAuthorized, "login is not allowed by the access rules").into());
         }
         let session = self
             .parts
@@ -303,7 +302,7 @@ impl Negotiation<'_> {
         })
     }
 
-    /// Goes on with the attempt for this account, or begins one.
+    /// Continues the current attempt if it is for this account, or starts a new one.
     fn begin_attempt(&mut self, account: &BareJid) -> Result<(), Refusal> {
         let goes_on = |attempt: &Attempt| attempt.account() == account.as_str();
         if self.attempt.as_ref().is_some_and(goes_on) {
@@ -311,7 +310,7 @@ impl Negotiation<'_> {
         }
         let limits = AttemptLimits::new(&self.config.login, &self.config.limits);
         let now = Instant::now();
-        // One at a time: what became of the last one is known.
+        // A stream has one attempt at a time, and the result of the previous one is known.
         self.attempt = None;
         let attempts = &self.parts.attempts;
         let begun = attempts.begin(account.as_str(), self.peer.ip(), &limits, now);
@@ -319,24 +318,24 @@ impl Negotiation<'_> {
         Ok(())
     }
 
-    /// Waits until a password may be looked at; not for minutes, which is told instead.
+    /// Waits until the password may be checked. If that would take too long, the attempt is refused with the time to wait.
     async fn wait_for_turn(&mut self, account: &BareJid) -> Result<(), Failed> {
-        let patience = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TURN_TIMEOUT;
         while let Some(attempt) = &mut self.attempt {
             let now = Instant::now();
             let Err(wait) = attempt.turn(now) else {
                 break;
             };
-            if now + wait > patience {
+            if now + wait > deadline {
                 self.attempt = None;
                 return Err(throttled(wait).account(account).into());
             }
-            self.connection.pause(wait.min(LOOK_AGAIN)).await?;
+            self.connection.pause(wait.min(POLL_INTERVAL)).await?;
         }
         Ok(())
     }
 
-    /// Counts a wrong password; how long to hold back that it was wrong.
+    /// Counts a wrong password, and returns how long to delay the failure.
     fn count_wrong(
         &mut self,
         account: &BareJid,
@@ -358,7 +357,7 @@ impl Negotiation<'_> {
             .account_login(account.domain(), localpart)
             .await;
         found.map_err(|error| {
-            tracing::warn!(%error, "login without storage");
+            tracing::warn!(%error, "login refused: cannot read the account from the database");
             Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable).account(account)
         })
     }
@@ -369,14 +368,14 @@ impl Negotiation<'_> {
     }
 }
 
-/// Too many tries: whether this one is right is not told.
+/// The refusal after too many attempts. It does not reveal whether the password was right.
 pub fn throttled(wait: Duration) -> Refusal {
     let seconds = wait.as_secs() + 1;
     Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Throttled)
-        .text(format!("too many tries, wait {seconds} seconds"))
+        .text(format!("too many login attempts, wait {seconds} seconds"))
 }
 
-/// RFC 6120 §6.3.8: an authorization identity may only be the account's own.
+/// RFC 6120 §6.3.8: the authorization identity must be the account itself.
 fn check_authzid(authzid: Option<&str>, account: &BareJid) -> Result<(), Refusal> {
     let Some(authzid) = authzid else {
         return Ok(());
@@ -404,10 +403,10 @@ fn stored_keys(login: &LoginRecord, hash: ScramHash) -> Option<ScramKeys> {
     })
 }
 
-/// RFC 6120 has no data to go with a failure, so RFC 5802's reason is its text.
+/// RFC 6120 allows no additional data in a failure, so the error value of RFC 5802 is sent as its text.
 fn scram_refusal(error: ScramError, account: Option<&BareJid>) -> Refusal {
     let mut refusal = Refusal::malformed(error.failure()).text(format!("e={}", error.value()));
-    // Who asks for a binding that is not known here has tried nothing yet.
+    // Requesting an unsupported channel binding type does not count as an attempt.
     refusal.is_try = error != ScramError::UnsupportedChannelBindingType;
     refusal.account = account.cloned();
     refusal

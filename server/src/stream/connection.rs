@@ -1,4 +1,4 @@
-//! The bytes of a stream that is not logged in: reading under budgets, writing, closing
+//! I/O on a stream before login: reading within the byte limits, writing and closing.
 
 use std::cell::RefCell;
 use std::io;
@@ -17,28 +17,28 @@ use super::{Bytes, Secured};
 use crate::access::{PreLoginPermit, Refusal};
 use crate::config;
 
-/// One read takes at most this.
+/// The maximum size of one read.
 const READ_BYTES: usize = 4 * 1024;
-/// How long a client gets to take its last bytes and to close its side.
+/// How long a client has to receive the last bytes and close its side.
 const CLOSE_TIME: Duration = Duration::from_secs(2);
-/// Bytes thrown away while waiting for that.
+/// The most input that is discarded while waiting for the client to close.
 const CLOSE_BYTES: usize = 256 * 1024;
 
 thread_local! {
-    /// Reads land here, so that a silent connection owns no read buffer.
+    /// All reads go through this buffer, so that a silent connection needs none of its own.
     static SCRATCH: RefCell<[u8; READ_BYTES]> = const { RefCell::new([0; READ_BYTES]) };
 }
 
 /// How negotiation ends without a login.
 #[derive(Debug)]
 pub enum NegotiationEnd {
-    /// The client closed its stream: the same is owed to it.
+    /// The client closed its stream, and the server must close its own.
     Closed,
-    /// To be told to the client.
+    /// A stream error to send to the client.
     Error(StreamError),
-    /// A budget is used up: `policy-violation`.
+    /// A limit was exceeded. The client gets `policy-violation`.
     Limit(Refusal),
-    /// The connection is gone, or in no state to say anything.
+    /// The connection is closed, or nothing can be sent on it.
     Gone,
 }
 
@@ -48,7 +48,7 @@ impl<E: Into<StreamError>> From<E> for NegotiationEnd {
     }
 }
 
-/// A shorthand for the many errors that have a condition and nothing else.
+/// Creates a stream error that has only a condition.
 pub fn stream_error(condition: StreamCondition) -> NegotiationEnd {
     NegotiationEnd::Error(StreamError::new(condition))
 }
@@ -58,7 +58,7 @@ pub fn stream_error(condition: StreamCondition) -> NegotiationEnd {
 pub enum Socket {
     Plain(TcpStream),
     Secured(Secured),
-    /// Taken for a handshake, or by the session.
+    /// The socket was moved into a TLS handshake or a session.
     Taken,
 }
 
@@ -72,7 +72,7 @@ impl Socket {
         }
     }
 
-    /// What is read where nothing is looked at any more: below TLS, as far as that can be reached.
+    /// The stream from which input is discarded: the socket below TLS, if it is accessible.
     fn bare(&mut self) -> Option<&mut dyn Bytes> {
         match self {
             Socket::Secured(Secured::Tls(stream)) => Some(stream.get_mut().0),
@@ -87,7 +87,7 @@ pub struct Connection {
     pub socket: Socket,
     pub framer: Framer,
     pub buffered: BytesMut,
-    /// Written before the next read: a header and its features leave as one record.
+    /// Output that is written before the next read, so that a header and its features share one TLS record.
     out: String,
     permit: PreLoginPermit,
     limits: config::Limits,
@@ -110,7 +110,7 @@ impl Connection {
         }
     }
 
-    /// The next frame, reading as long as it takes.
+    /// Reads until the next frame is complete.
     pub async fn frame(&mut self) -> Result<Frame, NegotiationEnd> {
         loop {
             if let Some(frame) = self.framer.next(&mut self.buffered)? {
@@ -143,7 +143,7 @@ impl Connection {
         }
     }
 
-    /// Lets time pass while the client is there. What it sends meanwhile is kept for later.
+    /// Waits for `time`, but fails early if the client disconnects. Input received meanwhile is buffered.
     pub async fn pause(&mut self, time: Duration) -> Result<(), NegotiationEnd> {
         if time.is_zero() {
             return Ok(());
@@ -162,12 +162,12 @@ impl Connection {
         }
     }
 
-    /// Appends to what is written before the next read.
+    /// Queues output, which is written before the next read.
     pub fn send(&mut self, text: &str) {
         self.out.push_str(text);
     }
 
-    /// Writes all that was sent.
+    /// Writes all queued output.
     pub async fn flush(&mut self) -> Result<(), NegotiationEnd> {
         let out = std::mem::take(&mut self.out);
         if out.is_empty() {
@@ -189,15 +189,15 @@ impl Connection {
         }
     }
 
-    /// The closing tag that a client's own is answered with. Who closed first ends the connection (RFC 6120 §4.4);
-    /// some that find its end behind the tag miss the tag.
+    /// Answers the client's closing tag, then waits for it to disconnect. The side that closed its stream first closes the
+    /// connection (RFC 6120 §4.4), and some clients miss the tag if the connection closes right after it.
     pub async fn close_in_turn(&mut self, last: &str) {
         let closing = async {
             self.send(last);
             self.flush().await?;
             let mut thrown = 0;
             while thrown < CLOSE_BYTES {
-                thrown += read_and_forget(self.socket.bytes()).await?;
+                thrown += read_and_discard(self.socket.bytes()).await?;
             }
             Ok::<_, NegotiationEnd>(())
         };
@@ -205,8 +205,8 @@ impl Connection {
         self.close("").await;
     }
 
-    /// Writes the last words, then close_notify and FIN, and waits a little for the
-    /// other side: closing with bytes unread would throw away what was just written.
+    /// Writes `last`, then close_notify and FIN, and briefly waits for the client. Closing a socket with unread input resets the
+    /// connection, which would discard what was just written.
     pub async fn close(&mut self, last: &str) {
         let closing = async {
             self.send(last);
@@ -215,7 +215,7 @@ impl Connection {
             socket.shutdown().await.map_err(|_| NegotiationEnd::Gone)?;
             let mut thrown = 0;
             while thrown < CLOSE_BYTES {
-                thrown += read_and_forget(self.socket.bare()).await?;
+                thrown += read_and_discard(self.socket.bare()).await?;
             }
             Ok::<_, NegotiationEnd>(())
         };
@@ -223,7 +223,7 @@ impl Connection {
     }
 }
 
-async fn read_and_forget(stream: Option<&mut dyn Bytes>) -> Result<usize, NegotiationEnd> {
+async fn read_and_discard(stream: Option<&mut dyn Bytes>) -> Result<usize, NegotiationEnd> {
     let stream = stream.ok_or(NegotiationEnd::Gone)?;
     let read = std::future::poll_fn(|cx| {
         SCRATCH.with_borrow_mut(|scratch| {

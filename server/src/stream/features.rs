@@ -6,7 +6,7 @@ use eider_xmpp::sasl::{BindingKind, ChannelBindings, Mechanism, ScramHash};
 
 use crate::config::{self, Config, Feature, Host};
 
-/// What is offered before TLS: TLS, required.
+/// The features before TLS: only STARTTLS, which is required.
 pub fn before_tls() -> String {
     let starttls = Element::new("starttls", ns::TLS).with_child(Element::new("required", ns::TLS));
     wrap([starttls], "")
@@ -20,7 +20,7 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// `external`: the client's certificate names an account of the host.
+    /// Builds the offer. `external` is true if the client certificate names an account of the host.
     pub fn new(config: &Config, host: &Host, bindings: &ChannelBindings, external: bool) -> Self {
         let mut mechanisms = Vec::new();
         if host.external && external {
@@ -63,7 +63,7 @@ impl Offer {
     }
 }
 
-/// What is offered between TLS and login.
+/// The features after TLS and before login.
 pub fn before_login(offer: &Offer, config: &Config, register: bool) -> String {
     let names = offer
         .mechanisms
@@ -85,7 +85,7 @@ pub fn before_login(offer: &Offer, config: &Config, register: bool) -> String {
     wrap(features, "")
 }
 
-/// What is offered after login; `more` is XML of others.
+/// The features after login. `more` contains additional features as XML.
 pub fn after_login(config: &Config, host: &Host, more: &str) -> String {
     let optional = |name, ns| Element::new(name, ns).with_child(Element::new("optional", ns));
     let mut features = vec![
@@ -110,7 +110,7 @@ pub fn after_login(config: &Config, host: &Host, more: &str) -> String {
     wrap(features, more)
 }
 
-/// XEP-0478 §3.1.
+/// The stream limits feature (XEP-0478 §3.1).
 fn limits(max_bytes: u32, idle_seconds: Option<u32>) -> Element {
     let child =
         |name, value: u32| Element::new(name, ns::STREAM_LIMITS).with_text(value.to_string());

@@ -1,4 +1,4 @@
-//! A stream after login as one member hands it to another: all that is known of it, without its socket
+//! Hands an authenticated stream to another member. All its state is transferred, but the socket stays where it is.
 
 use std::borrow::Cow;
 use std::future::poll_fn;
@@ -18,7 +18,7 @@ use rustls::crypto::aws_lc_rs::ALL_CIPHER_SUITES;
 use serde::{Deserialize, Serialize};
 
 use super::wire::poll_read_into;
-use super::{Authenticated, Grounds, Identity, Revocations, Transport, limits_after_login};
+use super::{Authenticated, LoginBasis, Identity, Revocations, Transport, limits_after_login};
 use crate::access::{Meter, Policy};
 use crate::config::Config;
 use crate::tls::TlsFacts;
@@ -134,7 +134,7 @@ impl Authenticated {
             mechanism: Mechanism::from_name(&said.mechanism)?,
             anonymous: said.anonymous,
         };
-        let grounds = Grounds::before(home.revocations);
+        let grounds = LoginBasis::before(home.revocations);
         let login = said.login(&identity, home.storage).await?;
         let grounds = grounds.on(login.as_ref());
         let class = home.policy.class(&identity.subject(Some(said.peer.ip())));
@@ -175,7 +175,7 @@ impl HandedOn {
         {
             Ok(login) => login?,
             Err(error) => {
-                tracing::warn!(account = %identity.account, %error, "a login cannot be taken over");
+                tracing::warn!(account = %identity.account, %error, "cannot read the account of a client that logged in on another member; the client must log in again");
                 return None;
             }
         };

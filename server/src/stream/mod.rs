@@ -1,7 +1,7 @@
-//! RFC 6120 §4: negotiation of client streams, from the first byte to an authenticated stream
+//! RFC 6120 §4: negotiation of client streams, from the first byte to an authenticated stream.
 //!
-//! [`negotiate`] is a future of its own that its caller boxes and drops before the
-//! session runs: nothing of it stays in the memory of a logged-in connection.
+//! [`negotiate`] is a separate future, which its caller boxes and drops before the session runs. A logged-in connection therefore
+//! uses no memory for it.
 
 mod attempts;
 mod authenticate;
@@ -44,23 +44,23 @@ use crate::tls::{TlsContext, TlsFacts};
 pub use handover::{GoesOn, Home};
 pub use negotiation::{handshake, negotiate};
 pub use passwords::PasswordWorkers;
-pub use revocation::{Grounds, Kick, Revocations};
+pub use revocation::{LoginBasis, Kick, Revocations};
 pub use secret::decoy_secret;
 pub use transport::{Bytes, MaySpeak, Relayed, Secured, Transport};
 
-/// Who a stream belongs to: fixed once, at SASL success, and never derived again.
+/// The owner of a stream. It is fixed when SASL succeeds, and never derived again.
 #[derive(Debug, Clone)]
 pub struct Identity {
-    /// The account's bare JID; for an anonymous user one made up for this stream.
+    /// The account's bare JID. For an anonymous user, it is generated for this stream.
     pub account: BareJid,
-    /// How it was proven.
+    /// The SASL mechanism of the login.
     pub mechanism: Mechanism,
-    /// Whether there is no account behind it (SASL ANONYMOUS).
+    /// Whether the user has no account (SASL ANONYMOUS).
     pub anonymous: bool,
 }
 
 impl Identity {
-    /// Who it is for access rules and traffic classes, connected from that address.
+    /// The subject that access rules and traffic classes match, for a connection from `address`.
     pub fn subject(&self, address: Option<IpAddr>) -> Subject<'_> {
         Subject {
             account: (!self.anonymous).then(|| self.account.as_str()),
@@ -70,107 +70,106 @@ impl Identity {
     }
 }
 
-/// A stream after login: the features of RFC 6120 §7 are sent, binding comes next.
+/// A stream after login. The features of RFC 6120 §7 have been sent, and resource binding comes next.
 #[derive(Debug)]
 pub struct Authenticated {
-    /// The connection. Dropping it frees its place in every limit.
+    /// The connection. Dropping it releases its permits for all limits.
     pub transport: Transport,
-    /// Behind the header of the stream that follows login, with the limits after login.
+    /// Has read the stream header that follows the login, and applies the limits after login.
     pub framer: Framer,
     /// Bytes received and not framed yet.
     pub buffered: BytesMut,
-    /// What the stream's header said.
+    /// The context from the stream header.
     pub context: StreamContext,
-    /// Who it is.
+    /// The authenticated user.
     pub identity: Identity,
-    /// What login read from the storage; `None` for anonymous users.
+    /// The account as it was read at login; `None` for anonymous users.
     pub login: Option<LoginRecord>,
-    /// What login stood on, to be asked again once a resource is bound.
-    pub grounds: Grounds,
-    /// The client's address, behind a proxy the client's own.
+    /// The account state that the login relied on. It is checked again after a resource is bound.
+    pub grounds: LoginBasis,
+    /// The client's address, also behind a proxy.
     pub peer: SocketAddr,
-    /// When it has to have bound a resource or resumed a session.
+    /// The deadline for binding a resource or resuming a session.
     pub deadline: Instant,
     /// The id of the stream.
     pub stream_id: String,
-    /// What was negotiated for TLS.
+    /// The negotiated TLS parameters.
     pub tls: TlsFacts,
-    /// Counts what the session sends against its traffic class.
+    /// Counts the client's traffic against its traffic class.
     pub meter: Meter,
-    /// Where it has a session already, which has moved.
+    /// Set if the stream already has a session, which has moved to another home.
     pub goes_on: Option<Box<GoesOn>>,
 }
 
-/// Where a stream begins.
+/// The TLS state in which a stream starts.
 #[derive(Debug)]
 pub enum Start {
-    /// In the clear; TLS follows by STARTTLS (RFC 6120 §5).
+    /// Clear text, followed by STARTTLS (RFC 6120 §5).
     Clear(TcpStream),
-    /// With TLS (XEP-0368).
+    /// Direct TLS (XEP-0368).
     Tls(TcpStream),
-    /// Behind TLS, of which this is known, and what a login may bind to.
+    /// TLS is already established, with these parameters and channel bindings.
     Secured(Secured, TlsFacts, ChannelBindings),
 }
 
-/// A connection that is to become a stream.
+/// An accepted connection that is ready for negotiation.
 #[derive(Debug)]
 pub struct Accepted {
     /// How the stream begins.
     pub start: Start,
-    /// The client's address, behind a proxy the client's own.
+    /// The client's address, also behind a proxy.
     pub peer: SocketAddr,
     /// When it was accepted; the deadline for login counts from here.
     pub at: Instant,
-    /// Its place at the listener.
+    /// Counts the connection against the listener's limits.
     pub connection: ConnectionPermit,
 }
 
-/// Answers what a client may ask before it has logged in: registration (XEP-0077).
+/// Handles the requests that are allowed before login: in-band registration (XEP-0077).
 #[async_trait]
 pub trait BeforeLogin: Send + Sync {
-    /// Whether there is anything to ask at this host, so that the stream features say so.
+    /// Whether this host offers registration to this client. If so, the stream features advertise it.
     fn is_offered(&self, host: &str, peer: SocketAddr) -> bool;
 
-    /// The answer; `None` where nothing but `not-authorized` can be said.
+    /// Answers a request. `None` closes the stream with `not-authorized`.
     async fn answer(&self, host: &str, peer: SocketAddr, request: &Stanza) -> Option<Stanza>;
 }
 
-/// What negotiation reaches.
+/// The parts of the server that negotiation uses.
 pub struct StreamParts {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
     /// Certificates.
     pub tls: Arc<TlsContext>,
     /// Access rules and traffic classes.
     pub policy: Arc<Policy>,
-    /// Places before and after login.
+    /// Limits on connections before login, and on sessions after it.
     pub admission: Arc<Admission>,
-    /// Tries to log in.
+    /// Limits on login attempts.
     pub attempts: Arc<Attempts>,
-    /// Accounts.
+    /// The database, for reading accounts.
     pub storage: Arc<dyn Storage>,
-    /// What ended sessions.
+    /// Counts the account changes that close sessions.
     pub revocations: Arc<Revocations>,
-    /// Counters.
+    /// The server's metrics.
     pub metrics: Arc<Metrics>,
-    /// Where passwords are derived into keys.
+    /// Derives keys from passwords, off the runtime's worker threads.
     pub passwords: PasswordWorkers,
-    /// Keys of accounts that do not exist.
+    /// Generates decoy keys for accounts that do not exist.
     pub decoys: DecoySecret,
-    /// Nonces, stream ids and anonymous names.
+    /// Generates nonces, stream ids and anonymous names.
     pub random: Arc<dyn SecureRandom + Send + Sync>,
-    /// More stream features after login for a host, as XML in `jabber:client`: the
-    /// caps of the host (XEP-0115).
+    /// Returns a host's additional stream features after login, as XML in `jabber:client`: its entity capabilities (XEP-0115).
     pub features: Arc<dyn Fn(&str) -> String + Send + Sync>,
-    /// Registration.
+    /// In-band registration.
     pub before_login: Option<Arc<dyn BeforeLogin>>,
-    /// Whether this process may still speak to clients that have logged in; `None`: always.
+    /// Whether this process may still write to logged-in clients. `None` means always.
     pub may_speak: Option<MaySpeak>,
-    /// Cancelled when streams still negotiating are to end with `system-shutdown`.
+    /// Cancelled to close all streams that are still negotiating with `system-shutdown`.
     pub stop: CancellationToken,
 }
 
-/// Limits of stanzas before login.
+/// The stanza limits before login.
 pub fn limits_before_login(config: &Config) -> Limits {
     Limits {
         stanza_bytes: config.limits.stanza_bytes_before_login as usize,
@@ -178,7 +177,7 @@ pub fn limits_before_login(config: &Config) -> Limits {
     }
 }
 
-/// Limits of stanzas after login.
+/// The stanza limits after login.
 pub fn limits_after_login(config: &Config) -> Limits {
     Limits {
         stanza_bytes: config.limits.stanza_bytes as usize,

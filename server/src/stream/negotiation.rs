@@ -1,4 +1,5 @@
-//! RFC 6120 §4.3: header, features, STARTTLS, login, and how it all may end
+//! RFC 6120 §4.3: the steps of stream negotiation (header, features, STARTTLS and login), and closing a stream that fails in one
+//! of them.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -17,12 +18,12 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 use tokio_rustls::server::TlsStream;
 
-use super::attempts::Walk;
+use super::attempts::StreamAttempts;
 use super::authenticate::Proven;
 use super::connection::{Connection, NegotiationEnd, Socket, stream_error};
 use super::features::{self, Offer};
 use super::{
-    Accepted, Authenticated, Grounds, Secured, Start, StreamParts, Transport, limits_after_login,
+    Accepted, Authenticated, LoginBasis, Secured, Start, StreamParts, Transport, limits_after_login,
     limits_before_login, random,
 };
 use crate::access::{Attempt, ConnectionPermit, Meter, PreLoginPermit};
@@ -30,12 +31,11 @@ use crate::config::{Config, Host, TlsMode};
 use crate::metrics::Counted;
 use crate::tls::{self, ClientSocket, HandshakeError, TlsFacts, TlsKind};
 
-/// Bytes of randomness in a stream's id.
+/// The number of random bytes in a stream id.
 const STREAM_ID_BYTES: usize = 16;
 
-/// Takes a connection through header, TLS and login up to the features that
-/// offer binding, within `login.deadline_seconds`. `None`: it ended before, the
-/// client was told why, and nothing is left of it.
+/// Negotiates the header, TLS and login, and offers resource binding, all within `login.deadline_seconds`. Returns `None` if the
+/// stream ended first. The connection is then closed, and the client has been sent the reason if that was possible.
 pub async fn negotiate(parts: &StreamParts, accepted: Accepted) -> Option<Authenticated> {
     let config = parts.config.borrow().clone();
     let place = parts.admission.connect(accepted.peer.ip(), &config.limits);
@@ -64,7 +64,8 @@ pub async fn negotiate(parts: &StreamParts, accepted: Accepted) -> Option<Authen
     }
 }
 
-/// Does the TLS handshake and counts it. `None`: it failed, and the client was told why.
+/// Performs the TLS handshake and counts it in the metrics. Returns `None` if it failed; the client has then been sent the
+/// reason.
 pub async fn handshake(
     parts: &StreamParts,
     socket: TcpStream,
@@ -75,7 +76,7 @@ pub async fn handshake(
         Ok(done) => {
             parts.metrics.tls_handshakes.inc();
             if let Some(error) = &done.1.client_certificate_error {
-                tracing::info!(%peer, %error, "client certificate not accepted, a password is");
+                tracing::info!(%peer, %error, "client certificate rejected; the client can still log in with a password");
             }
             return Some(done);
         }
@@ -93,10 +94,10 @@ pub async fn handshake(
     None
 }
 
-/// What negotiation came to.
+/// The result of a successful negotiation.
 struct Done {
     proven: Proven,
-    grounds: Grounds,
+    grounds: LoginBasis,
     context: StreamContext,
 }
 
@@ -107,16 +108,16 @@ pub(super) struct Negotiation<'a> {
     pub peer: SocketAddr,
     pub bindings: ChannelBindings,
     pub tls: Option<TlsFacts>,
-    /// What the current stream's header said.
+    /// The context from the current stream header.
     pub context: StreamContext,
-    /// What was tried on this connection.
-    pub walk: Walk,
-    /// The try to log in that is under way.
+    /// The mechanisms that were tried on this connection.
+    pub walk: StreamAttempts,
+    /// The login attempt in progress.
     pub attempt: Option<Attempt>,
-    /// How TLS is still to begin.
+    /// How TLS is to be started; `None` if the connection arrived with TLS established.
     mode: Option<TlsMode>,
     permit: ConnectionPermit,
-    /// The domain that speaks here: of the header, once one was accepted.
+    /// The domain that the server answers as. It is set when a stream header names a local host.
     host: Option<String>,
     stream_id: String,
     /// Whether the current stream's header has been answered.
@@ -146,7 +147,7 @@ impl<'a> Negotiation<'a> {
             bindings: bindings.unwrap_or_default(),
             tls,
             context: StreamContext::default(),
-            walk: Walk::default(),
+            walk: StreamAttempts::default(),
             attempt: None,
             mode,
             permit: accepted.connection,
@@ -173,11 +174,11 @@ impl<'a> Negotiation<'a> {
         let register = self.offers_registration(host);
         self.connection
             .send(&features::before_login(&offer, &config, register));
-        let grounds = Grounds::before(&self.parts.revocations);
+        let grounds = LoginBasis::before(&self.parts.revocations);
         let proven = self.log_in(host, &offer).await?;
         let grounds = grounds.on(proven.login.as_ref());
         self.restart();
-        self.open_again(&config, host, &proven).await?;
+        self.open_after_login(&config, host, &proven).await?;
         let more = (self.parts.features)(&host.name);
         self.connection
             .send(&features::after_login(&config, host, &more));
@@ -189,7 +190,7 @@ impl<'a> Negotiation<'a> {
         })
     }
 
-    /// RFC 6120 §5.4: the stream in the clear, which can do nothing but begin TLS.
+    /// RFC 6120 §5.4: runs the clear-text stream, on which only STARTTLS is allowed.
     async fn starttls(&mut self, config: &Config) -> Result<(), NegotiationEnd> {
         let host = self.open(config).await?;
         self.connection.send(&features::before_tls());
@@ -211,8 +212,8 @@ impl<'a> Negotiation<'a> {
             self.count_failure(None)?;
         }
         if !self.connection.buffered.trim_ascii().is_empty() {
-            // Whatever came in the clear behind it could be somebody else's (RFC 6120 §5.4.3.3).
-            let text = "data behind starttls";
+            // An attacker could have injected clear text after the request (RFC 6120 §5.4.3.3).
+            let text = "unexpected data after the STARTTLS request";
             return Err(StreamError::with_text(StreamCondition::PolicyViolation, text).into());
         }
         let certificates = self.parts.tls.current();
@@ -260,7 +261,7 @@ impl<'a> Negotiation<'a> {
         header.check(ns::CLIENT)?;
         let host = host?;
         self.context = header.context();
-        // RFC 6120 §4.7.2: to whom, where the client has said so.
+        // RFC 6120 §4.7.2: the response is addressed to the client's `from`, if there is one.
         let from = header
             .from
             .as_deref()
@@ -269,8 +270,8 @@ impl<'a> Negotiation<'a> {
         Ok(host)
     }
 
-    /// The header after login: the host is the one that was logged in to.
-    async fn open_again(
+    /// Reads and answers the stream header after login. It must name the same host as the login.
+    async fn open_after_login(
         &mut self,
         config: &Config,
         host: &Host,
@@ -279,10 +280,10 @@ impl<'a> Negotiation<'a> {
         let header = self.header().await?;
         header.check(ns::CLIENT)?;
         if served(&header, config)?.name != host.name {
-            let text = "login was at another host";
+            let text = "the stream header names a different host than the login";
             return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
         }
-        // Its `from` decides nothing: programs put the name of their machine there.
+        // The header's `from` is ignored, because some clients put their machine's name there.
         self.context = header.context();
         self.answer_header(Some(proven.identity.account.as_str()));
         Ok(())
@@ -317,8 +318,8 @@ impl<'a> Negotiation<'a> {
         out
     }
 
-    /// The next element of the stream, checked. Stream management is refused here: it has its time after login, and
-    /// whoever asks too early goes on with the login (XEP-0198 §3).
+    /// Reads and validates the next element. Stream management is only allowed after login, so a request for it gets `<failed/>`
+    /// and the login continues (XEP-0198 §3).
     pub async fn received(&mut self) -> Result<Received, NegotiationEnd> {
         loop {
             let bytes = match self.connection.frame().await? {
@@ -341,7 +342,7 @@ impl<'a> Negotiation<'a> {
         }
     }
 
-    /// Counts a failed try; too many with one mechanism end the stream (RFC 6120 §6.4.5).
+    /// Counts a failed attempt. Too many failures with one mechanism close the stream (RFC 6120 §6.4.5).
     pub fn count_failure(&mut self, mechanism: Option<Mechanism>) -> Result<(), NegotiationEnd> {
         if self.walk.failed(mechanism) >= self.config.login.attempts_per_stream {
             let text = "too many failed logins";
@@ -355,7 +356,7 @@ impl<'a> Negotiation<'a> {
         self.header_sent = false;
     }
 
-    /// Says why it ends, behind a header where none was sent (RFC 6120 §4.9.1.2).
+    /// Closes the stream with the reason. A stream header is sent first if there was none yet (RFC 6120 §4.9.1.2).
     async fn end(&mut self, end: NegotiationEnd) {
         let mut last = String::new();
         if !self.header_sent && !matches!(end, NegotiationEnd::Gone) {
@@ -369,7 +370,7 @@ impl<'a> Negotiation<'a> {
             }
             NegotiationEnd::Error(error) => error,
             NegotiationEnd::Limit(refusal) => {
-                let text = format!("over the limit {}", refusal.as_str());
+                let text = format!("the limit {} was exceeded", refusal.as_str());
                 StreamError::with_text(StreamCondition::PolicyViolation, text)
                     .limit(refusal.as_str())
             }
@@ -416,7 +417,7 @@ impl<'a> Negotiation<'a> {
     }
 }
 
-/// The host a header is addressed to.
+/// The local host that a stream header is addressed to.
 fn served<'c>(header: &StreamHeader, config: &'c Config) -> Result<&'c Host, NegotiationEnd> {
     let to = header.to.as_deref().and_then(|to| Jid::parse(to).ok());
     to.filter(Jid::is_domain)

@@ -1,4 +1,5 @@
-//! Key derivation off the worker threads, bounded: a flood of PLAIN logins must not stop the cores
+//! Derives keys from passwords off the runtime's worker threads, with limited concurrency, so that a flood of PLAIN logins cannot
+//! stall the server.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ pub struct PasswordWorkers(Arc<WeightedGate>);
 
 /// Too many derivations wait already; to be tried again later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("too many passwords are being checked")]
+#[error("the server is busy checking passwords, try again later")]
 pub struct Overloaded;
 
 impl From<Shed> for Overloaded {

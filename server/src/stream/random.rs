@@ -1,4 +1,4 @@
-//! RFC 4086: tokens that nobody can guess
+//! RFC 4086: unguessable random tokens.
 
 use aws_lc_rs::rand::SecureRandom;
 use base64::Engine as _;

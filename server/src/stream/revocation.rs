@@ -1,4 +1,6 @@
-//! Whether a login still holds once its stream becomes a session: what ends an account's sessions finds bound ones only
+//! Checks that a login is still valid when its stream binds a resource.
+//!
+//! A change to an account closes only sessions that are already bound, so it would miss a stream between login and binding.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -31,26 +33,26 @@ impl Revocations {
     }
 }
 
-/// What a login stood on.
+/// The account state that a login relied on.
 #[derive(Debug, Default)]
-pub struct Grounds {
+pub struct LoginBasis {
     /// Changes before its account was read.
     revocations: u64,
     /// `None` for anonymous users.
     account: Option<(AccountId, Credentials)>,
 }
 
-impl Grounds {
+impl LoginBasis {
     /// Before the account is read.
-    pub fn before(revocations: &Revocations) -> Grounds {
-        Grounds {
+    pub fn before(revocations: &Revocations) -> LoginBasis {
+        LoginBasis {
             revocations: revocations.count(),
             account: None,
         }
     }
 
     /// On what was read then.
-    pub fn on(mut self, login: Option<&LoginRecord>) -> Grounds {
+    pub fn on(mut self, login: Option<&LoginRecord>) -> LoginBasis {
         self.account = login.map(|login| (login.id, login.credentials.clone()));
         self
     }
@@ -74,7 +76,7 @@ impl Grounds {
             }
             Ok(_) => Some(Kick::AccountGone),
             Err(error) => {
-                tracing::warn!(%account, %error, "whether a login still holds is not known: it is to be made anew");
+                tracing::warn!(%account, %error, "cannot check whether a login is still valid; the client must log in again");
                 Some(Kick::CredentialsChanged)
             }
         }

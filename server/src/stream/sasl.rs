@@ -1,4 +1,6 @@
-//! RFC 6120 §6.4: SASL on the wire: auth, challenge, response, abort, failure, success
+//! RFC 6120 §6.4: the SASL exchange on the stream (auth, challenge, response, abort, failure and success).
+//!
+//! The mechanisms themselves are in `authenticate.rs`.
 
 use eider_xmpp::element::Element;
 use eider_xmpp::error::StreamCondition;
@@ -14,14 +16,14 @@ use super::negotiation::Negotiation;
 use crate::config::Host;
 use crate::metrics::LoginOutcome;
 
-/// A try that failed; the client may try again.
+/// A failed login attempt. The client may try again.
 #[derive(Debug)]
 pub struct Refusal {
     pub failure: Failure,
-    /// English for people, also the reason in the log.
+    /// An English text for the user, which is also logged as the reason.
     pub text: Option<String>,
     pub outcome: LoginOutcome,
-    /// The account that was meant, as far as that was said.
+    /// The account that the client named, if it named one.
     pub account: Option<BareJid>,
     /// Whether it counts against `login.attempts_per_stream`.
     pub is_try: bool,
@@ -38,7 +40,7 @@ impl Refusal {
         }
     }
 
-    /// The message breaks the mechanism.
+    /// A refusal for a message that the mechanism does not accept.
     pub fn malformed(failure: Failure) -> Self {
         Refusal::new(failure, LoginOutcome::Refused)
     }
@@ -68,10 +70,10 @@ impl Refusal {
     }
 }
 
-/// How a try ends without a login.
+/// How a login attempt failed.
 #[derive(Debug)]
 pub enum Failed {
-    /// The client is told and may go on.
+    /// The client gets a `<failure/>` and may continue.
     Refused(Box<Refusal>),
     /// The stream ends.
     End(NegotiationEnd),
@@ -90,7 +92,7 @@ impl From<NegotiationEnd> for Failed {
 }
 
 impl Negotiation<'_> {
-    /// Waits for tries until one succeeds, and tells the client.
+    /// Handles login attempts until one succeeds, then sends `<success/>`.
     pub async fn log_in(&mut self, host: &Host, offer: &Offer) -> Result<Proven, NegotiationEnd> {
         loop {
             let element = match self.received().await? {
@@ -130,7 +132,7 @@ impl Negotiation<'_> {
         }
     }
 
-    /// One `<auth/>` up to its end; with the proof the data that goes with success.
+    /// Runs the exchange that one `<auth/>` starts. Returns the login and the additional data for `<success/>`.
     async fn try_once(
         &mut self,
         host: &Host,
@@ -174,7 +176,7 @@ impl Negotiation<'_> {
         }
     }
 
-    /// The initial response, asked for where the client did not send one along.
+    /// Returns the initial response. If the client sent none, an empty challenge requests it.
     pub async fn initial(&mut self, initial: Option<Vec<u8>>) -> Result<Vec<u8>, Failed> {
         match initial {
             Some(message) => Ok(message),
@@ -194,13 +196,13 @@ impl Negotiation<'_> {
         self.connection.send(&refusal.to_element().to_xml());
     }
 
-    /// Whether the features say that accounts can be registered here.
+    /// Whether the stream features advertise in-band registration for this host.
     pub fn offers_registration(&self, host: &Host) -> bool {
         let hook = self.parts.before_login.as_ref();
         hook.is_some_and(|hook| hook.is_offered(&host.name, self.peer))
     }
 
-    /// Stanzas before login: registration, nothing else (RFC 6120 §4.9.3.12).
+    /// Answers a stanza before login. Only registration is allowed (RFC 6120 §4.9.3.12).
     async fn answer_before_login(
         &mut self,
         host: &Host,

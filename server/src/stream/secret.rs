@@ -1,4 +1,4 @@
-//! The secret behind the salts of accounts that do not exist, kept in the data directory
+//! The secret from which decoy salts for nonexistent accounts are derived. It is stored in the data directory.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -25,7 +25,7 @@ pub fn decoy_secret(data_directory: &Path, random: &dyn SecureRandom) -> io::Res
     let mut secret = [0u8; SECRET_BYTES];
     random
         .fill(&mut secret)
-        .map_err(|_| io::Error::other("no randomness"))?;
+        .map_err(|_| io::Error::other("the random number generator failed"))?;
     let temporary = file.with_extension("new");
     let mut out = fs::OpenOptions::new()
         .write(true)

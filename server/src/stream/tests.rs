@@ -1,4 +1,4 @@
-//! Negotiation with a real TLS client over loopback: what succeeds
+//! Tests of successful negotiation, with a real TLS client over loopback.
 
 mod bad_input;
 pub(crate) mod client;

@@ -1,5 +1,5 @@
-//! The byte side of an authenticated stream: the client's socket with its places in the limits, or the way to a member
-//! that has them
+//! The transport of an authenticated stream: either the client's socket with its permits for the connection limits, or a link to
+//! the member that has the socket.
 
 use std::io;
 use std::pin::Pin;
@@ -106,7 +106,7 @@ impl Transport {
         matches!(self.0.way, Way::OtherMember(_, true))
     }
 
-    /// See [`Relayed::give_back`].
+    /// Calls [`Relayed::give_back`] if the member that has the socket can take the client back.
     pub fn give_back(&self) {
         if let Way::OtherMember(bytes, true) = &self.0.way {
             bytes.give_back();

@@ -1,4 +1,4 @@
-//! The byte side of one client stream: reading without a buffer while idle, writing what has gathered.
+//! I/O on a session's stream. Output is collected and written in batches, and an idle connection holds no buffers.
 
 use std::cell::RefCell;
 use std::io;
@@ -16,22 +16,22 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
 use crate::access::{Meter, Verdict};
-use crate::stream::{Authenticated, GoesOn, Grounds, Identity, Transport};
+use crate::stream::{Authenticated, GoesOn, LoginBasis, Identity, Transport};
 use crate::tls::TlsFacts;
 
-/// One read takes at most this, a TLS record's worth.
+/// The maximum size of one read, which is the size of a TLS record.
 const READ_BYTES: usize = 16 * 1024;
-/// More than this waiting to be written stops the gathering: it waits in the mailbox instead.
+/// With this much unwritten output, the session leaves new stanzas in its mailbox.
 pub const WRITE_HIGH_BYTES: usize = 32 * 1024;
 
 thread_local! {
-    /// Reads land here, so that an idle connection owns no read buffer.
+    /// All reads go through this buffer, so that an idle connection needs none of its own.
     static SCRATCH: RefCell<Box<[u8; READ_BYTES]>> = RefCell::new(Box::new([0; READ_BYTES]));
-    /// Write buffers not in use, so that an idle connection owns none and a busy one makes none.
+    /// A pool of write buffers, so that an idle connection holds none and a busy one allocates none.
     static SPARE: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Reads once, behind what is there; how many bytes that was. No room is made before something has come.
+/// Reads once, appends to `buffered`, and returns the number of bytes. It allocates only after data has arrived.
 pub fn poll_read_into(
     socket: &mut (impl AsyncRead + Unpin),
     buffered: &mut BytesMut,
@@ -49,14 +49,14 @@ pub fn poll_read_into(
     })
 }
 
-/// Write buffers kept per thread.
+/// The maximum number of pooled write buffers per thread.
 const SPARE_MAX: usize = 16;
-/// A larger one is given back to the allocator.
+/// A write buffer larger than this is freed instead of pooled.
 const SPARE_BYTES: usize = 64 * 1024;
 
-/// What reading came to.
+/// The result of a read.
 pub enum Read {
-    /// Bytes were added; look for frames.
+    /// This many bytes were buffered, and may complete a frame.
     Some(usize),
     /// The peer closed its side.
     End,
@@ -64,35 +64,35 @@ pub enum Read {
     Broken(io::Error),
 }
 
-/// See the module's documentation.
+/// A session's connection, with its framer, its pending output and its traffic meter.
 pub struct Wire {
     transport: Transport,
     framer: Framer,
     buffered: BytesMut,
     out: Vec<u8>,
     written: usize,
-    /// Bytes the transport has taken in all.
+    /// The total number of bytes that the transport has accepted.
     taken: u64,
     flushing: bool,
-    /// The closing tag is sent, or waits to be: nothing follows it.
+    /// The closing tag has been queued or written, so later output is dropped.
     ended: bool,
     meter: Box<Meter>,
     /// Stanzas framed since the meter was last charged.
     framed: u64,
-    /// What the stream header said.
+    /// The context from the stream header.
     pub context: StreamContext,
     /// The client's address.
     pub peer: SocketAddr,
-    /// Its session has asked for bytes in vain and will be woken once there are some.
+    /// The last read was pending, so the session is woken when data arrives and need not read again before.
     pub read_later: bool,
     /// When anything was last read.
     pub last_read: Instant,
-    /// When bytes began to wait for a client that does not take them.
+    /// Since when writing has been blocked because the client does not read.
     pub blocked_since: Option<Instant>,
 }
 
 impl Wire {
-    /// A stream that has passed negotiation.
+    /// Wraps a stream that has completed negotiation.
     pub fn new(
         transport: Transport,
         framer: Framer,
@@ -120,7 +120,7 @@ impl Wire {
         }
     }
 
-    /// The stream for the next home of its session. What is not written yet is lost.
+    /// Converts the stream for handover to its session's next home. Unwritten output is lost.
     pub fn going_on(
         self,
         identity: Identity,
@@ -136,7 +136,7 @@ impl Wire {
             context: self.context,
             identity,
             login: None,
-            grounds: Grounds::default(),
+            grounds: LoginBasis::default(),
             peer: self.peer,
             deadline: deadline.into_std(),
             stream_id: String::new(),
@@ -146,7 +146,7 @@ impl Wire {
         }
     }
 
-    /// See [`Transport::goes_back`].
+    /// Whether the socket is on another member that can take the client back ([`Transport::goes_back`]).
     pub fn goes_back(&self) -> bool {
         self.transport.goes_back()
     }
@@ -160,15 +160,15 @@ impl Wire {
         })
     }
 
-    /// Drops what was read and not framed.
+    /// Discards input that has not been framed.
     pub fn forget(&mut self) {
         self.buffered = BytesMut::new();
     }
 
-    /// The next whole frame of what was read.
+    /// Returns the next complete frame in the buffered input.
     ///
     /// # Errors
-    /// What the framer finds wrong.
+    /// Returns the framer's stream error for invalid input.
     pub fn next_frame(&mut self) -> Result<Option<Frame>, StreamError> {
         if self.buffered.is_empty() {
             return Ok(None);
@@ -182,7 +182,7 @@ impl Wire {
         Ok(frame)
     }
 
-    /// Limits of stanzas.
+    /// The current stanza limits.
     pub fn limits(&self) -> &Limits {
         self.framer.limits()
     }
@@ -192,12 +192,12 @@ impl Wire {
         self.meter.class().weight
     }
 
-    /// Obeys other limits from now on.
+    /// Replaces the stanza limits.
     pub fn set_limits(&mut self, limits: Limits) {
         self.framer.set_limits(limits);
     }
 
-    /// What the client's traffic class is charged by.
+    /// The meter that counts the client's traffic against its class.
     pub fn meter(&mut self) -> &mut Meter {
         &mut self.meter
     }
@@ -208,12 +208,12 @@ impl Wire {
         self.meter.take(bytes, stanzas, now.into_std())
     }
 
-    /// Sends one element: a stanza, or what manages the stream.
+    /// Queues one element: a stanza, or a stream-level element such as `<a/>`.
     pub fn send(&mut self, element: &[u8]) {
         self.append(element);
     }
 
-    /// Sends a stanza that lacks an address, with this attribute for it.
+    /// Queues a stanza that has no `to` attribute, and inserts the attribute given in `to`.
     pub fn send_with(&mut self, stanza: &[u8], to: &str) {
         let end = stanza.iter().position(|byte| b" />".contains(byte));
         let (name, rest) = stanza.split_at(end.unwrap_or(stanza.len()));
@@ -222,12 +222,12 @@ impl Wire {
         }
     }
 
-    /// Sends what shows that somebody is there, and asks for nothing (RFC 6120 §4.6.1).
+    /// Queues a whitespace keepalive, which needs no answer (RFC 6120 §4.6.1).
     pub fn keep_alive(&mut self) {
         self.append(b" ");
     }
 
-    /// Ends the stream, with the reason before its closing tag where there is one (RFC 6120 §4.4, §4.9.1.1).
+    /// Queues the stream error, if there is one, and the closing tag (RFC 6120 §4.4, §4.9.1.1).
     pub fn end(&mut self, error: Option<&StreamError>) {
         let mut last = String::new();
         if let Some(error) = error {
@@ -238,7 +238,7 @@ impl Wire {
         self.ended = true;
     }
 
-    /// Appends to what is to be written.
+    /// Appends to the pending output.
     fn append(&mut self, bytes: &[u8]) {
         if self.ended {
             return;
@@ -246,7 +246,7 @@ impl Wire {
         if self.out.capacity() == 0 {
             self.out = SPARE.with_borrow_mut(Vec::pop).unwrap_or_default();
         }
-        // A client that always takes some and never all would have this grow for ever.
+        // Otherwise the buffer would grow forever if the client keeps reading but never catches up.
         if self.written >= WRITE_HIGH_BYTES {
             self.out.drain(..self.written);
             self.written = 0;
@@ -254,27 +254,27 @@ impl Wire {
         self.out.extend_from_slice(bytes);
     }
 
-    /// The client acknowledges what it takes, by stream management.
+    /// Notes that the client uses stream management, so a flush need not wait for the member that has the socket.
     pub fn acknowledged(&self) {
         self.transport.relax();
     }
 
-    /// Bytes not yet taken by the connection.
+    /// The number of queued bytes that the transport has not accepted yet.
     pub fn unwritten(&self) -> usize {
         self.out.len() - self.written
     }
 
-    /// Bytes that the transport has taken since the stream began.
+    /// The number of bytes that the transport has accepted since the stream began.
     pub fn taken(&self) -> u64 {
         self.taken
     }
 
-    /// The same once everything sent so far is taken.
+    /// The value that `taken` will have when all queued output is written.
     pub fn sent(&self) -> u64 {
         self.taken + self.unwritten() as u64
     }
 
-    /// Writes what has gathered; ready once all is written and flushed.
+    /// Writes the pending output. Ready when all of it is written and flushed.
     pub fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while self.written < self.out.len() {
             match Pin::new(&mut self.transport).poll_write(cx, &self.out[self.written..]) {
@@ -306,11 +306,11 @@ impl Wire {
             }
         }
         self.written = 0;
-        self.put_aside();
+        self.recycle_buffer();
         Poll::Ready(Ok(()))
     }
 
-    fn put_aside(&mut self) {
+    fn recycle_buffer(&mut self) {
         let mut buffer = std::mem::take(&mut self.out);
         buffer.clear();
         SPARE.with_borrow_mut(|spare| {
@@ -325,7 +325,7 @@ impl Wire {
         self.out.is_empty() && !self.flushing
     }
 
-    /// TLS close_notify and FIN.
+    /// Sends TLS close_notify and FIN.
     pub fn poll_shutdown(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.transport).poll_shutdown(cx)
     }

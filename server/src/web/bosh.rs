@@ -1,4 +1,4 @@
-//! XEP-0124, XEP-0206: XMPP for browsers whose network lets no WebSocket through
+//! XEP-0124, XEP-0206: BOSH, for browsers on networks that block WebSocket.
 
 mod session;
 
@@ -181,7 +181,7 @@ async fn asked(
     if !client.has_tls {
         return (
             StatusCode::FORBIDDEN,
-            "A password needs TLS: ask by https:.\n",
+            "TLS is required. Use an https:// URL.\n",
         )
             .into_response();
     }

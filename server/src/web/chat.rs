@@ -1,4 +1,4 @@
-//! The browser client at `/chat`: the one that the binary carries, or the operator's own copy
+//! Serves the web client at `/chat`, either from the binary or from the operator's own copy.
 
 use std::io::Read as _;
 use std::path::PathBuf;

@@ -1,4 +1,5 @@
-//! One HTTP connection: who asks, what every answer has, and the WebSocket that it may become
+//! Serves one HTTP connection: determines the client's address, adds the common response headers, and handles the upgrade to
+//! WebSocket.
 
 use std::convert::Infallible;
 use std::future::{Future as _, poll_fn};
@@ -156,7 +157,7 @@ impl Http {
             return match self.has_tls {
                 true => Ok(client),
                 false => Err(
-                    "This port serves the proxies that its listener names in http_proxy_networks.\n",
+                    "This port only accepts requests from the proxies listed in http_proxy_networks.\n",
                 ),
             };
         }

@@ -1,4 +1,4 @@
-//! Which web pages may use the server: CORS, the same for every path
+//! CORS: which web origins may use the server. The same rules apply to every path.
 
 use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};

@@ -1,4 +1,4 @@
-//! RFC 7239: who is behind the HTTP proxies that ask for others
+//! RFC 7239: determines the address of a client behind HTTP proxies.
 
 use std::net::{IpAddr, SocketAddr};
 

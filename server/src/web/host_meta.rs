@@ -1,4 +1,4 @@
-//! XEP-0156: where browsers find the ways to connect
+//! XEP-0156: the host-meta documents in which browsers discover the WebSocket and BOSH endpoints.
 
 use axum::Router;
 use axum::extract::State;
@@ -13,7 +13,7 @@ use crate::tls;
 
 /// Where the file lies that names the ways: as XML, and as JSON (RFC 6415).
 pub const XML: &str = "/.well-known/host-meta";
-/// See [`XML`].
+/// The path of the same document as [`XML`], in JSON.
 pub const JSON: &str = "/.well-known/host-meta.json";
 
 /// The ways there are: what each is called, the scheme of its address, and its path.

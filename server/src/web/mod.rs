@@ -1,8 +1,8 @@
-//! The port for browsers: HTTP with all that is served by it, beside XMPP with direct TLS
+//! The web listener, which serves HTTP and XMPP with direct TLS on one port.
 //!
-//! [`begin`] finds out what a connection speaks. Each feature is a function that returns an [`axum::Router`]; the server
-//! merges them. A handler asks the [`Client`] among the extensions of its request who is there. It sets its own limits to the
-//! body and to the time that this takes; here headers have both.
+//! [`begin`] detects a connection's protocol. Each feature provides a function that returns an [`axum::Router`], and the server
+//! merges them. A handler finds the client's address in the [`Client`] extension of its request. This module limits the size and
+//! the time of request headers; each handler must set its own limits for the body.
 
 pub mod bosh;
 pub mod chat;

@@ -1,4 +1,4 @@
-//! RFC 8555 §8.3: the plain port. Authorities find their proofs there (`http-01`), everybody else is sent to HTTPS.
+//! RFC 8555 §8.3: the plain HTTP port. It answers the CA's `http-01` challenges, and redirects other requests to HTTPS.
 
 use std::future::pending;
 use std::net::SocketAddr;
@@ -19,18 +19,18 @@ use crate::listener::plain_http;
 use crate::tls::{TlsContext, acme};
 
 /// Before another try at a port that somebody else has.
-const TAKEN: Duration = Duration::from_secs(10);
+const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The route for ACME challenges. Web listeners have it too, for when a proxy has port 80.
 pub fn challenge_routes(tls: Arc<TlsContext>) -> Router {
     Router::new()
-        .route("/.well-known/acme-challenge/{token}", get(proof))
+        .route("/.well-known/acme-challenge/{token}", get(challenge))
         .with_state(tls)
 }
 
 /// Serves the plain port, while the configuration has one.
 pub async fn serve(tls: Arc<TlsContext>, mut config: ConfigWatch) {
-    let redirects = Router::new().fallback(elsewhere).with_state(config.clone());
+    let redirects = Router::new().fallback(to_https).with_state(config.clone());
     let router = redirects.merge(challenge_routes(tls));
     loop {
         let addresses = addresses(&config.borrow_and_update());
@@ -40,16 +40,16 @@ pub async fn serve(tls: Arc<TlsContext>, mut config: ConfigWatch) {
             }
             match TcpListener::bind(&*addresses).await {
                 Ok(listener) => {
-                    tracing::info!("plain HTTP listens on {}", addresses[0]);
+                    tracing::info!("listening for plain HTTP on {}", addresses[0]);
                     plain_http::serve(listener, &router).await;
                 }
                 Err(error) => {
                     let place = addresses[0];
                     tracing::error!(
-                        "listeners.plain, {place}: {error}. If a proxy has this port, have it pass /.well-known/acme-challenge/ to \
-                         listeners.web, and set listeners.plain.enabled = false"
+                        "cannot listen on {place} (listeners.plain): {error}. If a reverse proxy uses this port, make it \
+                         forward /.well-known/acme-challenge/ to listeners.web, and set listeners.plain.enabled = false"
                     );
-                    sleep(TAKEN).await;
+                    sleep(BIND_RETRY_INTERVAL).await;
                 }
             }
         };
@@ -69,7 +69,7 @@ fn addresses(config: &Config) -> Vec<SocketAddr> {
         .unwrap_or_default()
 }
 
-async fn proof(State(tls): State<Arc<TlsContext>>, Path(token): Path<String>) -> Response {
+async fn challenge(State(tls): State<Arc<TlsContext>>, Path(token): Path<String>) -> Response {
     let answer = match tls.published.get() {
         Some(published) => published.answer(|one| one.token == token).await,
         None => None,
@@ -81,7 +81,7 @@ async fn proof(State(tls): State<Arc<TlsContext>>, Path(token): Path<String>) ->
 }
 
 /// The same address with HTTPS, where that is ours: this port sends nobody to strangers.
-async fn elsewhere(
+async fn to_https(
     State(config): State<ConfigWatch>,
     headers: HeaderMap,
     address: Uri,

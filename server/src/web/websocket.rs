@@ -1,4 +1,4 @@
-//! RFC 7395: XMPP over WebSocket: the handshake, and the client's stream of bytes behind it
+//! RFC 7395: XMPP over WebSocket. Performs the handshake, and converts between WebSocket messages and a byte stream.
 
 pub mod frames;
 
@@ -79,14 +79,14 @@ async fn shake_hands(
     if !lists(header::UPGRADE, "websocket") || !lists(header::CONNECTION, "upgrade") {
         let mut answer = refused(
             StatusCode::UPGRADE_REQUIRED,
-            "This is a WebSocket for XMPP.\n",
+            "This URL is an XMPP WebSocket endpoint. Connect with an XMPP client.\n",
         );
         let upgrade = HeaderValue::from_static("websocket");
         answer.headers_mut().insert(header::UPGRADE, upgrade);
         return answer;
     }
     if !lists(header::SEC_WEBSOCKET_VERSION, "13") {
-        let mut answer = refused(StatusCode::UPGRADE_REQUIRED, "Only version 13 is spoken.\n");
+        let mut answer = refused(StatusCode::UPGRADE_REQUIRED, "Sec-WebSocket-Version must be 13.\n");
         let version = HeaderValue::from_static("13");
         answer
             .headers_mut()
@@ -96,22 +96,22 @@ async fn shake_hands(
     if !lists(header::SEC_WEBSOCKET_PROTOCOL, PROTOCOL) {
         return refused(
             StatusCode::BAD_REQUEST,
-            "Sec-WebSocket-Protocol must name xmpp.\n",
+            "Sec-WebSocket-Protocol must include xmpp.\n",
         );
     }
     let Some(key) = headers.get(header::SEC_WEBSOCKET_KEY) else {
-        return refused(StatusCode::BAD_REQUEST, "There is no Sec-WebSocket-Key.\n");
+        return refused(StatusCode::BAD_REQUEST, "Sec-WebSocket-Key is missing.\n");
     };
     if !cors::allows(&config.borrow().web, headers.get(header::ORIGIN)) {
         return refused(
             StatusCode::FORBIDDEN,
-            "web.allowed_origins does not name this page's.\n",
+            "This page's origin is not listed in web.allowed_origins.\n",
         );
     }
     if !switch.client.has_tls {
         return refused(
             StatusCode::FORBIDDEN,
-            "A password needs TLS: connect to wss:.\n",
+            "TLS is required. Use a wss:// URL.\n",
         );
     }
     let accept = digest(
@@ -174,14 +174,14 @@ struct Silence {
 }
 
 /// Why a client's bytes are no stream.
-enum Wrong {
+enum InputError {
     Frame(Fault),
     Stream(StreamError),
 }
 
-impl From<Fault> for Wrong {
+impl From<Fault> for InputError {
     fn from(fault: Fault) -> Self {
-        Wrong::Frame(fault)
+        InputError::Frame(fault)
     }
 }
 
@@ -219,7 +219,7 @@ impl<S: Bytes> WebSocket<S> {
             match event {
                 Event::Text { piece, last } => {
                     let taken = incoming.take(piece, last, stream);
-                    return taken.map_err(Wrong::Stream);
+                    return taken.map_err(InputError::Stream);
                 }
                 // Who does not read gets no more answers (RFC 6455 §5.5.3).
                 Event::Ping(said) if pending.len() < PIECE_BYTES => {
@@ -241,11 +241,11 @@ impl<S: Bytes> WebSocket<S> {
         });
         match read {
             Ok(()) => {}
-            Err(Wrong::Frame(fault)) => self.fail(None, fault),
-            Err(Wrong::Stream(error)) => {
+            Err(InputError::Frame(fault)) => self.fail(None, fault),
+            Err(InputError::Stream(error)) => {
                 let fault = Fault {
                     code: NOT_ACCEPTED,
-                    reason: "this is no XMPP",
+                    reason: "invalid XMPP",
                 };
                 self.fail(Some(error), fault);
             }

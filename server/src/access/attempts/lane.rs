@@ -1,9 +1,10 @@
-//! Wrong tries of one account or address within the window: how many there are, and who is expected back
+//! The failed logins of one account or address within the window, and the pacing of additional attempts.
 //!
-//! A limit alone shuts out the owner of an account as soon as a forgotten device has used it up. So wrong tries are
-//! also paced. A device comes again and again, one connection at a time: after the first few, whoever was wrong is
-//! expected back for a while, and as many as are expected wait before their password is looked at. One more than
-//! that is somebody new and goes at once. Who guesses over many connections is past the pace, never past the limit.
+//! With only a limit, a forgotten device with an old password would use it up and lock the account's owner out. Failed attempts
+//! are therefore also paced. Such a device retries repeatedly, one connection at a time. After the first few failures, each
+//! client that failed is expected back for a while, and that many clients wait before their password is checked. If one more
+//! arrives, one of them is new, so they all proceed at once. An attacker with many connections can get around the pacing, but
+//! never the limit.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -47,7 +48,7 @@ pub struct Wrong {
     pub address: IpAddr,
 }
 
-/// See the module.
+/// The recent failures of one account or address, and its attempts in progress.
 #[derive(Debug, Default)]
 pub struct Lane {
     /// One for each password that was wrong, in the order of their times; never more than the limit.

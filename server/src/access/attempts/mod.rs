@@ -1,7 +1,6 @@
-//! Limits on tries to log in, per account and per address, with the time to wait
+//! Limits on login attempts per account and per address, and the time that a refused client must wait.
 //!
-//! A wrong password takes a place of its account and of its address; `lane` says how tries are paced before the
-//! places are used up.
+//! A wrong password counts against both its account and its address. `lane.rs` paces attempts before a limit is reached.
 
 mod lane;
 mod news;
@@ -225,7 +224,7 @@ impl State {
             tracing::warn!(
                 account,
                 %address,
-                "wrong passwords come again and again: an old one in a forgotten device, or somebody guesses"
+                "repeated failed logins: a device may have an old password, or someone is guessing passwords"
             );
         }
     }

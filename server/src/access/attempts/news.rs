@@ -1,4 +1,4 @@
-//! What members of a cluster tell each other of tries to log in, so that all count the same: a line of JSON each
+//! The results of login attempts that cluster members exchange, so that all count the same failures. Each is one line of JSON.
 
 use std::collections::hash_map::DefaultHasher;
 use std::hash::{BuildHasher as _, Hash, Hasher as _};

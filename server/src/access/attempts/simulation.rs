@@ -1,4 +1,4 @@
-//! Forgotten devices, owners and guessers over hours, beside what a plain limit does to them
+//! Simulates hours of logins by forgotten devices, account owners and attackers, and compares pacing with a plain limit.
 //!
 //! `cargo test -p eider --lib simulation -- --nocapture` prints the numbers.
 
@@ -16,8 +16,8 @@ const LIMITS: AttemptLimits = AttemptLimits {
 };
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 /// About as the stream waits for a turn.
-const LOOK_AGAIN: Duration = Duration::from_millis(500);
-const STREAM_PATIENCE: Duration = Duration::from_secs(8);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const TURN_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The rules.
 enum Rules {
@@ -101,13 +101,13 @@ impl World {
                 if let Err(wait) = attempt.turn(now) {
                     let left = person
                         .patience
-                        .min(STREAM_PATIENCE)
+                        .min(TURN_TIMEOUT)
                         .checked_sub(now - since);
                     if left.is_none_or(|left| wait > left) {
                         return Some(person.gap);
                     }
                     *doing = Doing::Waits(attempt, since);
-                    return Some(LOOK_AGAIN);
+                    return Some(POLL_INTERVAL);
                 }
                 if person.is_right && attempt.may_tell(now).is_ok() {
                     attempt.succeeded(now);

@@ -1,4 +1,4 @@
-//! Limits as they are reached, one rule a test
+//! Tests of the limits on login attempts, one rule per test.
 
 use super::*;
 

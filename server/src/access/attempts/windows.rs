@@ -1,4 +1,4 @@
-//! Counters that end with their window, for many accounts or addresses at once
+//! Counters for many accounts or addresses, each of which expires at the end of its time window.
 
 use std::borrow::Borrow;
 use std::collections::HashMap;

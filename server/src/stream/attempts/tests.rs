@@ -1,4 +1,4 @@
-//! Walks through the mechanisms, with a real client
+//! Tests with a real client that tries several mechanisms in turn.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Bad input before login: what is sent, and what must come back
+//! Tests of invalid input before login, each with the response that it must get.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A client of its own for the tests of negotiation, and the server it talks to
+//! The client and the server that the negotiation tests use.
 
 use std::fs;
 use std::num::NonZeroU32;

@@ -1,4 +1,4 @@
-//! TLS resumption (RFC 8446 §2.2, RFC 5246 §7.3) and what a login binds to
+//! Tests of TLS resumption (RFC 8446 §2.2, RFC 5246 §7.3) and its effect on channel binding.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! XEP-0124: one session: a stream of bytes on one side, numbered requests and their answers on the other
+//! XEP-0124: one BOSH session, which converts between numbered HTTP requests and a byte stream.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -27,7 +27,7 @@ pub const INACTIVITY: Duration = Duration::from_secs(60);
 /// The same where it has asked for a pause.
 pub const PAUSE: Duration = Duration::from_secs(120);
 
-/// See the module's documentation.
+/// The state of one BOSH session, shared by its HTTP requests and its byte stream.
 #[derive(Debug)]
 pub struct Session(Mutex<State>);
 

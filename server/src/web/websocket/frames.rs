@@ -1,4 +1,4 @@
-//! RFC 6455 §5: the frames of a WebSocket, read as they come and written whole
+//! RFC 6455 §5: WebSocket frames. They are read incrementally and written whole.
 
 /// Longest payload of a control frame.
 const CONTROL_BYTES: usize = 125;
@@ -133,7 +133,7 @@ impl Reader {
         let opcode = self.opcode(*first)?;
         let is_last = first & 0x80 != 0;
         if second & 0x80 == 0 {
-            return Err(Fault::protocol("a frame without mask"));
+            return Err(Fault::protocol("unmasked frame"));
         }
         let (short, length_bytes) = match second & 0x7f {
             126 => (0, 2),
@@ -148,15 +148,15 @@ impl Reader {
             .iter()
             .fold(short, |length, byte| length << 8 | u64::from(*byte));
         if length >> 63 != 0 {
-            return Err(Fault::protocol("a frame of impossible length"));
+            return Err(Fault::protocol("invalid frame length"));
         }
         let is_control = opcode as u8 >= Opcode::Close as u8;
         if is_control && (!is_last || length > CONTROL_BYTES as u64) {
-            return Err(Fault::protocol("a control frame that is split or too long"));
+            return Err(Fault::protocol("fragmented or oversized control frame"));
         }
         // Each costs work and says nothing.
         if length == 0 && !is_last {
-            return Err(Fault::protocol("an empty piece of a message"));
+            return Err(Fault::protocol("empty message fragment"));
         }
         Ok(Some(Frame {
             opcode,
@@ -169,20 +169,20 @@ impl Reader {
 
     fn opcode(&self, first: u8) -> Result<Opcode, Fault> {
         if first & 0x70 != 0 {
-            return Err(Fault::protocol("an extension that was not agreed on"));
+            return Err(Fault::protocol("extension was not negotiated"));
         }
         match (first & 0x0f, self.within) {
             (0, true) => Ok(Opcode::Continuation),
             (1, false) => Ok(Opcode::Text),
             (2, false) => Err(Fault {
                 code: 1003,
-                reason: "a binary message; XMPP is text",
+                reason: "XMPP requires text messages, not binary",
             }),
-            (0..=2, _) => Err(Fault::protocol("pieces of messages out of order")),
+            (0..=2, _) => Err(Fault::protocol("message fragments out of order")),
             (8, _) => Ok(Opcode::Close),
             (9, _) => Ok(Opcode::Ping),
             (10, _) => Ok(Opcode::Pong),
-            _ => Err(Fault::protocol("an unknown kind of frame")),
+            _ => Err(Fault::protocol("unknown opcode")),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Members that hear of each other, one rule a test
+//! Tests of members that exchange their failed logins, one rule per test.
 
 use std::sync::Arc;
 
