@@ -1,5 +1,7 @@
-//! Sessions without an account on their way to the next home of their slot. The database has no place for them, and that home is
-//! not known yet: so every member keeps them for a while.
+//! Holds anonymous sessions while their slot moves to another home.
+//!
+//! They have no account, so they cannot be saved in the database, and the next home is not known yet. Every member therefore
+//! keeps them in memory for a while.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -11,7 +13,7 @@ use crate::cluster::peers::messages::Moving;
 use crate::cluster::slots::{Run, Slot};
 
 /// No slot takes longer to be given away.
-const KEPT: Duration = Duration::from_secs(90);
+const RETENTION: Duration = Duration::from_secs(90);
 
 /// Those of a slot, from the last time that it was given away.
 struct Parted {
@@ -21,7 +23,7 @@ struct Parted {
     sessions: Vec<Moving>,
 }
 
-/// See the module's documentation.
+/// The anonymous sessions that are waiting for the next home of their slot.
 #[derive(Default)]
 pub struct Anonymous(Mutex<HashMap<Slot, Parted>>);
 
@@ -32,7 +34,7 @@ impl Anonymous {
         let (slot, epoch) = (session.slot, session.epoch);
         if all.get(&slot).is_none_or(|known| known.epoch < epoch) {
             all.retain(|_, parted| now < parted.until);
-            let (until, sessions) = (now + KEPT, Vec::new());
+            let (until, sessions) = (now + RETENTION, Vec::new());
             all.insert(
                 slot,
                 Parted {

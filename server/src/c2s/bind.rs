@@ -1,4 +1,4 @@
-//! RFC 6120 §7 and XEP-0198 §5: an authenticated stream becomes a session, new or resumed.
+//! RFC 6120 §7 and XEP-0198 §5: an authenticated stream binds a resource for a new session, or resumes an existing one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,24 +25,24 @@ use crate::sessions::resumable::Lineage;
 use crate::sessions::{NoPlace, SessionHandle, Sessions};
 use crate::stream::Kick;
 use crate::stream::wire::{Read, Wire};
-use crate::stream::{Authenticated, GoesOn, Grounds, Identity};
+use crate::stream::{Authenticated, GoesOn, LoginBasis, Identity};
 
-/// A client that is told its stream has ended gets this long to take the last bytes.
+/// How long a client has to receive the last bytes after its stream is closed.
 const CLOSE_TIME: Duration = Duration::from_secs(2);
-/// Bytes thrown away meanwhile.
+/// The most input that is discarded during that time.
 const CLOSE_BYTES: usize = 1024 * 1024;
-/// Sessions that are to leave their place to a new one get this long.
-const REPLACE_TIME: Duration = Duration::from_secs(5);
-/// After so long in vain it is looked again who that is.
-const REPLACE_LOOK: Duration = Duration::from_secs(1);
+/// How long a new session waits in total for the sessions that it replaces to end.
+const REPLACE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long it waits for one such session before it checks again which session is in the way.
+const REPLACE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Serves an authenticated stream to its end.
+/// Serves an authenticated stream until it ends.
 pub fn serve(
     parts: Arc<SessionParts>,
     authenticated: Authenticated,
 ) -> impl Future<Output = ()> + Send {
-    // Boxed before the future is made: a future has room for what it was given as long as it lives,
-    // and an idle session's is counted in bytes.
+    // Box these before creating the future. A future keeps space for its arguments for its whole life, and every byte of an idle
+    // session counts.
     let deadline = Instant::from_std(authenticated.deadline);
     let binding = Box::new(Binding::new(parts.clone(), authenticated));
     let binding = Box::pin(bound(parts.clone(), binding, deadline));
@@ -53,7 +53,7 @@ pub fn serve(
     }
 }
 
-/// The session that binding came to; `None` where the stream ended or went to the session it resumes.
+/// Runs resource binding and returns the new session. Returns `None` if the stream ended or resumed another session.
 async fn bound(
     parts: Arc<SessionParts>,
     mut binding: Box<Binding>,
@@ -66,7 +66,7 @@ async fn bound(
     match negotiated {
         Ok(Outcome::Bound(handle)) => {
             let is_late = binding.is_late();
-            // Whoever ended the account's sessions while it was on its way here did not find it.
+            // If the account's sessions were closed between login and binding, this one was missed.
             if let Some(kick) = binding.revoked().await {
                 let _ = handle.mailbox.control(Control::Kick(kick));
             }
@@ -96,7 +96,7 @@ async fn bound(
     }
 }
 
-/// Runs a session; a panic in it costs this session and nothing else.
+/// Runs a session. A panic ends only this session.
 pub async fn run(parts: Arc<SessionParts>, session: Box<Session>) {
     let handle = session.handle();
     let running = std::panic::AssertUnwindSafe(session.run()).catch_unwind();
@@ -115,7 +115,7 @@ async fn end(binding: Binding, error: Option<StreamError>) {
     close_and_drain(wire).await;
 }
 
-/// Writes what is left, then close_notify and FIN, in bounded time.
+/// Writes the pending output, then close_notify and FIN, with a timeout.
 pub async fn flush_and_close(mut wire: Wire) {
     let closing = async {
         std::future::poll_fn(|cx| wire.poll_write(cx)).await?;
@@ -124,8 +124,8 @@ pub async fn flush_and_close(mut wire: Wire) {
     let _ = tokio::time::timeout(CLOSE_TIME, closing).await;
 }
 
-/// The same for a client that may still be sending: what comes is read and forgotten for a while. A connection
-/// closed with unread bytes is reset, and its client may never see why.
+/// Like `flush_and_close`, for a client that may still be sending: its input is discarded for a while. Closing a socket with
+/// unread input resets the connection, and the client might never see the stream error.
 pub async fn close_and_drain(mut wire: Wire) {
     let closing = async {
         std::future::poll_fn(|cx| wire.poll_write(cx)).await?;
@@ -136,8 +136,8 @@ pub async fn close_and_drain(mut wire: Wire) {
     let _ = tokio::time::timeout(CLOSE_TIME, closing).await;
 }
 
-/// The same for a client that closed its stream: who closed first ends the connection (RFC 6120 §4.4). Some that find
-/// its end behind our closing tag miss the tag.
+/// Like `flush_and_close`, for a client that closed its stream first and should therefore close the connection (RFC 6120 §4.4).
+/// Some clients miss the server's closing tag if the connection closes right after it.
 pub async fn close_in_turn(mut wire: Wire) {
     let closing = async {
         std::future::poll_fn(|cx| wire.poll_write(cx)).await?;
@@ -148,7 +148,7 @@ pub async fn close_in_turn(mut wire: Wire) {
     flush_and_close(wire).await;
 }
 
-/// Reads to the client's end, and forgets.
+/// Discards input until the client disconnects, up to `CLOSE_BYTES`.
 async fn drain(wire: &mut Wire) {
     let mut forgotten = 0;
     while forgotten < CLOSE_BYTES {
@@ -160,7 +160,7 @@ async fn drain(wire: &mut Wire) {
     }
 }
 
-/// The byte side of an authenticated stream; its framer has the limits after login.
+/// Creates the wire for an authenticated stream. Its framer already has the limits after login.
 fn wire(authenticated: Authenticated) -> Wire {
     let Authenticated {
         transport,
@@ -174,25 +174,25 @@ fn wire(authenticated: Authenticated) -> Wire {
     Wire::new(transport, framer, buffered, context, peer, meter)
 }
 
-/// RFC 6120 §4.9.3.19: the client is to connect to this address instead.
+/// RFC 6120 §4.9.3.19: redirects the client to this address with `see-other-host`.
 pub async fn send_on(authenticated: Authenticated, address: String) {
     let mut wire = wire(authenticated);
     wire.end(Some(&StreamError::see_other_host(address)));
     close_and_drain(wire).await;
 }
 
-/// The session went to a newer stream (XEP-0198 §5).
+/// Closes a stream whose session was resumed on a newer stream (XEP-0198 §5).
 pub async fn superseded(mut wire: Wire) {
     wire.end(Some(&StreamError::new(StreamCondition::Conflict)));
     flush_and_close(wire).await;
 }
 
-/// The session to resume ended before the new stream got to it.
+/// Closes a stream whose session ended before the stream could resume it.
 pub async fn resume_failed((mut wire, resume): (Wire, Resume)) {
     if matches!(resume, Resume::Asked { .. }) {
         wire.send(failed(StanzaCondition::ItemNotFound).to_xml().as_bytes());
     }
-    // The client would bind now; it does so on a new connection, after this one's orderly end.
+    // Normally the client would bind now. It has to do so on a new connection, after this one closes cleanly.
     wire.end(None);
     flush_and_close(wire).await;
 }
@@ -204,8 +204,8 @@ fn failed(condition: StanzaCondition) -> Element {
 enum Outcome {
     Bound(Arc<SessionHandle>),
     HandedOver,
-    /// The server stops: the client may have a session to resume, and would drop it on an error or
-    /// on a closing tag.
+    /// The server is shutting down. The connection closes silently, because the client may have a session to resume, and would
+    /// discard it after an error or a closing tag.
     Unfinished,
     Ended(Option<StreamError>),
 }
@@ -213,7 +213,7 @@ enum Outcome {
 struct Binding {
     parts: Arc<SessionParts>,
     identity: Identity,
-    grounds: Grounds,
+    grounds: LoginBasis,
     stored: Acknowledged,
     account: Option<eider_storage::AccountId>,
     tls: (ProtocolVersion, &'static str),
@@ -248,14 +248,14 @@ impl Binding {
         }
     }
 
-    /// Whether its account's sessions are being ended here, or have been.
+    /// Whether this member is shutting down, or no longer admits sessions for the account's slot.
     fn is_late(&self) -> bool {
         let peers = &self.parts.sessions.peers;
         self.parts.draining.is_cancelled()
             || !peers.admits(peers.slot(self.identity.account.as_str()))
     }
 
-    /// See [`Grounds::revoked`].
+    /// Returns why the new session must end, if the account has changed since the login.
     async fn revoked(&self) -> Option<Kick> {
         let parts = &self.parts;
         let revocations = &parts.sessions.revocations;
@@ -267,7 +267,7 @@ impl Binding {
     async fn negotiate(&mut self) -> Outcome {
         if let Some(how) = self.goes_on.take() {
             let id = how.session.clone();
-            // Where its session has not come here, the client does what it does when its network fails.
+            // If the session has not arrived here, disconnect silently. The client reacts as to a network failure.
             return self
                 .hand_over(&id, Resume::Carried(*how))
                 .unwrap_or(Outcome::Unfinished);
@@ -293,7 +293,7 @@ impl Binding {
         }
     }
 
-    /// The next frame; `None` where the client is gone.
+    /// Reads the next frame. Returns `None` if the client has disconnected.
     async fn next_frame(&mut self) -> Result<Option<Frame>, StreamError> {
         let Some(wire) = self.wire.as_mut() else {
             return Ok(None);
@@ -342,7 +342,7 @@ impl Binding {
         }
     }
 
-    /// RFC 6120 §7.1: nothing but binding before it is done.
+    /// RFC 6120 §7.1: before a resource is bound, the only stanza allowed is the bind request.
     async fn on_stanza(&mut self, stanza: &Stanza) -> Result<Option<Outcome>, StreamError> {
         let request = stanza.kind() == Kind::Iq && stanza.iq_type() == Ok(IqType::Set);
         let Some(bind) = request.then(|| stanza.child("bind", ns::BIND)).flatten() else {
@@ -384,7 +384,7 @@ impl Binding {
                 .map_err(|_| {
                     StanzaError::new(StanzaCondition::BadRequest).kind(ErrorType::Modify)
                 })?,
-            None => made_resource(&account),
+            None => random_resource(&account),
         };
         let config = self.parts.config.borrow().clone();
         let sessions = self.parts.sessions.of(account.as_str());
@@ -394,7 +394,7 @@ impl Binding {
         if replaces {
             match config.login.resource_conflict {
                 ResourceConflict::ReplaceOld => {}
-                ResourceConflict::NewResource => full = made_resource(&account),
+                ResourceConflict::NewResource => full = random_resource(&account),
                 ResourceConflict::Refuse => {
                     return Err(StanzaError::new(StanzaCondition::Conflict));
                 }
@@ -403,7 +403,7 @@ impl Binding {
         self.enter(full, &config).await
     }
 
-    /// Puts the session in its place, after whoever holds it has left.
+    /// Registers the new session, after any session that it replaces has ended.
     async fn enter(
         &mut self,
         full: FullJid,
@@ -441,13 +441,13 @@ impl Binding {
         Ok(handle)
     }
 
-    /// Notes how the client of a session is connected.
+    /// Records the SASL mechanism and TLS parameters in the session's handle.
     fn describe(&self, handle: &SessionHandle) {
         *handle.about.mechanism.lock() = self.identity.mechanism.as_str();
         *handle.about.tls.lock() = Some(self.tls);
     }
 
-    /// The task of the session with this id goes on with the stream; `None` where there is no such session.
+    /// Passes the stream to the task of the session with this id. Returns `None` if there is no such session.
     fn hand_over(&mut self, id: &str, resume: Resume) -> Option<Outcome> {
         let account = self.identity.account.as_str();
         let handle = self.parts.resumables.find(id, account)?;
@@ -463,7 +463,7 @@ impl Binding {
         }
     }
 
-    /// XEP-0198 §5.
+    /// Handles `<resume/>` (XEP-0198 §5).
     fn on_resume(&mut self, element: &Element) -> Option<Outcome> {
         let h = element.attr("h").and_then(|h| h.parse().ok());
         let (Some(previd), Some(h)) = (element.attr("previd"), h) else {
@@ -478,7 +478,7 @@ impl Binding {
             return Some(outcome);
         }
         if self.is_late() {
-            // Saved already: the next run has it.
+            // The session may already be saved, and the next process or home will have it.
             return Some(Outcome::Unfinished);
         }
         self.parts.metrics.resumption_failures.inc();
@@ -488,14 +488,14 @@ impl Binding {
     }
 }
 
-/// Puts a session among the `max` of its account, once whoever is in its way has left as told.
+/// Adds a session to its account, which may have `max` sessions. A session that is in the way is told to end, and awaited.
 async fn find_place(
     sessions: &Sessions,
     handle: &Arc<SessionHandle>,
     stored: &Acknowledged,
     max: usize,
 ) -> Result<(), StanzaError> {
-    let deadline = Instant::now() + REPLACE_TIME;
+    let deadline = Instant::now() + REPLACE_TIMEOUT;
     while Instant::now() < deadline {
         let (holder, order) = match sessions.insert(handle, stored.clone(), max) {
             Ok(()) => return Ok(()),
@@ -506,13 +506,13 @@ async fn find_place(
             }
         };
         let _ = holder.mailbox.control(order);
-        // One whose client has just come back does not give way: then there may be another.
-        let _ = tokio::time::timeout(REPLACE_LOOK, holder.ended().cancelled()).await;
+        // A session whose client has just reconnected does not give way, but another one might.
+        let _ = tokio::time::timeout(REPLACE_POLL_INTERVAL, holder.ended().cancelled()).await;
     }
     Err(StanzaError::new(StanzaCondition::Conflict))
 }
 
-/// What storage knows to be acknowledged.
+/// Converts a stored watermark to the ledger's form.
 pub fn acknowledged(watermark: &eider_storage::Watermark) -> Acknowledged {
     let ranges = watermark.acked_above.iter();
     Acknowledged {
@@ -521,8 +521,8 @@ pub fn acknowledged(watermark: &eider_storage::Watermark) -> Acknowledged {
     }
 }
 
-/// A resource that nobody else has: 72 random bits.
-fn made_resource(account: &BareJid) -> FullJid {
+/// Generates a unique resource from 72 random bits.
+fn random_resource(account: &BareJid) -> FullJid {
     let mut bytes = [0u8; 9];
     SystemRandom::new()
         .fill(&mut bytes)

@@ -1,4 +1,4 @@
-//! Messages owed to an account, read page by page for a session that takes them (XEP-0160).
+//! XEP-0160: reads the messages that are owed to an account from storage, page by page, for a session that is catching up.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ pub type Page = Result<OwedPage, eider_storage::Error>;
 pub struct CatchUp {
     /// Everything up to here was read.
     pub cursor: i64,
-    /// See [`crate::sessions::ledger::Ledger::drops`]; when it began.
+    /// The value of [`crate::sessions::ledger::Ledger::drops`] when the catch-up started.
     pub drops: u64,
     /// The page being read.
     pub reading: Option<BoxFuture<'static, Page>>,
@@ -112,7 +112,7 @@ impl OwedMessages {
         let stanza = match Stanza::parse_stored(row.bytes.clone()) {
             Ok(stanza) => stanza,
             Err(error) => {
-                tracing::error!(account = bare, position = row.pos.0, %error, "stored message cannot be read");
+                tracing::error!(account = bare, position = row.pos.0, %error, "cannot parse a stored message, so it is not delivered");
                 return None;
             }
         };

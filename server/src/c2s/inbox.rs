@@ -1,7 +1,7 @@
-//! The bounded FIFO of everything read from one client (docs/invariants.md, "Order").
+//! The bounded FIFO queue of everything read from one client (docs/invariants.md, "Order").
 //!
-//! Items begin in order and end in order. Only messages overlap: a message may begin while
-//! others wait for their commit, so that a flood shares commits.
+//! Items start in order and complete in order. Only messages overlap: a message may start while earlier ones wait for their
+//! commit, so that a burst of messages shares commits.
 
 use std::collections::VecDeque;
 
@@ -13,15 +13,15 @@ use crate::account::writer::Stored;
 use crate::c2s::session::SessionEnd;
 use crate::router::{After, Turn};
 
-/// What one item is doing.
+/// The processing state of a stanza.
 pub enum State {
-    /// Read, not begun.
+    /// Read from the client, but not routed yet.
     Unread,
     /// A message that waits for its commit.
     Committing(oneshot::Receiver<Stored>),
-    /// Something that takes its time.
+    /// An asynchronous handler is running.
     Running(BoxFuture<'static, After>),
-    /// Delivered or answered; waits to be counted.
+    /// Delivered or answered, but not counted as handled yet.
     Finished,
 }
 
@@ -29,7 +29,7 @@ pub enum State {
 pub enum Item {
     /// A stanza.
     Stanza(Entry),
-    /// Nothing more comes: the closing tag, or the connection's end.
+    /// The end of the input: the closing tag, or a lost connection.
     End(SessionEnd),
 }
 
@@ -37,13 +37,13 @@ pub enum Item {
 pub struct Entry {
     /// The stanza as it was read.
     pub stanza: Stanza,
-    /// What it is doing.
+    /// Its processing state.
     pub state: State,
     /// Whether stream management counts it: it was read after `<enable/>` (XEP-0198 §4).
     pub counted: bool,
 }
 
-/// See the module's documentation.
+/// The stanzas that a session has read from its client and not finished handling, in order.
 #[derive(Default)]
 pub struct Inbox {
     items: VecDeque<Item>,
@@ -63,32 +63,32 @@ impl Inbox {
         }));
     }
 
-    /// Stanzas waiting that stream management will count.
+    /// The number of queued stanzas that stream management will count.
     pub fn counted(&self) -> u32 {
         self.counted
     }
 
-    /// Adds the end.
+    /// Marks the end of the input.
     pub fn push_end(&mut self, end: SessionEnd) {
         self.items.push_back(Item::End(end));
     }
 
-    /// Whether nothing waits.
+    /// Whether the inbox is empty.
     pub fn is_empty(&self) -> bool {
         self.items.is_empty()
     }
 
-    /// Whether reading has to stop.
+    /// Whether a limit is reached, so that the session must stop reading.
     pub fn is_full(&self, stanzas: usize, bytes: usize) -> bool {
         self.items.len() >= stanzas || self.bytes >= bytes
     }
 
-    /// The item whose turn it is to end.
+    /// The oldest item, which must complete next.
     pub fn head(&mut self) -> Option<&mut Item> {
         self.items.front_mut()
     }
 
-    /// Takes the head away.
+    /// Removes the oldest item.
     pub fn pop(&mut self) -> Option<Item> {
         let item = self.items.pop_front();
         if let Some(Item::Stanza(entry)) = &item {
@@ -101,7 +101,8 @@ impl Inbox {
         item
     }
 
-    /// The next item that may begin, and when: the head, or a message behind messages that all have begun.
+    /// The next stanza that may start: the oldest item, or a message that follows only committing or finished items. The `Turn`
+    /// says whether earlier messages are still committing.
     pub fn startable(&mut self) -> Option<(&mut Entry, Turn)> {
         let (mut first, mut turn) = (true, Turn::Now);
         for item in &mut self.items {

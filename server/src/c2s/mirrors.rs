@@ -1,4 +1,7 @@
-//! Mirrors of sessions of other homes, kept by the heir of each one's slot: when that home dies, its sessions go on here.
+//! The mirrors that this member holds of other members' sessions.
+//!
+//! A session's mirror is on the member that would take over its slot. If the session's home fails, the session is restored here
+//! from the mirror, and its client can resume.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -10,14 +13,14 @@ use super::saved::{Saved, SavedDelivery};
 use crate::cluster::peers::messages::MirrorNews;
 use crate::cluster::slots::{Run, Slot, Slots};
 
-/// One session, as its client knows it.
+/// A copy of one session, which covers everything that its client has received.
 #[derive(Default)]
 struct Mirror {
     slot: Option<Slot>,
     is_inactive: bool,
     id: Box<str>,
     account: i64,
-    /// See [`MirrorNews::state`].
+    /// The saved session as JSON, without its queue ([`MirrorNews::state`]).
     state: Box<str>,
     handled: u32,
     acknowledged: u32,
@@ -51,7 +54,7 @@ impl Mirror {
         self.is_inactive = news.is_inactive;
     }
 
-    /// As a drain would have saved it.
+    /// Converts the mirror to the record that a graceful shutdown would have saved.
     fn saved(self) -> Option<SavedSession> {
         let mut saved: Saved = serde_json::from_str(&self.state).ok()?;
         (saved.handled, saved.acknowledged) = (self.handled, self.acknowledged);
@@ -65,15 +68,15 @@ impl Mirror {
     }
 }
 
-/// Those of one run, by the keys of their sessions.
+/// The mirrors from one run of another member, by session key.
 type OfRun = HashMap<u64, Box<Mirror>, RandomState>;
 
-/// See the module's documentation.
+/// All mirrors on this member, grouped by the run that has the real sessions.
 #[derive(Default)]
 pub struct Mirrors(Mutex<HashMap<Run, OfRun>>);
 
 impl Mirrors {
-    /// Takes news of a session of that run; false where they are for a mirror that is not here.
+    /// Applies an update to a session of that run. Returns false if it is a partial update for an unknown mirror.
     pub fn take(&self, run: Run, news: MirrorNews) -> bool {
         let mut all = self.0.lock();
         let mirrors = all.entry(run).or_default();
@@ -84,19 +87,19 @@ impl Mirrors {
         mirror.map(|mirror| mirror.take(news)).is_some()
     }
 
-    /// A session has ended, or has its mirror elsewhere.
+    /// Removes a mirror, because its session has ended or is now mirrored on another member.
     pub fn remove(&self, run: Run, key: u64) {
         if let Some(mirrors) = self.0.lock().get_mut(&run) {
             mirrors.remove(&key);
         }
     }
 
-    /// Nobody takes the slots of this dead run here any more.
+    /// Drops the mirrors of a dead run, when this member will take over no more of its slots.
     pub fn forget(&self, run: Run) {
         self.0.lock().remove(&run);
     }
 
-    /// Takes out the sessions that dead runs had in these slots.
+    /// Removes and returns the sessions that dead runs had in these slots.
     pub fn inherit(
         &self,
         is_dead: impl Fn(Run) -> bool,
@@ -108,11 +111,11 @@ impl Mirrors {
         for (_, mirrors) in all.iter_mut().filter(|(run, _)| is_dead(**run)) {
             taken.extend(mirrors.extract_if(is_wanted));
         }
-        // Not under the lock: living sessions wait for their mirrors.
+        // Convert them outside the lock, because live sessions are waiting for their mirror updates.
         taken.into_iter().filter_map(|(_, mirror)| mirror.saved())
     }
 
-    /// How many there are.
+    /// The number of mirrors.
     pub fn count(&self) -> usize {
         self.0.lock().values().map(HashMap::len).sum()
     }

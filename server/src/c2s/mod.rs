@@ -1,4 +1,4 @@
-//! Client sessions: binding, stream management, client state, what is owed.
+//! Client sessions: resource binding, stream management, client state indication and delivery of owed messages.
 
 pub mod anonymous;
 pub mod bind;

@@ -1,4 +1,4 @@
-//! A drained session written down for the next start (XEP-0198 §5).
+//! The saved form of a session, from which it is restored after a restart, a slot move or a failover (XEP-0198 §5).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -38,13 +38,13 @@ pub struct Saved {
     directed: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     hides_avatar: bool,
-    /// See [`SessionHandle::bookmarks_seen`].
+    /// Fingerprints of the legacy bookmarks that the client last saw ([`SessionHandle::bookmarks_seen`]).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     bookmarks_seen: Vec<(u64, u64)>,
     /// Bytes and stanzas its client has sent.
     #[serde(default)]
     sent: (u64, u64),
-    /// See [`Ledger::left_by`](crate::sessions::ledger::Ledger::left_by).
+    /// The debts that the session left in storage ([`Ledger::left_by`](crate::sessions::ledger::Ledger::left_by)).
     #[serde(default)]
     left: Vec<(i64, bool)>,
     pub(super) queue: Vec<SavedDelivery>,

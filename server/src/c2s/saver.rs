@@ -1,7 +1,7 @@
-//! Sessions that end in a drain are written down together (XEP-0198 §5).
+//! Saves sessions in batches during a graceful shutdown or a slot move (XEP-0198 §5).
 //!
-//! Thousands end at once. One transaction for each would be more than storage lets wait, so they
-//! queue here and go in as large groups as have gathered.
+//! Thousands of sessions stop at once, and one transaction for each would overflow the database's queue. They wait here instead,
+//! and those that have accumulated are written together.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -86,7 +86,7 @@ async fn write(storage: &dyn Storage, sessions: &[SavedSession]) -> bool {
                 %error,
                 sessions = sessions.len(),
                 attempt,
-                "sessions could not be saved for the next start"
+                "cannot save sessions to the database for later resumption"
             ),
         }
         if attempt < TRIES {

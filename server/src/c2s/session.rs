@@ -1,7 +1,7 @@
-//! A bound resource and its state: the task that owns them.
+//! A client session: a bound resource, its state, and the task that owns both.
 //!
-//! The task outlives its stream under stream management. Everything it waits for is polled in
-//! one place, `Session::poll`, so that nothing it does for one side keeps the other waiting.
+//! With stream management, the task outlives its stream. All its events are polled in one place, `Session::poll`, so that reading
+//! from the client and writing to it never block each other.
 
 mod carried;
 mod deliver;
@@ -49,39 +49,39 @@ use crate::trace::Tracer;
 use crate::xep::client_state::ClientState;
 use crate::xep::stream_management::StreamManagement;
 
-/// What every session reaches.
+/// The parts of the server that all sessions share.
 pub struct SessionParts {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
-    /// Where stanzas go.
+    /// Routes the client's stanzas.
     pub router: Arc<Router>,
-    /// Who is bound.
+    /// The registry of bound sessions.
     pub sessions: Arc<Sessions>,
-    /// Who waits for its client.
+    /// The sessions that can be resumed, by id.
     pub resumables: Arc<Resumables>,
-    /// Presence, for the end of a session.
+    /// Handles presence, for example when a session ends.
     pub presence: Arc<Presence>,
     /// The database.
     pub storage: Arc<dyn Storage>,
-    /// Writes sessions down for the next start.
+    /// Saves sessions for the next start or the next home.
     pub saver: Saver,
-    /// Paid debts.
+    /// The archive writer, which also stores which debts are paid.
     pub writer: Writer,
     /// Reads owed messages.
     pub catch_up: Arc<crate::c2s::catch_up::OwedMessages>,
     /// Traffic classes.
     pub policy: Arc<Policy>,
-    /// Counters.
+    /// The server's metrics.
     pub metrics: Arc<Metrics>,
-    /// Who is traced.
+    /// Records stanzas for `eider trace`.
     pub tracer: Tracer,
-    /// Cancelled once sessions are being ended for a stop of the server.
+    /// Cancelled when the server starts to close its sessions for a shutdown.
     pub draining: CancellationToken,
-    /// Messages sent again.
+    /// Detects messages that a client sends twice.
     pub resends: Arc<Resends>,
 }
 
-/// See the module's documentation.
+/// The state of one bound resource. Only the session's own task uses it; other tasks use its `SessionHandle`.
 pub struct Session {
     parts: Arc<SessionParts>,
     handle: Arc<SessionHandle>,
@@ -92,33 +92,33 @@ pub struct Session {
     client_state: ClientState,
     catch_up: Option<Box<CatchUp>>,
     owed_retry_at: Option<Instant>,
-    /// Whether the last presence made this a resource that takes its account's messages.
+    /// Whether the last presence made this resource a recipient of its account's messages.
     took_messages: bool,
-    /// What came live and waits behind owed messages, with the places of those left in storage.
+    /// Live stanzas that wait behind the owed messages, and markers for messages that were left in storage.
     behind_owed: VecDeque<Queued>,
-    /// Debts paid once what is gathered has been written (without stream management).
+    /// Without stream management: debts that are paid once the stream is written up to a byte offset, as (offset, debt).
     paid_when_written: VecDeque<(u64, i64)>,
-    /// `h` at which an `<a/>` is owed, because an `<r/>` came while stanzas were pending.
+    /// The `h` at which another `<a/>` is due, because an `<r/>` arrived while stanzas were pending.
     acknowledge_at: Option<u32>,
     pending_resume: Option<Box<(Wire, Resume)>>,
     /// An `<a/>` is in the write buffer.
     acknowledging: bool,
     draining: bool,
-    /// Its slot is about to go: nothing is read.
+    /// Set while the session's slot is about to move. Nothing is read from the client then.
     parting: Option<Box<Parting>>,
     mirrored: Option<Box<mirror::Mirrored>>,
-    /// Until its client is back after the death of its home.
+    /// Set after a failover, until the client resumes.
     orphaned: Option<Orphaned>,
     detached_at: Option<Instant>,
-    /// The client sends more than its traffic class allows: nothing is read until then.
+    /// Reading is paused until this time, because the client exceeded the rate of its traffic class.
     paused_until: Option<Instant>,
     request_at: Option<Instant>,
-    /// When the request under way was sent.
+    /// When the unanswered `<r/>` was sent.
     requested_at: Option<Instant>,
-    /// Stanzas begun since the client last acknowledged, while its answers were over the bound.
+    /// Stanzas started since the client's last acknowledgement, while its unacknowledged answers exceeded the limit.
     begun_over_bound: usize,
     probed_at: Option<Instant>,
-    /// What the last stream was charged by, while there is none.
+    /// The traffic meter of the last stream, kept while the session is disconnected.
     meter: Option<Box<Meter>>,
     limits: SessionLimits,
     bound_at: Instant,
@@ -126,7 +126,7 @@ pub struct Session {
     timer_at: Instant,
 }
 
-/// What a session asks of the configuration for every stanza.
+/// A copy of the configuration values that a session needs for every stanza.
 #[derive(Debug, Clone, Copy)]
 struct SessionLimits {
     inbox_stanzas: usize,
@@ -149,7 +149,7 @@ impl SessionLimits {
 }
 
 impl Session {
-    /// A session just bound over `wire`.
+    /// Creates a session that has just been bound on `wire`.
     pub fn new(
         parts: Arc<SessionParts>,
         handle: Arc<SessionHandle>,
@@ -158,14 +158,14 @@ impl Session {
     ) -> Box<Session> {
         let mut session = Session::without_stream(parts, handle, identity);
         session.attach(wire);
-        // Since its client logged in, the configuration may have been replaced.
+        // The configuration may have been reloaded since the login.
         session.follow_config();
-        session.look_for_host();
+        session.check_host();
         session.after_presence();
         session
     }
 
-    /// A session that an earlier run saved; it waits for its client.
+    /// Restores a saved session, which then waits for its client to resume.
     pub fn restored(parts: Arc<SessionParts>, restored: Restored) -> Box<Session> {
         let account = restored.handle.bare.clone();
         let identity = Identity {
@@ -185,27 +185,27 @@ impl Session {
         about.resumable.store(true, Ordering::Relaxed);
         session.wait();
         session.begin_mirror();
-        // While the last run ended, messages may have become owed that its queue does not hold.
+        // Messages that arrived during the shutdown are owed, but are not in the saved queue.
         session.start_catch_up();
-        session.look_for_host();
+        session.check_host();
         session
     }
 
-    /// The stream is this session's from now on, and speaks for it alone (RFC 6120 §8.1.2.1).
+    /// Attaches the stream. Its stanzas have this session as their sender from now on (RFC 6120 §8.1.2.1).
     fn attach(&mut self, mut wire: Wire) {
         wire.context.sender = self.handle.full.to_full();
         self.wire = Some(Box::new(wire));
         self.detached_at = None;
     }
 
-    /// Has the session end at its first turn where its host has been taken out since its client logged in.
-    fn look_for_host(&self) {
+    /// Makes the session end on its first poll if its host was removed from the configuration after the login.
+    fn check_host(&self) {
         if !self.is_served() {
             let _ = self.handle.mailbox.control(Control::Reconfigured);
         }
     }
 
-    /// Whether its host is one of ours still.
+    /// Whether the session's host is still configured.
     fn is_served(&self) -> bool {
         let config = self.parts.config.borrow();
         config.host(self.handle.bare.domain()).is_some()
@@ -257,19 +257,19 @@ impl Session {
         })
     }
 
-    /// Runs the session to its end.
+    /// Runs the session until it ends.
     pub async fn run(mut self: Box<Self>) {
         let end = std::future::poll_fn(|cx| self.poll(cx)).await;
-        // Apart, so that a running session does not hold room for its end.
+        // Boxed, so that a running session does not reserve memory for this future.
         Box::pin(self.finish(end)).await;
     }
 
-    /// It reads nothing, and ends: it has come too late to be served here.
+    /// Makes the session end without reading anything, because it was bound too late to be served here.
     pub fn drain(&mut self) {
         self.draining = true;
     }
 
-    /// What others reach it by.
+    /// The handle through which other tasks reach this session.
     pub fn handle(&self) -> Arc<SessionHandle> {
         self.handle.clone()
     }
@@ -278,7 +278,7 @@ impl Session {
         self.handle.account
     }
 
-    /// One round after another until nothing moves; then only time can move something.
+    /// Repeats all steps until none makes progress, then polls the timer.
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<SessionEnd> {
         self.handle.mailbox.awake();
         if let Some(wire) = self.wire.as_mut() {
@@ -291,7 +291,7 @@ impl Session {
                 return Poll::Ready(end);
             }
             let mut moved = false;
-            // What one step makes, a later one takes on: most stanzas need one round.
+            // Each step feeds the later ones, so most stanzas need only one round.
             for step in [
                 Session::poll_read,
                 Session::poll_inbox,
@@ -316,7 +316,7 @@ impl Session {
         }
     }
 
-    /// Obeys the configuration as it is now: limits, traffic class, the times of probes.
+    /// Applies the current configuration: limits, traffic class and keepalive times.
     fn follow_config(&mut self) {
         let config = self.parts.config.borrow().clone();
         self.limits = SessionLimits::new(&config);
@@ -334,18 +334,18 @@ impl Session {
         self.wake_at(Instant::now());
     }
 
-    /// Its client's traffic class, connected from this address.
+    /// The client's traffic class, for a connection from this address.
     fn traffic_class(&self, address: Option<IpAddr>) -> Arc<Class> {
         self.parts.policy.class(&self.identity.subject(address))
     }
 
-    /// Takes what others sent: stanzas first, then the other orders.
+    /// Empties the mailbox. Catch-up commands are handled first, then stanzas, then the other commands.
     fn poll_mail(&mut self, cx: &mut Context<'_>) -> Move {
         let held = self.all_held_bytes();
-        // What a slow client has not taken when its slot goes, it gets from the next home.
+        // If the slot moves, a slow client gets its remaining stanzas from the next home.
         let is_at_rest = self.parting.is_some() && self.inbox.is_empty();
-        if self.is_congested() && (is_at_rest || !self.hurries()) {
-            // Orders still come through; stanzas wait, bounded, where they are.
+        if self.is_congested() && (is_at_rest || !self.must_finish_inbox()) {
+            // Commands are still handled. Stanzas stay in the mailbox, which is bounded.
             return self.poll_controls(cx, held);
         }
         let Poll::Ready(mail) = self.handle.mailbox.poll_take(cx, held) else {
@@ -355,7 +355,7 @@ impl Session {
             .controls
             .into_iter()
             .partition(|control| matches!(control, Control::CatchUp));
-        // What came live since it was told so comes behind what is owed.
+        // Start the catch-up first, so that live stanzas queued after the command follow the owed messages.
         self.obey_all(owed);
         for queued in mail.stanzas {
             match queued {
@@ -379,7 +379,7 @@ impl Session {
         }
     }
 
-    /// Obeys every order: whoever waits behind one that ends the session is told by its end.
+    /// Handles all commands, even after one that ends the session, so that a stream waiting to resume gets its answer.
     fn obey_all(&mut self, controls: Vec<Control>) -> Move {
         let obeyed = controls.into_iter().map(|control| self.obey(control));
         obeyed.fold(Move::Some, |first, next| match first {
@@ -404,7 +404,7 @@ impl Session {
             }
             Control::Reconfigured if !self.is_served() => return Move::End(SessionEnd::HostGone),
             Control::Reconfigured => self.follow_config(),
-            Control::CatchUp => self.catch_up_anew(),
+            Control::CatchUp => self.restart_catch_up(),
             Control::Drain => self.draining = true,
             Control::Part(parting) => self.parting = Some(parting),
             Control::Stay => self.parting = None,
@@ -412,17 +412,17 @@ impl Session {
         Move::Some
     }
 
-    /// A stream error that the client caused ends the session.
+    /// Ends the session with a stream error that the client caused.
     fn violated(&self, error: StreamError) -> Move {
         Move::End(SessionEnd::Violated(error))
     }
 }
 
-/// What one step of [`Session::poll`] came to.
+/// The result of one step of [`Session::poll`].
 enum Move {
     /// Nothing to do until woken.
     None,
-    /// Something moved: look at everything again.
+    /// The step made progress, so all steps must run again.
     Some,
     /// The session is over.
     End(SessionEnd),

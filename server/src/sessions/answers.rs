@@ -1,4 +1,5 @@
-//! Answers to requests that this server makes of others in its own name: whoever waits for one is told, whichever way it comes.
+//! Matches answers to the requests that the server sends in its own name. The waiting task gets its answer by whichever route it
+//! arrives.
 
 use std::collections::HashMap;
 use std::sync::Arc;

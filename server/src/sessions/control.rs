@@ -1,4 +1,4 @@
-//! Orders to a session from outside its stream.
+//! The commands that other tasks send to a session through its mailbox.
 
 use std::sync::Arc;
 
@@ -46,7 +46,7 @@ pub enum Resume {
     Carried(GoesOn),
 }
 
-/// See [`Control::Part`].
+/// The details of a [`Control::Part`] command, which prepares a session for the move of its slot.
 pub struct Parting {
     /// Is told, once all that was read is handled, whether the session can move.
     pub done: Option<oneshot::Sender<bool>>,

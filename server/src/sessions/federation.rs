@@ -1,7 +1,7 @@
-//! The way to whoever has no session here: people, rooms and services of other servers.
+//! The interface between sessions and federation: routes to and from users, rooms and services on remote servers.
 //!
-//! Somebody of another server who speaks to us is a *visitor*: a [`SessionHandle`](super::SessionHandle) like any other, whose
-//! mailbox leads there. So whatever answers a session answers a visitor too.
+//! A federated user (a *visitor* in the code) is represented by an ordinary [`SessionHandle`](super::SessionHandle), whose
+//! mailbox forwards to the remote server. Code that answers a session can therefore answer a federated user too.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,7 +74,7 @@ pub trait InboundRoute: Send + Sync {
 }
 
 /// How long somebody waits for room on the way to another server.
-const PATIENCE: Duration = Duration::from_secs(30);
+const BACKPRESSURE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Where the mailbox of a visitor leads.
 pub(super) struct ToServer {
@@ -95,6 +95,6 @@ impl Outlet for ToServer {
     /// Not for ever: a server may take nothing for hours, and what waits for this one's people would hold others up.
     fn half_empty(&self) -> BoxFuture<'_, ()> {
         let empty = self.way.half_empty(self.to.domain());
-        Box::pin(async move { drop(tokio::time::timeout(PATIENCE, empty).await) })
+        Box::pin(async move { drop(tokio::time::timeout(BACKPRESSURE_TIMEOUT, empty).await) })
     }
 }

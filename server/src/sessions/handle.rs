@@ -1,4 +1,4 @@
-//! What others may know and do about one bound resource.
+//! The shared state of a session: what other tasks can read about a bound resource, and the mailbox through which they reach it.
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicI16, AtomicU32, AtomicU64, Ordering};
@@ -22,12 +22,12 @@ use crate::tasks::BackgroundTask;
 /// Stored in place of a priority while a resource is not available.
 const UNAVAILABLE: i16 = i16::MIN;
 
-/// What administrators are shown of a session; counted by the session, read by whoever asks.
+/// Session details for administrators. The session updates them, and any task can read them.
 #[derive(Debug, Default)]
 pub struct About {
     /// The SASL mechanism of the login.
     pub mechanism: Mutex<&'static str>,
-    /// Version and cipher suite of TLS.
+    /// The TLS version and cipher suite.
     pub tls: Mutex<Option<(ProtocolVersion, &'static str)>>,
     /// Stanzas read from the client.
     pub stanzas_in: AtomicU64,
@@ -35,36 +35,36 @@ pub struct About {
     pub stanzas_out: AtomicU64,
     /// When anything was last read, in seconds after the session's start.
     pub read_at_seconds: AtomicU64,
-    /// Unix seconds at which a session without a stream ends; 0 with one.
+    /// When a disconnected session expires, in Unix seconds; 0 while it is connected.
     pub waits_until: AtomicU64,
-    /// Unix seconds at which it lost its last stream.
+    /// When the session was disconnected, in Unix seconds.
     pub waits_since: AtomicU64,
     /// Whether stream management is on.
     pub stream_management: AtomicBool,
     /// Whether its client may resume it.
     pub resumable: AtomicBool,
-    /// Whether the client says it is inactive.
+    /// Whether the client has reported that it is inactive (XEP-0352).
     pub inactive: AtomicBool,
 }
 
-/// What others may know and do about one bound resource.
+/// The part of a session that is shared with other tasks.
 pub struct SessionHandle {
-    /// The bound full JID; of a visitor the address it speaks by, which may have no resource.
+    /// The bound full JID. For a federated user it is the sender's address, which may have no resource.
     pub full: Jid,
-    /// Its account, as JIDs are compared.
+    /// The account's normalised bare JID.
     pub bare: BareJid,
-    /// The account's number in storage; `None` for anonymous users.
+    /// The account's id in storage; `None` for anonymous users.
     pub account: Option<AccountId>,
-    /// Tells it from all other sessions, also those of other homes.
+    /// Identifies the session uniquely, also across members.
     pub key: u64,
-    /// The way in.
+    /// The queue of stanzas and commands for the session.
     pub mailbox: Mailbox,
     /// When the resource was bound.
     pub since: SystemTime,
-    /// The attribute by which stanzas are addressed to it. Made for the first that many get.
+    /// The serialised `to` attribute, created for the first stanza that is shared by many recipients.
     to: OnceLock<Box<str>>,
     ended: OnceLock<CancellationToken>,
-    /// For administrators.
+    /// Details for administrators.
     pub about: About,
     peer: Mutex<Option<IpAddr>>,
     weight: AtomicU32,
@@ -76,23 +76,23 @@ pub struct SessionHandle {
     is_recorded: AtomicBool,
     hides_avatar: AtomicBool,
     presence: Mutex<Option<Stanza>>,
-    /// In order, each once. Most have none or a few.
+    /// The recipients of directed presence, sorted and unique. Most sessions have few or none.
     directed: Mutex<Vec<Jid>>,
     seats: Mutex<Seats>,
     bookmarks_seen: Mutex<Box<[(u64, u64)]>>,
-    /// Counts changes of what is saved with it.
+    /// Counts changes to the state that is saved with the session.
     version: AtomicU32,
-    /// What its messages are compared with, because its client may send some again.
+    /// The state of duplicate detection, for a client that may resend messages.
     pub resends: Mutex<Watch>,
     interests: Mutex<Option<Arc<Interests>>>,
-    /// Shows presence again that there was no room for.
+    /// Resends presence that was dropped because the mailbox was full.
     pub shows_again: BackgroundTask,
-    /// Sends the last items of what its client wants to hear of.
+    /// Sends the last items of the pubsub nodes that the client is interested in.
     pub last_items: BackgroundTask,
 }
 
 impl SessionHandle {
-    /// A handle of a resource that is not available yet.
+    /// Creates the handle of a resource that is not available yet.
     pub fn new(
         full: FullJid,
         account: Option<AccountId>,
@@ -110,7 +110,7 @@ impl SessionHandle {
         since: SystemTime,
         mailbox: Mailbox,
     ) -> SessionHandle {
-        // Each process counts from a place of its own, which is never 0.
+        // Each process starts at a random key, which is never 0.
         static NEXT_KEY: LazyLock<AtomicU64> = LazyLock::new(|| {
             let random = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0);
             AtomicU64::new((random >> 1) + 1)
@@ -146,7 +146,7 @@ impl SessionHandle {
         }
     }
 
-    /// Somebody of another server, who is reached by `way`.
+    /// Creates a handle for a federated user. Stanzas for it are sent through `way`.
     pub fn visitor(jid: Jid, way: Arc<dyn OutboundRoute>) -> SessionHandle {
         let mailbox = Mailbox::leading(Arc::new(ToServer {
             way,
@@ -155,7 +155,8 @@ impl SessionHandle {
         SessionHandle::with(jid, None, None, crate::clock::now(), mailbox)
     }
 
-    /// Who acts for an account or a host without being its client, and has no resource; what it is told goes that `way`.
+    /// Creates a handle without a resource for something that acts on behalf of an account or a host, but is not its client.
+    /// Stanzas for it are sent through `way`.
     pub fn acting(
         who: &BareJid,
         account: Option<AccountId>,
@@ -169,12 +170,12 @@ impl SessionHandle {
         SessionHandle::with(jid, account, None, crate::clock::now(), mailbox)
     }
 
-    /// As a session of another home.
+    /// Sets the key, for a handle that represents a session on another member.
     pub(super) fn with_key(self, key: u64) -> SessionHandle {
         SessionHandle { key, ..self }
     }
 
-    /// Another one whenever its presence, its flags, its rooms or whom it has shown itself to are.
+    /// A counter that changes with the session's presence, flags, rooms and directed presence.
     pub fn version(&self) -> u32 {
         self.version.load(Ordering::Acquire)
     }
@@ -183,17 +184,17 @@ impl SessionHandle {
         self.version.fetch_add(1, Ordering::AcqRel);
     }
 
-    /// Looks at the rooms that it is in; only sessions of a cluster note them.
+    /// Calls `look` with the rooms that the session has joined. They are recorded only in a cluster.
     pub fn with_seats<R>(&self, look: impl FnOnce(&mut Seats) -> R) -> R {
         look(&mut self.seats.lock())
     }
 
-    /// Whether this room is among them.
+    /// Whether the session has joined this room.
     pub fn is_seated(&self, room: &str) -> bool {
         self.seats.lock().has(room)
     }
 
-    /// A room has let it in by this address, when its archive ended there.
+    /// Records that the session has joined a room as `address`, when the room's archive ended at `position`.
     pub fn seat(&self, address: &Jid, position: i64) {
         self.add_directed(address.clone(), usize::MAX);
         let mut seats = self.seats.lock();
@@ -208,8 +209,8 @@ impl SessionHandle {
             .get_or_init(|| stanza::attribute("to", self.full.as_str()).into())
     }
 
-    /// Cancelled once the session has ended and told its contacts. Made for the first who asks: few
-    /// sessions ever have anyone wait for their end.
+    /// Cancelled when the session has ended and its contacts have been notified. The token is created on first use, because few
+    /// sessions are ever waited for.
     pub fn ended(&self) -> &CancellationToken {
         self.ended.get_or_init(CancellationToken::new)
     }
@@ -219,7 +220,7 @@ impl SessionHandle {
         i8::try_from(self.priority.load(Ordering::Acquire)).ok()
     }
 
-    /// Whether the resource takes messages for its account: available and not of negative priority.
+    /// Whether the resource receives messages for its account: it is available and its priority is not negative.
     pub fn takes_messages(&self) -> bool {
         self.priority().is_some_and(|priority| priority >= 0)
     }
@@ -229,7 +230,7 @@ impl SessionHandle {
         self.presence.lock().clone()
     }
 
-    /// Notes a broadcast presence; `None` for unavailable.
+    /// Records a broadcast presence and its priority; `None` means unavailable.
     pub fn set_presence(&self, presence: Option<(Stanza, i8)>) {
         let priority = presence
             .as_ref()
@@ -239,37 +240,37 @@ impl SessionHandle {
         self.changed();
     }
 
-    /// Available from bind on, without any presence: on a host that has none.
+    /// Makes the resource available without any presence, for a host on which presence is disabled.
     pub fn set_available(&self) {
         self.priority.store(0, Ordering::Release);
     }
 
-    /// Whether its client is connected; else it waits for it.
+    /// Whether the client is connected. If not, the session is waiting to be resumed.
     pub fn has_stream(&self) -> bool {
         self.about.waits_until.load(Ordering::Relaxed) == 0
     }
 
-    /// Whether somebody may be looking at its client: it is connected, and does not say otherwise (XEP-0352).
+    /// Whether the client is connected and has not reported that it is inactive (XEP-0352).
     pub fn is_awake(&self) -> bool {
         self.has_stream() && !self.about.inactive.load(Ordering::Relaxed)
     }
 
-    /// The weight of the traffic class that its stream is in.
+    /// The weight of the session's traffic class.
     pub fn weight(&self) -> u32 {
         self.weight.load(Ordering::Relaxed)
     }
 
-    /// It has a stream, of this weight.
+    /// Sets the weight, when the session gets a stream or its traffic class changes.
     pub fn set_weight(&self, weight: u32) {
         self.weight.store(weight, Ordering::Relaxed);
     }
 
-    /// XEP-0280: whether copies are wanted.
+    /// XEP-0280: whether the client has enabled carbons.
     pub fn carbons(&self) -> bool {
         self.carbons.load(Ordering::Acquire)
     }
 
-    /// XEP-0280 §4, §5.
+    /// Enables or disables carbons (XEP-0280 §4, §5).
     pub fn set_carbons(&self, wanted: bool) {
         self.carbons.store(wanted, Ordering::Release);
         self.changed();
@@ -280,7 +281,7 @@ impl SessionHandle {
         self.interested.load(Ordering::Acquire)
     }
 
-    /// See [`SessionHandle::interested`].
+    /// Records that the resource has requested the roster.
     pub fn set_interested(&self) {
         self.interested.store(true, Ordering::Release);
         self.changed();
@@ -291,7 +292,7 @@ impl SessionHandle {
         self.blocking_interest.load(Ordering::Acquire)
     }
 
-    /// See [`SessionHandle::blocking_interest`].
+    /// Records that the resource has requested the block list.
     pub fn set_blocking_interest(&self) {
         self.blocking_interest.store(true, Ordering::Release);
         self.changed();
@@ -302,7 +303,7 @@ impl SessionHandle {
         self.hides_avatar.load(Ordering::Acquire)
     }
 
-    /// See [`SessionHandle::hides_avatar`].
+    /// Records whether the client's presence has an empty `<photo/>`.
     pub fn set_hides_avatar(&self, hides: bool) {
         self.hides_avatar.store(hides, Ordering::Release);
     }
@@ -312,38 +313,39 @@ impl SessionHandle {
         self.bookmarks_seen.lock().to_vec()
     }
 
-    /// See [`SessionHandle::bookmarks_seen`].
+    /// Records the fingerprints of the legacy bookmarks that the client has just read or written.
     pub fn set_bookmarks_seen(&self, fingerprints: Vec<(u64, u64)>) {
         *self.bookmarks_seen.lock() = fingerprints.into();
         self.changed();
     }
 
-    /// Whether its account may have somebody on its block list: for rooms, whose messages pass no stages of recipients.
+    /// Whether the account's block list may have entries. Rooms check this, because their messages bypass the recipient's rules
+    /// in the pipeline.
     pub fn may_block(&self) -> bool {
         self.may_block.load(Ordering::Acquire)
     }
 
-    /// See [`SessionHandle::may_block`].
+    /// Records whether the account's block list may have entries.
     pub fn set_may_block(&self, may_block: bool) {
         self.may_block.store(may_block, Ordering::Release);
     }
 
-    /// Whether storage may have a record of it, because somebody elsewhere has seen it.
+    /// Whether storage may have a record of this session, because its presence was sent outside this server.
     pub fn is_recorded(&self) -> bool {
         self.is_recorded.load(Ordering::Acquire)
     }
 
-    /// See [`SessionHandle::is_recorded`].
+    /// Notes that storage may have a record of this session.
     pub fn set_recorded(&self) {
         self.is_recorded.store(true, Ordering::Release);
     }
 
-    /// RFC 6121 §4.6: whom this resource has sent its presence to, beside its contacts.
+    /// RFC 6121 §4.6: the recipients of this resource's directed presence.
     pub fn directed(&self) -> Vec<Jid> {
         self.directed.lock().clone()
     }
 
-    /// Notes a directed presence; false where `max` others are noted already.
+    /// Records a recipient of directed presence. Returns false if there are already `max` others.
     pub fn add_directed(&self, to: Jid, max: usize) -> bool {
         let mut directed = self.directed.lock();
         let Err(place) = directed.binary_search(&to) else {
@@ -360,7 +362,7 @@ impl SessionHandle {
         true
     }
 
-    /// A directed presence was taken back.
+    /// Removes a recipient of directed presence, and leaves the room if it is one.
     pub fn remove_directed(&self, to: &Jid) {
         let mut directed = self.directed.lock();
         if let Ok(place) = directed.binary_search(to) {
@@ -371,23 +373,23 @@ impl SessionHandle {
         self.changed();
     }
 
-    /// Whether presence was sent to anyone beside the contacts.
+    /// Whether the session has any recipients of directed presence.
     pub fn has_any_directed(&self) -> bool {
         !self.directed.lock().is_empty()
     }
 
-    /// Whether the account of that bare JID, or a resource of it, was sent presence.
+    /// Whether directed presence was sent to this bare JID or one of its resources.
     pub fn has_directed(&self, bare: &str) -> bool {
         self.directed.lock().iter().any(|to| to.bare_str() == bare)
     }
 
-    /// The account of that bare JID learns of the end in another way.
+    /// Removes all recipients with this bare JID, because they learn of the session's end in another way.
     pub fn remove_directed_account(&self, bare: &str) {
         self.directed.lock().retain(|to| to.bare_str() != bare);
         self.changed();
     }
 
-    /// All of them are taken back.
+    /// Removes and returns all recipients of directed presence, and forgets the joined rooms.
     pub fn take_directed(&self) -> Vec<Jid> {
         self.with_seats(|seats| {
             *seats = Seats::default();
@@ -396,12 +398,12 @@ impl SessionHandle {
         std::mem::take(&mut *self.directed.lock())
     }
 
-    /// XEP-0115: pubsub nodes that the client wants to hear of, as far as it is known.
+    /// XEP-0115: the pubsub nodes for which the client wants notifications, if they are known.
     pub fn interests(&self) -> Option<Arc<Interests>> {
         self.interests.lock().clone()
     }
 
-    /// Notes what the client wants to hear of; what it was before.
+    /// Replaces the client's pubsub interests, and returns the previous ones.
     pub fn set_interests(&self, interests: Option<Arc<Interests>>) -> Option<Arc<Interests>> {
         std::mem::replace(&mut self.interests.lock(), interests)
     }
@@ -411,7 +413,7 @@ impl SessionHandle {
         *self.peer.lock()
     }
 
-    /// A resumed session has a new stream.
+    /// Records the client's address after a resumption.
     pub fn set_peer(&self, peer: Option<IpAddr>) {
         *self.peer.lock() = peer;
     }

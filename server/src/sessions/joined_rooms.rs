@@ -1,5 +1,5 @@
-//! The rooms that a session of a cluster is in, and how far it has heard each: when the room or the session has a new home, the
-//! room goes on from there.
+//! The rooms that a session has joined in a cluster, and the last message that it received from each. If the room or the session
+//! moves to another home, the room continues from that position.
 
 use eider_xmpp::jid::Jid;
 use serde::{Deserialize, Serialize};
@@ -25,7 +25,7 @@ impl Seat {
     }
 }
 
-/// See the module's documentation.
+/// The rooms that one session has joined, each with the session's position in its archive.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Seats(pub Vec<Seat>);
 

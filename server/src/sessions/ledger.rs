@@ -1,26 +1,26 @@
-//! Delivery debts of one account while it has sessions.
+//! Tracks the delivery debts of one account while it has sessions.
 //!
-//! A debt is an archive row above the account's acknowledged watermark. The ledger
-//! knows which session holds which of them right now, and how far the watermark may move.
+//! A debt is an archive row above the account's acknowledged watermark. The ledger records which sessions currently hold each
+//! debt, and how far the watermark can advance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use smallvec::SmallVec;
 
-/// Debts held in memory per account; beyond it the ledger stops counting and the next
+/// The maximum number of debts in memory per account. Beyond it, the ledger drops the debts that no session holds, and the next
 /// catch-up reads the archive again.
 const OUTSTANDING_MAX: usize = 16_384;
-/// Of them, those that sessions have left in storage; what is left beyond is owed to nobody once another has it. There has
-/// to be room beside them: they stay until a client is back that may be away for long.
+/// How many of those can be debts that sessions have left in storage. Any more count as paid once another session has them. Room
+/// must remain for other debts, because these stay until a client returns, which can take long.
 const LEFT_MAX: usize = OUTSTANDING_MAX / 2;
 
 /// The keys of the sessions that hold a debt.
 pub type Holders = SmallVec<[u64; 1]>;
 
-/// Stands among them for a client that has acknowledged it; no session has this key.
+/// A holder that stands for a client that has acknowledged the debt. No session has this key.
 const TAKEN: u64 = 0;
 
-/// What was acknowledged: all up to `up_to`, and the listed ranges above it.
+/// The acknowledged positions: all up to `up_to`, and the listed ranges above it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Acknowledged {
     /// Every debt at or below this position is paid.
@@ -30,7 +30,7 @@ pub struct Acknowledged {
 }
 
 impl Acknowledged {
-    /// That was acknowledged too.
+    /// Merges in another set of acknowledged positions.
     pub fn add(&mut self, other: Acknowledged) {
         self.up_to = self.up_to.max(other.up_to);
         let mut ranges = std::mem::take(&mut self.above);
@@ -47,29 +47,29 @@ impl Acknowledged {
     }
 }
 
-/// See the module's documentation.
+/// The in-memory state of one account's delivery debts. Losing it can cause duplicates, but no loss.
 #[derive(Debug)]
 pub struct Ledger {
     base: Acknowledged,
-    /// Unpaid debts known, with who holds each.
+    /// The known unpaid debts, with the sessions that hold each.
     outstanding: BTreeMap<i64, Holders>,
-    /// Who had no room for a debt and has still to read it from storage, however many others have taken it.
+    /// The sessions that had no room for a debt and must still read it from storage, even if others have received it.
     left: BTreeMap<i64, Holders>,
-    /// Paid before the archive was read to its end; empty once complete.
+    /// Debts that were paid before the archive was read to its end. Empty once the ledger is complete.
     paid_early: BTreeSet<i64>,
     /// Highest position seen, paid or not.
     known_to: i64,
     /// Whether `outstanding` holds every unpaid debt up to `known_to`.
     complete: bool,
-    /// How often debts were dropped because there were too many: a catch-up that began before may have read past them.
+    /// How often debts were dropped because there were too many. A catch-up that started earlier may have skipped them.
     drops: u64,
     dirty: bool,
-    /// Whether debts were read from storage since the last time that none was left.
+    /// Whether debts were read from storage since the account last had none.
     had_backlog: bool,
 }
 
 impl Ledger {
-    /// Starts from what storage knows; incomplete until a catch-up has read the archive.
+    /// Starts from the stored state. The ledger is incomplete until a catch-up has read the archive.
     pub fn new(stored: Acknowledged) -> Ledger {
         let known_to = stored
             .above
@@ -88,7 +88,7 @@ impl Ledger {
         }
     }
 
-    /// Notes a committed debt that `holders` have taken (nobody: it is owed), unless it is paid already.
+    /// Records a committed debt and its holders, unless it is already paid. A debt without holders waits for a catch-up.
     pub fn add(&mut self, position: i64, holders: Holders) {
         if position <= self.known_to && self.is_paid(position) {
             return;
@@ -105,8 +105,8 @@ impl Ledger {
         }
     }
 
-    /// Notes that a session had no room for a debt: it stays one until that session has read it, too. False where
-    /// it is paid, or too many are left.
+    /// Records that a session had no room for a debt, which stays unpaid until that session has read it too. Returns false if the
+    /// debt is paid, or if too many are left in storage.
     pub fn leave(&mut self, position: i64, session: u64) -> bool {
         let stays = self.left.len() < LEFT_MAX && self.outstanding.contains_key(&position);
         if stays {
@@ -115,7 +115,7 @@ impl Ledger {
         stays
     }
 
-    /// What a session has left, and whether another client has acknowledged it: for the session's next run.
+    /// The debts that a session has left in storage, for saving it. The flag is true if another client has acknowledged one.
     pub fn left_by(&self, session: u64) -> Vec<(i64, bool)> {
         let left = self.left.iter();
         let left = left.filter(|(_, leavers)| leavers.contains(&session));
@@ -127,7 +127,7 @@ impl Ledger {
             .collect()
     }
 
-    /// Notes what a session had left in the last run.
+    /// Restores the debts that a saved session had left in storage.
     pub fn leave_again(&mut self, left: &[(i64, bool)], session: u64) {
         for (position, is_taken) in left {
             let holders = is_taken.then_some(TAKEN);
@@ -136,7 +136,7 @@ impl Ledger {
         }
     }
 
-    /// Whether a session left a debt; from now on it has not.
+    /// Clears the record that a session left this debt in storage, and returns whether there was one.
     fn take_left(&mut self, position: i64, session: u64) -> bool {
         let Some(leavers) = self.left.get_mut(&position) else {
             return false;
@@ -150,13 +150,13 @@ impl Ledger {
         was_left
     }
 
-    /// What a catch-up that begins now hands to [`Ledger::caught_up`].
+    /// The drop count, which a catch-up reads at its start and passes to [`Ledger::caught_up`].
     pub fn drops(&self) -> u64 {
         self.drops
     }
 
-    /// Whether the session need not be given a debt that comes live: a catch-up read it between its
-    /// commit and now, so that the session holds it or it is paid.
+    /// Whether live delivery can skip this session. That is so if a catch-up read the message after its commit, and the session
+    /// now holds the debt or it is paid.
     pub fn spares(&self, position: i64, session: u64) -> bool {
         position <= self.known_to
             && match self.outstanding.get(&position) {
@@ -165,7 +165,7 @@ impl Ledger {
             }
     }
 
-    /// From now on there may be debts that it does not know. Until then what it did not know was paid: that is noted.
+    /// Marks the ledger as incomplete. Until now every unknown position was paid, so that is first recorded in `base`.
     fn be_incomplete(&mut self) {
         if self.complete {
             self.base = self.acknowledged();
@@ -173,13 +173,13 @@ impl Ledger {
         self.complete = false;
     }
 
-    /// The ledger for the account's next session: what was owed meanwhile is not in it yet.
+    /// Reuses the ledger for the account's next session. It lacks the debts that arose in the meantime.
     pub fn reopened(mut self) -> Ledger {
         self.be_incomplete();
         self
     }
 
-    /// Takes a debt for a session; false where it is paid, or held by itself or by one that `reaches` its client.
+    /// Claims a debt for a session. Returns false if it is paid, or held by this session or by one that `reaches` its client.
     pub fn claim(&mut self, position: i64, session: u64, reaches: impl Fn(u64) -> bool) -> bool {
         let has_it = |holder: &u64| *holder == session || *holder == TAKEN || reaches(*holder);
         let held = self.outstanding.get(&position);
@@ -207,7 +207,7 @@ impl Ledger {
         }
     }
 
-    /// A session has ended: what it held is owed, unless another client has it.
+    /// Releases the debts of a session that has ended. They are owed again, unless another client has them.
     pub fn release(&mut self, session: u64) {
         self.left.retain(|_, leavers| {
             leavers.retain(|leaver| *leaver != session);
@@ -223,15 +223,15 @@ impl Ledger {
         taken.into_iter().for_each(|position| self.pay(position));
     }
 
-    /// Whether there may be debts that nobody holds who `reaches` a client.
+    /// Whether there may be debts without a holder that `reaches` its client.
     pub fn has_unserved(&self, reaches: impl Fn(u64) -> bool) -> bool {
         let is_served = |holder: &u64| *holder == TAKEN || reaches(*holder);
         let mut debts = self.outstanding.values();
         !self.complete || debts.any(|holders| !holders.iter().any(is_served))
     }
 
-    /// The archive was read to its end: every unpaid debt is known now. False where debts were dropped since that began,
-    /// which may lie behind what was read then: it has to be read again.
+    /// Records that the archive was read to its end, so that every unpaid debt is known. Returns false if debts were dropped
+    /// during the catch-up. It may have skipped them, and must be repeated.
     pub fn caught_up(&mut self, last_position: i64, drops_at_start: u64) -> bool {
         if drops_at_start != self.drops {
             return false;
@@ -243,12 +243,12 @@ impl Ledger {
         true
     }
 
-    /// Whether surely nothing is owed.
+    /// Whether the account is certainly owed nothing.
     pub fn is_settled(&self) -> bool {
         self.complete && self.outstanding.is_empty()
     }
 
-    /// Whether a session has still to read something that it had no room for.
+    /// Whether a session must still read a message that it had no room for.
     pub fn has_left(&self, session: u64) -> bool {
         self.left.values().any(|all| all.contains(&session))
     }
@@ -267,7 +267,7 @@ impl Ledger {
                 && !self.outstanding.contains_key(&position))
     }
 
-    /// What to write to storage at once: all that had gathered is paid, and no message may come soon to tell it.
+    /// Returns the state to store at once when a backlog is fully paid, because no new archive row may record it soon.
     pub fn take_paid_backlog(&mut self) -> Option<Acknowledged> {
         let is_paid = self.had_backlog && self.is_settled();
         self.had_backlog &= !is_paid;
@@ -283,7 +283,7 @@ impl Ledger {
         }
     }
 
-    /// What to write to storage if anything changed since the last call.
+    /// Returns the state to store, if it has changed since the last call.
     pub fn take_dirty(&mut self) -> Option<Acknowledged> {
         if !self.dirty {
             return None;
@@ -297,8 +297,8 @@ impl Ledger {
         Some(self.base.clone())
     }
 
-    /// What storage knows, and what was paid since: also before the archive was read to its end a
-    /// client that comes back after a drain gets nothing twice.
+    /// The stored state plus the debts paid since. Storing this during a catch-up prevents duplicates for a client that returns
+    /// after a graceful shutdown.
     fn acknowledged_early(&mut self) -> Acknowledged {
         let paid = self.paid_so_far();
         self.paid_early.clear();
@@ -318,7 +318,7 @@ impl Ledger {
         paid
     }
 
-    /// All that it knows to be paid.
+    /// All positions that are known to be paid.
     pub fn paid(&self) -> Acknowledged {
         match self.complete {
             true => self.acknowledged(),

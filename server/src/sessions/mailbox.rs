@@ -1,7 +1,7 @@
-//! The bounded queue through which everyone else reaches a session.
+//! The bounded queue through which other tasks send stanzas and commands to a session.
 //!
-//! A plain lock around a deque beats a channel here: the session drains all that
-//! has gathered in one go, so that many stanzas share one write.
+//! It is a deque behind a lock instead of a channel, so that the session can take everything at once and send many stanzas in one
+//! write.
 
 mod pacing;
 
@@ -21,32 +21,31 @@ use crate::cluster::slots::Run;
 use crate::sessions::control::Control;
 use crate::sessions::outlet::Outlet;
 
-/// What a queued stanza costs beyond its bytes: the queue slot and the shared index.
+/// The memory that a queued stanza needs in addition to its bytes: the queue slot and the shared index.
 pub const STANZA_OVERHEAD_BYTES: usize = 192;
 
-/// Less than this queued: the session takes what comes.
+/// With fewer bytes than this queued, the session is keeping up.
 const TAKEN_BYTES: usize = 32 * 1024;
 
-/// Resources remembered whose unavailable presence was dropped.
+/// The maximum number of resources whose dropped unavailable presence is remembered.
 pub const GONE_MAX: usize = 256;
 
-/// How a stanza came to this session; decides what happens to it when the session has no room for
-/// it or ends unread (docs/invariants.md, "When a session ends").
+/// Why a stanza is sent to this session. It decides what happens if the mailbox is full, or if the session ends before delivering
+/// the stanza (docs/invariants.md, "When a session ends").
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
     /// Sent by someone to this resource or its account.
     Direct,
-    /// A copy the server made because of others (presence, carbon, notification): dropped without an
-    /// answer.
+    /// A copy that the server made (presence, carbon or notification). It can be dropped without an error.
     Copy,
-    /// What a room tells who is inside. Who has no room for it would miss something: the room puts it outside, so that it
-    /// enters again.
+    /// A stanza from a room to an occupant. If it does not fit, the room removes the occupant, so that the client rejoins instead
+    /// of missing it.
     Room,
-    /// What the account's own changes push to its resources: a session that cannot take it ends, for
-    /// it would show what is not so. What others send fills half of its bound at most.
+    /// A push about the account's own changes. If it does not fit, the session ends, because its client would show stale data.
+    /// Pushes may use twice the limit, so stanzas from others cannot crowd them out.
     Push,
-    /// What the session itself asked for. Counted apart: the session begins nothing new while its
-    /// client has not taken the last of it, and others cannot stand in its way.
+    /// An answer to the session's own request. Answers are counted separately, so others cannot crowd them out. Instead, the
+    /// session starts no new request until its client has taken the last answer.
     Answer,
 }
 
@@ -57,9 +56,9 @@ pub struct Delivery {
     pub stanza: Stanza,
     /// Position of the account's delivery debt that this delivery serves.
     pub debt: Option<i64>,
-    /// See [`Origin`].
+    /// Decides what happens if the stanza cannot be delivered.
     pub origin: Origin,
-    /// Where it lies in the archive of the room that tells it; 0: in none.
+    /// The position in the sending room's archive, or 0 if there is none.
     pub position: i64,
 }
 
@@ -74,7 +73,7 @@ impl Delivery {
         }
     }
 
-    /// A stanza the server made itself.
+    /// A stanza that the server generated.
     pub fn copy(stanza: Stanza) -> Delivery {
         Delivery {
             stanza,
@@ -84,7 +83,7 @@ impl Delivery {
         }
     }
 
-    /// What a room tells who is inside, and has at this position.
+    /// A stanza from a room to an occupant, at this position in the room's archive.
     pub fn room(stanza: Stanza, position: i64) -> Delivery {
         Delivery {
             origin: Origin::Room,
@@ -93,7 +92,7 @@ impl Delivery {
         }
     }
 
-    /// What the session itself asked for.
+    /// An answer to the session's own request.
     pub fn answer(stanza: Stanza) -> Delivery {
         Delivery {
             origin: Origin::Answer,
@@ -101,7 +100,7 @@ impl Delivery {
         }
     }
 
-    /// What a change of the account's own pushes.
+    /// A push about a change to the session's own account.
     pub fn push(stanza: Stanza) -> Delivery {
         Delivery {
             origin: Origin::Push,
@@ -109,34 +108,34 @@ impl Delivery {
         }
     }
 
-    /// What this delivery counts against a queue's bound, in bytes.
+    /// The bytes that this delivery counts against a queue's limit.
     pub fn cost_bytes(&self) -> usize {
         self.stanza.as_bytes().len() + STANZA_OVERHEAD_BYTES
     }
 }
 
-/// Why a stanza was not taken.
+/// Why a stanza was not queued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refused {
-    /// No room for it.
+    /// The mailbox is full.
     Full,
-    /// No room for it now; it is owed, and the session will read it from storage in its place.
+    /// The mailbox has no room now, but the message is owed. The session will read it from storage, in order.
     Owed,
     /// The session has ended.
     Closed,
 }
 
-/// One thing in the queue.
+/// An entry in the queue.
 #[derive(Debug)]
 pub enum Queued {
     /// A stanza.
     Stanza(Delivery),
-    /// Here a message was left in storage: the one at this position, and owed ones behind it.
+    /// Marks where messages were left in storage: the one at this position, and the owed ones after it.
     Owed(i64),
 }
 
 impl Queued {
-    /// What this counts against a queue's bound, in bytes.
+    /// The bytes that this entry counts against a queue's limit.
     pub fn cost_bytes(&self) -> usize {
         match self {
             Queued::Stanza(delivery) => delivery.cost_bytes(),
@@ -144,7 +143,7 @@ impl Queued {
         }
     }
 
-    /// The stanza, where it is one.
+    /// Returns the stanza, or `None` for a marker.
     pub fn into_stanza(self) -> Option<Delivery> {
         match self {
             Queued::Stanza(delivery) => Some(delivery),
@@ -153,63 +152,63 @@ impl Queued {
     }
 }
 
-/// What was dropped for lack of room; there is room again.
+/// The kinds of stanza that were dropped while the mailbox was full. Reported when there is room again.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Missed {
-    /// Others' presence.
+    /// Presence from others.
     pub presence: bool,
-    /// Notifications of pubsub.
+    /// Pubsub notifications.
     pub events: bool,
 }
 
 impl Missed {
-    /// Whether anything was.
+    /// Whether anything was dropped.
     pub fn any(self) -> bool {
         self.presence || self.events
     }
 }
 
-/// Who is unavailable by presence that was dropped.
+/// The resources whose unavailable presence was dropped.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Gone {
-    /// As the presence had it, [`GONE_MAX`] at most.
+    /// The senders of that presence, at most [`GONE_MAX`].
     pub from: BTreeSet<Jid>,
-    /// How many more there were.
+    /// How many more did not fit in the set.
     pub more: u32,
 }
 
-/// What the session finds when it looks.
+/// The contents that a session takes from its mailbox.
 #[derive(Default)]
 pub struct Mail {
-    /// Stanzas in the order they came.
+    /// Stanzas in order of arrival.
     pub stanzas: VecDeque<Queued>,
-    /// Orders to the session itself, in the order they came.
+    /// Commands for the session, in order of arrival.
     pub controls: Vec<Control>,
-    /// How many were refused or dropped since, for lack of room.
+    /// How many stanzas were refused or dropped for lack of room since the last take.
     pub refused: u32,
-    /// What was dropped is to be made good now.
+    /// The kinds of dropped stanzas that must be sent again now.
     pub missed: Missed,
 }
 
 struct Inner {
     mail: Mail,
-    /// Queued, answers not counted.
+    /// The bytes of queued stanzas, excluding answers.
     queued_bytes: usize,
-    /// Answers queued.
+    /// The bytes of queued answers.
     answer_bytes: usize,
-    /// Bytes the session holds unacknowledged, told by the session after each drain. Without answers.
+    /// The unacknowledged bytes that the session holds, excluding answers. The session reports them on each take.
     held_bytes: usize,
     limit_bytes: usize,
     closed: bool,
     overflowed: bool,
     /// Owed messages are left in storage until the session has read all of them.
     behind: bool,
-    /// One was left since the session last began to read.
+    /// Whether a message was left in storage since the session last started to read.
     left: bool,
     missed: Missed,
     gone: Option<Box<Gone>>,
     delay: Option<Box<pacing::Delay>>,
-    /// Somebody waits for room.
+    /// Whether a sender is waiting for room.
     awaited: bool,
 }
 
@@ -233,7 +232,7 @@ impl Inner {
                         self.queued_bytes += cost;
                     }
                 }
-                self.comes_after_all(&delivery.stanza);
+                self.supersede_dropped_presence(&delivery.stanza);
                 self.mail.stanzas.push_back(Queued::Stanza(delivery));
                 Ok(())
             }
@@ -256,7 +255,7 @@ impl Inner {
         used == 0 || used + cost <= limit
     }
 
-    /// Remembers of a dropped copy what is needed to make it good.
+    /// Records what is needed to make up for a dropped copy later.
     fn miss(&mut self, stanza: &Stanza) {
         match stanza.kind() {
             Kind::Presence => {
@@ -279,8 +278,8 @@ impl Inner {
         }
     }
 
-    /// Newer presence takes the place of what was dropped.
-    fn comes_after_all(&mut self, stanza: &Stanza) {
+    /// Forgets a dropped unavailable presence when a newer presence from the same sender is queued.
+    fn supersede_dropped_presence(&mut self, stanza: &Stanza) {
         if let Some(gone) = &mut self.gone
             && stanza.kind() == Kind::Presence
             && let Some(from) = stanza.from()
@@ -294,7 +293,7 @@ impl Inner {
         Refused::Full
     }
 
-    /// Leaves an owed message where it is stored. Marked once: what follows in storage is owed too.
+    /// Leaves an owed message in storage. One marker is enough for consecutive messages.
     fn leave(&mut self, position: i64) -> Refused {
         self.behind = true;
         self.left = true;
@@ -305,12 +304,12 @@ impl Inner {
     }
 }
 
-/// See the module's documentation. Cheap to share; one reader.
+/// A session's queue of stanzas and commands. Any task can push to it, and only the session reads it.
 pub struct Mailbox {
     inner: Mutex<Inner>,
     waker: AtomicWaker,
     room: Notify,
-    /// Of a visitor or a guest: nothing is queued here.
+    /// Set for a federated user or a remote session. Stanzas are then forwarded instead of queued.
     outlet: Option<Arc<dyn Outlet>>,
 }
 
@@ -341,7 +340,7 @@ impl Mailbox {
         }
     }
 
-    /// One that leads elsewhere.
+    /// A mailbox that forwards everything to another member or a remote server.
     pub fn leading(outlet: Arc<dyn Outlet>) -> Mailbox {
         Mailbox {
             outlet: Some(outlet),
@@ -349,14 +348,13 @@ impl Mailbox {
         }
     }
 
-    /// Bytes queued and not taken by the session yet, and bytes that the session holds, not written or
-    /// not acknowledged.
+    /// Returns the bytes that are still queued, and the bytes that the session holds unwritten or unacknowledged.
     pub fn waiting_bytes(&self) -> (usize, usize) {
         let inner = self.inner.lock();
         (inner.queued_bytes + inner.answer_bytes, inner.held_bytes)
     }
 
-    /// Changes the bound.
+    /// Changes the limit.
     pub fn set_limit(&self, limit_bytes: usize) {
         self.inner.lock().limit_bytes = limit_bytes;
     }
@@ -364,8 +362,7 @@ impl Mailbox {
     /// Queues a stanza. One always fits into an empty queue.
     ///
     /// # Errors
-    /// [`Refused::Owed`] and [`Refused::Full`] over the bound; [`Refused::Closed`] after
-    /// [`Mailbox::close`].
+    /// [`Refused::Owed`] or [`Refused::Full`] if the limit is exceeded, and [`Refused::Closed`] after [`Mailbox::close`].
     pub fn push(&self, delivery: Delivery) -> Result<(), Refused> {
         if let Some(outlet) = &self.outlet {
             return outlet.push(delivery);
@@ -381,10 +378,10 @@ impl Mailbox {
         result
     }
 
-    /// Queues what another home has sent before it could know that there is no room, also over the bound.
+    /// Queues a stanza from another member even above the limit, because that member could not know that the mailbox is full.
     ///
     /// # Errors
-    /// [`Refused::Full`] where that home should send no more for now; [`Refused::Closed`] where it is not taken.
+    /// [`Refused::Full`] if that member should stop sending for now, and [`Refused::Closed`] if the stanza was not queued.
     pub fn push_over(&self, delivery: Delivery) -> Result<(), Refused> {
         if self.outlet.is_some() || delivery.origin == Origin::Copy {
             return self.push(delivery);
@@ -399,30 +396,30 @@ impl Mailbox {
         pushed.and(if is_full { Err(Refused::Full) } else { Ok(()) })
     }
 
-    /// Where it leads.
+    /// The outlet to which this mailbox forwards, if any.
     pub(super) fn outlet(&self) -> Option<&dyn Outlet> {
         self.outlet.as_deref()
     }
 
-    /// See [`Outlet::lost_since`].
+    /// Since when the remote session has been gone, if that is known.
     pub fn lost_since(&self) -> Option<Instant> {
         self.outlet.as_ref()?.lost_since()
     }
 
-    /// See [`Outlet::home`].
+    /// The run that has the session, if it is on another member.
     pub fn home(&self) -> Option<Run> {
         self.outlet.as_ref()?.home()
     }
 
-    /// See [`Outlet::epoch`]; `None` for a session here.
+    /// The epoch of a remote session ([`Outlet::epoch`]); `None` for a local session.
     pub fn epoch(&self) -> Option<u64> {
         Some(self.outlet.as_ref()?.epoch())
     }
 
-    /// Queues an order to the session; gives it back when the session has ended.
+    /// Queues a command for the session.
     ///
     /// # Errors
-    /// The order itself after [`Mailbox::close`].
+    /// Returns the command after [`Mailbox::close`], or if the session is not local.
     pub fn control(&self, control: Control) -> Result<(), Control> {
         let mut inner = self.inner.lock();
         if inner.closed || self.outlet.is_some() {
@@ -434,13 +431,13 @@ impl Mailbox {
         Ok(())
     }
 
-    /// Everything queued, or pending until there is something. `held_bytes`: what the session holds
-    /// unwritten or unacknowledged, answers not counted.
+    /// Takes everything that is queued, or waits for something. `held_bytes` is what the session holds unwritten or
+    /// unacknowledged, excluding answers.
     pub fn poll_take(&self, cx: &mut Context<'_>, held_bytes: usize) -> Poll<Mail> {
         let mut inner = self.inner.lock();
         inner.held_bytes = held_bytes;
-        // The bytes stay counted until the session says what it holds: what is taken is
-        // not yet written, and a client that does not read must not empty the bound.
+        // Taken bytes stay counted until the session reports what it holds. They are not written yet, and a client that does not
+        // read must not get around the limit.
         inner.held_bytes += std::mem::take(&mut inner.queued_bytes);
         inner.answer_bytes = 0;
         let awaited = std::mem::take(&mut inner.awaited);
@@ -449,7 +446,7 @@ impl Mailbox {
         }
         let is_empty = inner.mail.stanzas.is_empty() && inner.mail.controls.is_empty();
         let mail = if is_empty && !inner.mail.missed.any() {
-            // Under the lock: who pushes next finds the waker.
+            // Register under the lock, so that the next push finds the waker.
             self.waker.register(cx.waker());
             Poll::Pending
         } else {
@@ -462,12 +459,12 @@ impl Mailbox {
         mail
     }
 
-    /// The session looks at everything: until it waits again nobody needs to wake it.
+    /// Removes the waker. The session is running, and needs no wake-up until it waits again.
     pub fn awake(&self) {
         drop(self.waker.take());
     }
 
-    /// Orders only, or pending until there are some; see [`Mailbox::poll_take`].
+    /// Like [`Mailbox::poll_take`], but takes only commands.
     pub fn poll_controls(&self, cx: &mut Context<'_>, held_bytes: usize) -> Poll<Vec<Control>> {
         let mut inner = self.inner.lock();
         inner.held_bytes = held_bytes;
@@ -478,7 +475,7 @@ impl Mailbox {
         Poll::Ready(std::mem::take(&mut inner.mail.controls))
     }
 
-    /// What is queued by now; orders stay.
+    /// Takes the queued stanzas, and leaves the commands.
     pub fn take_stanzas(&self) -> VecDeque<Queued> {
         let mut inner = self.inner.lock();
         inner.held_bytes += std::mem::take(&mut inner.queued_bytes);
@@ -486,19 +483,19 @@ impl Mailbox {
         std::mem::take(&mut inner.mail.stanzas)
     }
 
-    /// The session begins to read what is owed; from now on it is asked about anew.
+    /// Notes that the session starts to read owed messages, which include all that were left in storage so far.
     pub fn reads_owed(&self) {
         self.inner.lock().left = false;
     }
 
-    /// Whether nothing was left since [`Mailbox::reads_owed`]; owed messages are then queued again.
+    /// Whether nothing was left in storage since [`Mailbox::reads_owed`]. If so, owed messages are queued normally again.
     pub fn has_read_owed(&self) -> bool {
         let mut inner = self.inner.lock();
         inner.behind &= inner.left;
         !inner.behind
     }
 
-    /// Waits until the session has taken what is queued: until its client reads on.
+    /// Waits until the session has taken nearly all that is queued, which it does only while its client reads.
     pub async fn taken(&self) {
         if let Some(outlet) = &self.outlet {
             return outlet.half_empty().await;
@@ -507,7 +504,7 @@ impl Mailbox {
             .await;
     }
 
-    /// Waits until half of the bound is free: until the client has taken, or acknowledged, so much.
+    /// Waits until half of the limit is free, because the client has read or acknowledged enough.
     pub async fn half_empty(&self) {
         if let Some(outlet) = &self.outlet {
             return outlet.half_empty().await;
@@ -516,7 +513,7 @@ impl Mailbox {
             .await;
     }
 
-    /// Queues what others must not lose for lack of room, as soon as there is some.
+    /// Waits for room and then queues a stanza that must not be dropped.
     pub async fn push_when_room(&self, delivery: Delivery) {
         if let Some(outlet) = &self.outlet {
             outlet.half_empty().await;
@@ -537,8 +534,8 @@ impl Mailbox {
         self.waker.wake();
     }
 
-    /// Whose unavailable presence was dropped. Those named are forgotten; that there were more, with
-    /// [`Mailbox::gone_are_told`].
+    /// Takes the resources whose unavailable presence was dropped. The count of additional ones stays until
+    /// [`Mailbox::gone_are_told`] clears it.
     pub fn take_gone(&self) -> Gone {
         let mut inner = self.inner.lock();
         let Some(mut gone) = inner.gone.take() else {
@@ -552,7 +549,7 @@ impl Mailbox {
         taken
     }
 
-    /// Everything is shown as it is, after [`Mailbox::take_gone`] said that there were so many more.
+    /// Records that the client's presence is up to date again, for the `more` resources that [`Mailbox::take_gone`] reported.
     pub fn gone_are_told(&self, more: u32) {
         let mut inner = self.inner.lock();
         if let Some(gone) = &mut inner.gone {
@@ -574,7 +571,7 @@ impl Mailbox {
         }
     }
 
-    /// Ends the mailbox and hands back what was never taken.
+    /// Closes the mailbox, and returns what the session never took.
     pub fn close(&self) -> Mail {
         let mut inner = self.inner.lock();
         inner.closed = true;

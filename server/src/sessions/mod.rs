@@ -1,7 +1,7 @@
-//! Which sessions an account has here: bare JID to handles and debts.
+//! The registry of this member's sessions. It maps each bare JID to its session handles and delivery debts.
 //!
-//! Plain sharded locks, never held across an await. Delivery pushes into mailboxes
-//! while it holds the shard, so that two senders' stanzas reach every resource in one order.
+//! The map is sharded, and no lock is held across an `await`. Delivery pushes to mailboxes under the shard lock, so that stanzas
+//! from two senders reach all resources in the same order.
 
 pub mod answers;
 pub mod control;
@@ -36,13 +36,13 @@ pub use handle::SessionHandle;
 
 const SHARDS: usize = 64;
 
-/// One account with sessions here.
+/// An account that has sessions on this member.
 pub struct Entry {
     /// Its bound resources, oldest first.
     pub sessions: Vec<Arc<SessionHandle>>,
     /// Its delivery debts.
     pub ledger: Ledger,
-    /// Messages its resources have sent one another copies of.
+    /// The messages for which carbon copies were sent to its resources.
     pub copied: Copied,
 }
 
@@ -61,8 +61,8 @@ impl Entry {
             .find(|handle| handle.full.resource() == Some(resource))
     }
 
-    /// Who reads what became owed: the account's best resource that takes messages, of those that have a stream
-    /// before those that wait for their client.
+    /// The account's best session for reading owed messages: a connected one if possible, then the highest priority. Only
+    /// sessions that take messages qualify.
     pub fn heir(&self) -> Option<Arc<SessionHandle>> {
         let takers = self.sessions.iter().filter(|other| other.takes_messages());
         takers
@@ -70,28 +70,28 @@ impl Entry {
             .cloned()
     }
 
-    /// The heir, where there may be debts for it: those that nobody holds, and once it has a stream those that only
-    /// sessions without one hold, whose clients may never come back.
+    /// The best session, if there may be debts for it to read. These are debts that no session holds. If it is connected, they
+    /// include debts held only by disconnected sessions, whose clients may never return.
     pub fn reader(&self) -> Option<Arc<SessionHandle>> {
         let heir = self.heir()?;
         let reaches = |holder| !heir.has_stream() || reaches_client(&self.sessions, holder);
         self.ledger.has_unserved(reaches).then_some(heir)
     }
 
-    /// Has that resource read them. To be told under the account's lock: what comes later comes behind them.
+    /// Tells that session to catch up. This happens under the account's lock, so later messages follow the owed ones.
     pub fn pass_on(&self) {
         if let Some(reader) = self.reader() {
             let _ = reader.mailbox.control(Control::CatchUp);
         }
     }
 
-    /// Takes a debt for a session that reads what is owed; false where it is paid, or a session with a stream holds it.
+    /// Claims a debt for a session that is catching up. Returns false if it is paid, or if a connected session holds it.
     pub fn claim(&mut self, position: i64, reader: u64) -> bool {
         let reaches = |holder| reaches_client(&self.sessions, holder);
         self.ledger.claim(position, reader, reaches)
     }
 
-    /// Of its sessions without a stream the one that has been so the longest.
+    /// The session that has been disconnected for the longest time.
     fn longest_away(&self) -> Option<Arc<SessionHandle>> {
         let away = self.sessions.iter().filter(|other| !other.has_stream());
         away.min_by_key(|other| other.about.waits_since.load(Ordering::Relaxed))
@@ -99,48 +99,48 @@ impl Entry {
     }
 }
 
-/// Whether the session of that key has a stream.
+/// Whether the session with this key is connected.
 fn reaches_client(sessions: &[Arc<SessionHandle>], key: u64) -> bool {
     let mut sessions = sessions.iter();
     sessions.any(|session| session.key == key && session.has_stream())
 }
 
-/// Why a session cannot enter yet, or not at all.
+/// Why a session cannot be added to its account.
 pub enum NoPlace {
-    /// This one has to end before: it has the full JID, or is of an account that had the name before.
+    /// This session must end first. It has the same full JID, or belongs to a removed account with the same name.
     Taken(Arc<SessionHandle>),
-    /// The account has as many as it may. This one, whose client has been away the longest, may give way.
+    /// The account has reached its session limit. The session that has been disconnected longest, if any, can be closed.
     Full(Option<Arc<SessionHandle>>),
 }
 
-/// The ledger of an account whose last session has just left.
+/// The ledger of an account whose last session has just ended.
 struct Left {
-    /// An account made anew under the same name has another archive.
+    /// A new account with the same name has a different archive, and must not get this ledger.
     account: Option<AccountId>,
     ledger: Ledger,
-    /// How often paid debts were collected since.
+    /// How many times paid debts have been collected for storage since then.
     collected: u8,
 }
 
-/// Collections of paid debts after which what a left ledger knew is surely in storage.
+/// After this many collections of paid debts, a retained ledger's state is certainly in storage.
 const LEFT_COLLECTIONS: u8 = 2;
 
 #[derive(Default)]
 struct ShardState {
     entries: HashMap<BareJid, Box<Entry>, RandomState>,
-    /// Paid debts are written a moment later: who logs in before that must not get them again.
+    /// Paid debts are written with a delay. Ledgers stay here meanwhile, so that a new login does not get them again.
     left: HashMap<BareJid, Left, RandomState>,
 }
 
 type Shard = Mutex<ShardState>;
 
-/// See the module's documentation.
+/// All bound sessions on this member, by account.
 pub struct Sessions {
-    /// For logins that are not bound yet.
+    /// Lets a login that has not bound a resource yet detect that its account has changed.
     pub revocations: Arc<Revocations>,
-    /// The other homes.
+    /// The other members of the cluster.
     pub peers: Peers,
-    /// Their sessions here, and ours there.
+    /// Other members' sessions that are known here, and local sessions that are known on other members.
     pub remote_sessions: RemoteSessions,
     hasher: RandomState,
     shards: Box<[Shard]>,
@@ -153,7 +153,7 @@ impl Default for Sessions {
 }
 
 impl Sessions {
-    /// Nobody is bound; logins that are not look at `revocations`.
+    /// Creates an empty registry. Logins check `revocations` when they bind.
     pub fn new(revocations: Arc<Revocations>, peers: Peers) -> Sessions {
         let shards = (0..SHARDS).map(|_| Mutex::default()).collect();
         Sessions {
@@ -172,7 +172,7 @@ impl Sessions {
         &self.shards[usize::try_from(hash % SHARDS as u64).expect("less than SHARDS")]
     }
 
-    /// Runs `look` with the account's entry, under its lock; `None` without sessions.
+    /// Calls `look` with the account's entry under its lock. The entry is `None` if the account has no sessions.
     pub fn with<R>(&self, bare: &str, look: impl FnOnce(Option<&mut Entry>) -> R) -> R {
         look(
             self.shard(bare)
@@ -183,10 +183,10 @@ impl Sessions {
         )
     }
 
-    /// Adds a session where its account has fewer than `max`; a fresh ledger starts from what storage knew at login.
+    /// Adds a session if its account has fewer than `max`. A new ledger starts from `stored`, which was read at login.
     ///
     /// # Errors
-    /// Who stands in its way.
+    /// Returns the session that is in the way, or that the account is at its limit.
     pub fn insert(
         &self,
         handle: &Arc<SessionHandle>,
@@ -205,7 +205,7 @@ impl Sessions {
                 ledger: left.map_or_else(|| Ledger::new(stored), |left| left.ledger.reopened()),
             })
         });
-        // Sessions of an account that was removed and made anew go first: their debts are others.
+        // Sessions of a removed account with the same name must end first, because their debts are different.
         let mut sessions = entry.sessions.iter();
         let holder = sessions.find(|other| {
             other.full.resource() == handle.full.resource() || other.account != handle.account
@@ -220,9 +220,8 @@ impl Sessions {
         Ok(())
     }
 
-    /// Removes this very session, and passes on the debts it held. The last one takes the ledger
-    /// along; what it knew of paid debts is handed to `save` under the lock. Whether it was the last,
-    /// and surely nothing is owed to the account.
+    /// Removes a session and passes its debts to the account's other sessions. `save` is called under the lock if the paid debts
+    /// have changed. Returns true if this was the last session and the account is certainly owed nothing.
     pub fn remove(&self, handle: &SessionHandle, save: impl FnOnce(Acknowledged)) -> bool {
         self.take_out(handle, save, |entry| {
             entry.ledger.release(handle.key);
@@ -230,7 +229,7 @@ impl Sessions {
         })
     }
 
-    /// The same for one that goes on at another home: what it holds, and what it had no room for, stays owed to it.
+    /// Removes a session that continues on another home. It keeps the debts that it holds or has left in storage.
     pub fn remove_moved(&self, handle: &SessionHandle, save: impl FnOnce(Acknowledged)) {
         self.take_out(handle, save, |_| {});
     }
@@ -265,7 +264,7 @@ impl Sessions {
         is_settled
     }
 
-    /// Forgets the ledgers that these accounts have left: another home keeps them from now on.
+    /// Drops the retained ledgers of accounts that have moved to another home.
     pub fn forget_left(&self, is_gone: impl Fn(&str) -> bool) {
         for shard in &self.shards {
             shard.lock().left.retain(|bare, _| !is_gone(bare.as_str()));
@@ -303,7 +302,7 @@ impl Sessions {
         all
     }
 
-    /// How many sessions there are.
+    /// The number of sessions.
     pub fn count(&self) -> usize {
         self.shards
             .iter()
@@ -318,7 +317,7 @@ impl Sessions {
             .sum()
     }
 
-    /// Paid debts of every account that changed since the last call.
+    /// Collects the paid debts of every account whose ledger has changed since the last call.
     pub fn take_dirty_ledgers(&self) -> Vec<(AccountId, Acknowledged)> {
         let mut dirty = Vec::new();
         for shard in &self.shards {

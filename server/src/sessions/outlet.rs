@@ -1,4 +1,4 @@
-//! Where the mailbox of somebody leads whose session is not here: to another home, or to another server.
+//! Forwards the mailbox of a session that is not on this member, to another member or to a remote server.
 
 use futures_util::future::BoxFuture;
 use smallvec::SmallVec;
@@ -7,9 +7,9 @@ use tokio::time::Instant;
 use super::mailbox::{Delivery, Mailbox, Refused};
 use crate::cluster::slots::Run;
 
-/// See the module's documentation.
+/// The destination of a mailbox that forwards its stanzas instead of queueing them.
 pub trait Outlet: Send + Sync {
-    /// See [`Mailbox::push`].
+    /// Forwards a stanza, with the same results as [`Mailbox::push`].
     fn push(&self, delivery: Delivery) -> Result<(), Refused>;
 
     /// The same, but it may wait for [`Outlet::flush`] of any outlet to the same home.
@@ -47,7 +47,7 @@ pub struct Batch<'a> {
 }
 
 impl<'a> Batch<'a> {
-    /// See [`Mailbox::push`].
+    /// Pushes a stanza like [`Mailbox::push`], but one for another member may wait until the batch is dropped.
     ///
     /// # Errors
     /// The same.

@@ -1,7 +1,8 @@
-//! Sessions of other homes that speak to a room, an account or a service here.
+//! Represents sessions on other members that send to a room, an account or a service on this member.
 //!
-//! Such a *guest* is a [`SessionHandle`] with the key of the real one, whose mailbox leads to that. So whatever answers a session
-//! answers a guest too. The real session takes all that comes, and says when it is full: then the guest refuses as it would.
+//! A remote session is a [`SessionHandle`] with the real session's key, whose mailbox forwards to the real session. Code that
+//! answers a local session can therefore answer a remote one too. The real session accepts everything that is forwarded, and
+//! reports when its mailbox is full. The remote session then refuses stanzas as the real one would.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::Ordering;
@@ -27,7 +28,7 @@ use crate::cluster::slots::{NOBODY, Run};
 /// So many are known before those who have left are looked for.
 const KNOWN_MIN: usize = 1_024;
 /// How long somebody waits for a guest to have room.
-const PATIENCE: Duration = Duration::from_secs(60);
+const BACKPRESSURE_TIMEOUT: Duration = Duration::from_secs(60);
 /// As they travel.
 const ORIGINS: [Origin; 5] = [
     Origin::Direct,
@@ -106,7 +107,7 @@ impl Outlet for ToHome {
 
     fn half_empty(&self) -> BoxFuture<'_, ()> {
         let mut is_full = self.is_full.subscribe();
-        Box::pin(async move { drop(timeout(PATIENCE, is_full.wait_for(|is| !is)).await) })
+        Box::pin(async move { drop(timeout(BACKPRESSURE_TIMEOUT, is_full.wait_for(|is| !is)).await) })
     }
 
     fn lost_since(&self) -> Option<Instant> {
@@ -148,7 +149,7 @@ impl<K, V> Known<K, V> {
     }
 }
 
-/// See the module's documentation.
+/// The handles of other members' sessions on this member, and the local sessions that other members have handles for.
 #[derive(Default)]
 pub struct RemoteSessions {
     /// Of other homes, for as long as anybody here holds them.
@@ -232,7 +233,7 @@ impl Sessions {
         }
     }
 
-    /// See [`Who::epoch`]; of a guest or a session here.
+    /// The epoch ([`Who::epoch`]) of a remote or local session.
     pub fn epoch(&self, session: &SessionHandle) -> u64 {
         let own = || self.peers.epoch(session.bare.as_str());
         session.mailbox.epoch().unwrap_or_else(own)

@@ -1,14 +1,13 @@
-//! Sent again is not sent twice.
+//! Duplicate detection: a message that a client resends is not stored or delivered twice.
 //!
-//! After a restart or an unclean end a client may send again what it never saw acknowledged.
-//! The account's next messages are then compared with what it sent lately: by origin-id, and by
-//! plain `id` only on a stream that has just failed to resume a session (see `resends/likeness.rs`).
-//! Everything else is new.
+//! After a restart or an unclean end of its session, a client may resend messages that it never saw acknowledged. The account's
+//! next messages are then compared with its recent ones by origin-id. A plain `id` is compared only on a stream that has just
+//! failed to resume a session (see `resends/fingerprint.rs`). All other messages are new.
 //!
-//! A client that fails again before it has seen its resends acknowledged sends them once more: they lie in
-//! storage since a session before the one it fails to resume then (see [`Lineage`]). Such a client is back
-//! quickly: where the session it fails to resume began longer ago than `FOREBEARS_COUNT`, it has had the time to read
-//! what was acknowledged, and what earlier ones sent is new when it comes again.
+//! If the client fails again before its resends are acknowledged, it sends them a third time. They were then stored by a session
+//! before the one that it fails to resume (see [`Lineage`]). Such a client returns quickly. If the session that it fails to
+//! resume began more than `LINEAGE_MAX_AGE` ago, the client has had time to read the acknowledgements, so a repeat of an earlier
+//! session's message counts as new.
 
 pub mod federation;
 mod fingerprint;
@@ -25,7 +24,7 @@ use tokio::time::Instant;
 
 pub use self::fingerprint::{arrival_key, resend_key};
 
-use self::federation::Doubts;
+use self::federation::FederatedResends;
 use self::fingerprint::{Fingerprint, Key, Sent, is_comparable};
 use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
 
@@ -42,7 +41,7 @@ const WATCHED: Duration = Duration::from_secs(300);
 /// Longer than a try to read from storage takes.
 const TRY: Duration = Duration::from_secs(30);
 /// A session that began longer ago stands for itself alone, not for those before it.
-const FOREBEARS_COUNT: Duration = Duration::from_secs(900);
+const LINEAGE_MAX_AGE: Duration = Duration::from_secs(900);
 /// Accounts remembered; beyond it all are suspect.
 const SUSPECTS_MAX: usize = 100_000;
 /// Lost sessions remembered of one account.
@@ -238,7 +237,7 @@ impl Suspects {
         }
         match newest {
             None => failed.clear(),
-            Some(newest) if newest.since < time.minus_seconds(FOREBEARS_COUNT.as_secs()) => {
+            Some(newest) if newest.since < time.minus_seconds(LINEAGE_MAX_AGE.as_secs()) => {
                 failed.truncate(1);
             }
             Some(_) => {}
@@ -265,14 +264,14 @@ pub struct Resends {
     storage: Arc<dyn Storage>,
     suspects: Mutex<Suspects>,
     /// The same for what other servers send.
-    pub federation: Doubts,
+    pub federation: FederatedResends,
 }
 
 impl Resends {
     /// Every account is suspect after a start, which is now.
     pub fn new(storage: Arc<dyn Storage>, time: Timestamp, is_member: bool) -> Resends {
         Resends {
-            federation: Doubts::new(storage.clone(), is_member),
+            federation: FederatedResends::new(storage.clone(), is_member),
             storage,
             suspects: Mutex::new(Suspects::new(Instant::now(), time)),
         }

@@ -1,4 +1,4 @@
-//! Sessions that a client may take up again (XEP-0198 §5), by their id.
+//! XEP-0198 §5: the sessions that clients can resume, by resumption id.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::sessions::SessionHandle;
 /// One session, as its id tells of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Resumable {
-    /// See [`jid_digest`]; of its full JID.
+    /// The [`jid_digest`] of the session's full JID.
     pub jid: u64,
     /// When stream management began.
     pub since: Timestamp,

@@ -1,4 +1,4 @@
-//! Who enters an account, who gives way, and who reads what became owed
+//! Tests of the session registry: which session is added, which is closed to make room, and which reads owed messages.
 
 use std::time::SystemTime;
 

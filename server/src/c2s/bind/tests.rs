@@ -1,5 +1,7 @@
-//! XEP-0198 §5: a stream that wants a session which ends at that moment is told, in whatever order the two meet; who takes the
-//! place of a session that has ended is seen after its end
+//! XEP-0198 §5: tests of races with the end of a session.
+//!
+//! A stream that tries to resume a session just as it ends gets an answer, whichever comes first. The presence of a session that
+//! replaces another is seen after the old session's end.
 
 use std::sync::Arc;
 

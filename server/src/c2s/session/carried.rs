@@ -1,7 +1,7 @@
-//! A session whose slot goes to another home takes its stream along, so that its client notices a pause and nothing else.
+//! Moves a session's stream with it when its slot moves to another home, so that the client notices only a pause.
 //!
-//! It is saved and taken up as one that waits for its client, and then its stream comes to it without a word. One without
-//! stream management has that for the way, which keeps what comes meanwhile.
+//! The session is saved and restored like a disconnected one, and its stream is then attached without any exchange with the
+//! client. A session without stream management gets it for the duration of the move, to queue the stanzas that arrive meanwhile.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -11,61 +11,61 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 use super::Session;
-use super::resume::{refuse, write_again};
+use super::resume::{refuse, resend};
 use crate::sessions::control::Onward;
 use crate::stream::GoesOn;
 use crate::stream::wire::Wire;
 use crate::xep::stream_management::{Sent, StreamManagement};
 
-/// How long a stream may take to come to the next home.
-const WAY: Duration = Duration::from_secs(15);
-/// How long all that move together wait for a client without stream management to take what is written. What it takes later
-/// stays owed, and comes twice.
-const WRITING: Duration = Duration::from_millis(250);
+/// How long a stream may take to reach the next home.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a move waits for a client without stream management to read its pending output. All sessions in the move wait with
+/// it. Messages that the client reads later stay owed, and are delivered twice.
+const FLUSH_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// A stream while its session is saved.
-pub(super) struct Aside {
+/// A stream that is detached while its session is being saved.
+pub(super) struct DetachedStream {
     pub wire: Box<Wire>,
     goes_on: GoesOn,
     onward: Arc<dyn Onward>,
 }
 
 impl Session {
-    /// Whether its client may take it up again on another stream.
+    /// Whether the client can resume the session on another stream.
     pub(super) fn is_resumable(&self) -> bool {
         self.sm.as_ref().is_some_and(|sm| sm.id.is_some())
     }
 
-    /// Whether that holds at another home or in the next run too. Nobody logs in as the same anonymous user again.
+    /// Whether it can also resume on another home or after a restart. An anonymous user cannot log in again as the same user.
     pub(super) fn outlasts_stream(&self) -> bool {
         self.account().is_some() && self.is_resumable()
     }
 
-    /// Whether it can go on at another home, with its stream or without.
+    /// Whether the session can continue on another home, with or without its stream.
     pub(super) fn can_move(&self) -> bool {
         self.outlasts_stream() || self.onward().is_some()
     }
 
-    /// What carries its stream, where its slot goes and that can be done.
+    /// Returns the carrier for the stream, if the slot is moving and the stream can be carried.
     fn onward(&self) -> Option<Arc<dyn Onward>> {
         let (onward, wire) = (&self.parting.as_ref()?.onward, self.wire.as_ref()?);
         onward.can_carry(wire).then(|| onward.clone())
     }
 
-    /// Parts with a stream that is to be carried, and becomes a session that can be saved.
-    pub(super) async fn set_stream_aside(&mut self) -> Option<Aside> {
+    /// Detaches a stream that can be carried, and prepares the session for saving.
+    pub(super) async fn detach_for_move(&mut self) -> Option<DetachedStream> {
         let onward = self.onward()?;
         let mut wire = self.wire.take()?;
         if !self.paid_when_written.is_empty()
-            && let Ok(Ok(())) = timeout(WRITING, poll_fn(|cx| wire.poll_write(cx))).await
+            && let Ok(Ok(())) = timeout(FLUSH_TIMEOUT, poll_fn(|cx| wire.poll_write(cx))).await
         {
             self.pay_all_written();
         }
         self.meter = Some(Box::new(wire.meter().clone()));
         let (is_managed, is_resumable) = (self.sm.is_some(), self.is_resumable());
-        let sm = (self.sm).get_or_insert_with(|| Box::new(StreamManagement::new(None, WAY)));
+        let sm = (self.sm).get_or_insert_with(|| Box::new(StreamManagement::new(None, TRANSFER_TIMEOUT)));
         let session = sm.id.get_or_insert_with(|| {
-            sm.resume = WAY;
+            sm.resume = TRANSFER_TIMEOUT;
             let (now, watch) = (crate::clock::timestamp(), self.handle.resends.lock());
             (self.parts.resumables).register(&self.handle, now, watch.failed())
         });
@@ -76,29 +76,29 @@ impl Session {
             is_resumable,
             is_inactive: self.client_state.is_inactive(),
         };
-        Some(Aside {
+        Some(DetachedStream {
             wire,
             goes_on,
             onward,
         })
     }
 
-    /// The session is saved: its stream follows it once the client has all that was written here.
-    pub(super) fn send_after(&self, aside: Aside) {
-        let Aside {
+    /// Sends the stream after its saved session, once all pending output has been written.
+    pub(super) fn send_after(&self, aside: DetachedStream) {
+        let DetachedStream {
             mut wire,
             goes_on,
             onward,
         } = aside;
         let (identity, tls) = (self.identity.clone(), *self.handle.about.tls.lock());
         onward.carry(Box::pin(async move {
-            let written = timeout(WAY, poll_fn(|cx| wire.poll_write(cx)));
+            let written = timeout(TRANSFER_TIMEOUT, poll_fn(|cx| wire.poll_write(cx)));
             written.await.ok()?.ok()?;
-            Some(wire.going_on(identity, tls, goes_on, Instant::now() + WAY))
+            Some(wire.going_on(identity, tls, goes_on, Instant::now() + TRANSFER_TIMEOUT))
         }));
     }
 
-    /// Its stream has come after it: that gets what came meanwhile, and the session is again what it was.
+    /// Attaches the carried stream, sends it the stanzas that arrived during the move, and restores the session's settings.
     pub(super) fn take_carried(&mut self, mut wire: Wire, how: GoesOn) {
         let Some(sm) = self.sm.as_mut().filter(|_| self.wire.is_none()) else {
             return refuse(wire, None);
@@ -109,7 +109,7 @@ impl Session {
         }
         let mut unmanaged = Vec::new();
         if how.is_managed {
-            write_again(&mut wire, &self.handle, sm.unacknowledged().range(had..));
+            resend(&mut wire, &self.handle, sm.unacknowledged().range(had..));
             sm.new_stream();
             wire.acknowledged();
         } else {
@@ -127,7 +127,7 @@ impl Session {
             .store(how.is_managed, Ordering::Relaxed);
         about.resumable.store(how.is_resumable, Ordering::Relaxed);
         about.inactive.store(how.is_inactive, Ordering::Relaxed);
-        self.has_stream_again(wire, &how.session);
+        self.reattach(wire, &how.session);
         unmanaged
             .into_iter()
             .for_each(|delivery| self.put(delivery));

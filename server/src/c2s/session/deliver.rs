@@ -1,4 +1,4 @@
-//! Stop 7: towards the client. Client state, stream management, one write for what has gathered.
+//! Output to the client: applies client state indication and stream management, and writes all pending stanzas at once.
 
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
@@ -17,22 +17,22 @@ use crate::stream::wire::{WRITE_HIGH_BYTES, Wire};
 use crate::trace::Direction;
 use crate::xep::error_codes;
 
-/// An acknowledgement is asked for this long after the last stanza, where none was due before.
+/// The delay before an acknowledgement is requested, if too few stanzas were sent to request one at once.
 const REQUEST_AFTER: Duration = Duration::from_secs(2);
 
-/// What TLS may have taken and not written to the socket; twice its bound.
+/// An upper estimate of the bytes that TLS has accepted but not written to the socket: twice its buffer limit.
 const IN_TLS_BYTES: u64 = 128 * 1024;
 
 impl Session {
-    /// Whether enough waits to be written, so that stanzas stay where they are.
+    /// Whether so much output is pending that new stanzas must stay in their queues.
     pub(super) fn is_congested(&self) -> bool {
         self.unwritten() >= WRITE_HIGH_BYTES
     }
 
-    /// One stanza from the mailbox, on its way to the client.
+    /// Sends a stanza from the mailbox to the client, or queues it behind the owed messages.
     pub(super) fn deliver(&mut self, delivery: Delivery) {
         if delivery.origin == Origin::Direct || delivery.debt.is_some() {
-            // It may have come on a presence that is still being told to contacts: what is owed goes first.
+            // It may result from a presence that is still being broadcast. Owed messages must go first.
             self.after_presence();
         }
         if self.catch_up.is_some() && self.comes_after_owed(&delivery) {
@@ -42,8 +42,8 @@ impl Session {
         }
     }
 
-    /// RFC 6120 §10.1: who sent it may have sent some of what is owed, also where this is a copy of it. What else the
-    /// server makes waits only behind what waits of the same sender.
+    /// RFC 6120 §10.1: a direct stanza or a copy of an owed message must wait, because its sender may also have sent owed
+    /// messages. Other stanzas that the server generates wait only if one from the same sender is waiting.
     fn comes_after_owed(&self, delivery: &Delivery) -> bool {
         let Some(sender) = delivery.stanza.from() else {
             return false;
@@ -60,7 +60,7 @@ impl Session {
             || self.behind_owed.iter().any(same)
     }
 
-    /// Through client state, then out.
+    /// Sends a stanza, unless client state indication holds it back.
     pub(super) fn pass(&mut self, delivery: Delivery) {
         if !self.client_state.is_inactive() {
             return self.put(delivery);
@@ -70,7 +70,7 @@ impl Session {
         }
     }
 
-    /// Into the write buffer and the queue of unacknowledged stanzas.
+    /// Adds a stanza to the write buffer and to the queue of unacknowledged stanzas.
     pub(super) fn put(&mut self, mut delivery: Delivery) {
         if let Some(room) = delivery.stanza.from().filter(|_| delivery.position > 0)
             && !(self.handle).with_seats(|seats| seats.hear(room.bare_str(), delivery.position))
@@ -107,7 +107,7 @@ impl Session {
         }
     }
 
-    /// Asks for an acknowledgement where one is due, or remembers to.
+    /// Requests an acknowledgement if one is due, or schedules the request.
     pub(super) fn request_acknowledgement(&mut self) {
         let Some(sm) = self.sm.as_ref().filter(|_| self.wire.is_some()) else {
             return;
@@ -122,7 +122,7 @@ impl Session {
         }
     }
 
-    /// Asks now for what no request asked about.
+    /// Sends `<r/>` now, if there are stanzas that no request covers yet.
     pub(super) fn request_now(&mut self) {
         self.request_at = None;
         let (Some(sm), Some(wire)) = (self.sm.as_mut(), self.wire.as_mut()) else {
@@ -137,13 +137,13 @@ impl Session {
         }
     }
 
-    /// How long a client may take nothing.
+    /// How long a client may go without reading or acknowledging anything.
     pub(super) fn write_timeout(&self) -> Duration {
         let seconds = self.parts.config.borrow().limits.write_timeout_seconds;
         Duration::from_secs(seconds.into())
     }
 
-    /// These debts are paid.
+    /// Marks these debts as paid in the account's ledger.
     pub(super) fn pay(&self, debts: impl Iterator<Item = i64>) {
         let mut debts = debts.peekable();
         if debts.peek().is_none() {
@@ -164,7 +164,7 @@ impl Session {
         self.write_paid(paid);
     }
 
-    /// Has what was paid written now, where that is wanted.
+    /// Sends paid debts to the archive writer now, if there are any to store.
     pub(super) fn write_paid(&self, paid: Option<Acknowledged>) {
         if let (Some(account), Some(paid)) = (self.account(), paid) {
             self.parts.writer.paid(account, paid);
@@ -178,7 +178,7 @@ impl Session {
         }
     }
 
-    /// Writes what has gathered, all of which its mirror knows.
+    /// Writes the pending output. The session's mirror must already have been updated with it.
     pub(super) fn write(&mut self, cx: &mut Context<'_>) -> Move {
         let Some(wire) = self.wire.as_mut() else {
             return Move::None;
@@ -208,7 +208,7 @@ impl Session {
         }
     }
 
-    /// All that was gathered has been written.
+    /// Pays all debts that waited for the pending output to be written.
     pub(super) fn pay_all_written(&mut self) {
         let paid = std::mem::take(&mut self.paid_when_written);
         self.pay(paid.into_iter().map(|(_, debt)| debt));
@@ -222,14 +222,14 @@ impl Session {
         self.pay(paid.into_iter());
     }
 
-    /// What is held here in all, so that the mailbox's bound covers both.
+    /// All bytes that the session holds for its client. They count against the mailbox's limit too.
     pub(super) fn all_held_bytes(&self) -> usize {
         let behind: usize = self.behind_owed.iter().map(Queued::cost_bytes).sum();
         self.held_bytes() + behind + self.client_state.held_bytes()
     }
 
-    /// Bytes that the client has not taken or not acknowledged, without what it asked for itself
-    /// where that is known apart.
+    /// The bytes that the client has not read or not acknowledged. With stream management, answers to its own requests are
+    /// excluded.
     pub(super) fn held_bytes(&self) -> usize {
         match &self.sm {
             Some(sm) => sm.queue_bytes(),
@@ -237,7 +237,7 @@ impl Session {
         }
     }
 
-    /// Bytes of what the client asked for itself and has not taken or not acknowledged.
+    /// The bytes of answers to the client's own requests that it has not read or not acknowledged.
     pub(super) fn answer_bytes(&self) -> usize {
         match &self.sm {
             Some(sm) => sm.answer_bytes(),
@@ -250,7 +250,7 @@ impl Session {
     }
 }
 
-/// Writes a stanza for a client, with its address: one that many get has none.
+/// Writes a stanza to a client. A stanza that is shared by many recipients has no `to`, which is added here.
 pub(super) fn write(wire: &mut Wire, to: &SessionHandle, stanza: &Stanza) {
     if stanza.lacks_to() {
         wire.send_with(stanza.as_bytes(), to.to());

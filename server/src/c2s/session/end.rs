@@ -1,4 +1,5 @@
-//! The end of a session: contacts told, what was not taken passed on, last bytes written: docs/invariants.md, "When a session ends".
+//! Ends a session: notifies its contacts, passes on undelivered stanzas, and closes the stream. In a shutdown or a slot move, the
+//! session is saved instead. See docs/invariants.md, "When a session ends".
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,39 +19,39 @@ use crate::sessions::mailbox::{Delivery, Mail, Queued};
 use crate::stream::Kick;
 use crate::xep::stream_management::Sent;
 
-/// How long the client of a session that moves is kept waiting for that at most.
-const MOVE: Duration = Duration::from_secs(5);
+/// The longest time that a moving session keeps its client waiting for the slot to reach its next home.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long such a session waits for a database that is away. Its slot cannot go meanwhile either.
-const SAVING: Duration = Duration::from_secs(60);
+/// How long a moving session retries saving while the database is unavailable. Its slot cannot move meanwhile.
+const SAVE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Why a session ended.
 #[derive(Debug, Clone)]
 pub enum SessionEnd {
     /// The client closed its stream.
     Closed,
-    /// The connection went away and the session was not resumable.
+    /// The connection was lost and the session was not resumable.
     Lost(&'static str),
-    /// The client did not come back in time.
+    /// The client did not resume in time.
     ResumeTimeout,
-    /// The client broke the protocol.
+    /// The client violated the protocol.
     Violated(StreamError),
     /// The resource was bound again.
     Replaced,
-    /// The client was away, and its account had no place left for a new session.
+    /// The session was disconnected, and its account needed room for a new session.
     GaveWay,
-    /// Ended from outside.
+    /// An administrator or a change to the account closed the session.
     Kicked(Kick),
-    /// The client took too little of what it asked for, or of what its account changed.
+    /// The client did not keep up with the answers to its requests, or with its account's pushes.
     Overflow,
-    /// Its host is not served any more.
+    /// Its host was removed from the configuration.
     HostGone,
-    /// The server stops, or its slot goes to another.
+    /// The server is shutting down, or the session's slot is moving to another member.
     Drained,
 }
 
 impl SessionEnd {
-    /// For the log and the metrics.
+    /// The reason as it appears in the log and in metric labels.
     pub fn reason(&self) -> &'static str {
         match self {
             SessionEnd::Closed => "closed",
@@ -68,7 +69,7 @@ impl SessionEnd {
         }
     }
 
-    /// The stream error the client is told, if any.
+    /// The stream error to send to the client, if any.
     fn stream_error(&self) -> Option<StreamError> {
         let condition = match self {
             SessionEnd::Closed
@@ -89,7 +90,7 @@ impl SessionEnd {
 }
 
 impl Session {
-    /// Ends the session: saved for the next start where the server drains, else for good.
+    /// Ends the session. In a drain it is saved if possible; otherwise it ends permanently.
     pub(super) async fn finish(mut self: Box<Self>, end: SessionEnd) {
         let is_drained = matches!(end, SessionEnd::Drained);
         let moves = is_drained && self.parting.is_some() && self.can_move();
@@ -98,7 +99,7 @@ impl Session {
             &self.handle,
             if moves { "moved" } else { end.reason() },
         );
-        if is_drained && self.go_elsewhere().await {
+        if is_drained && self.suspend().await {
             return;
         }
         self.end_mirror();
@@ -132,9 +133,9 @@ impl Session {
         }
     }
 
-    /// Saves the session for the next run, or for the next home of its slot; false where it cannot go on.
-    async fn go_elsewhere(&mut self) -> bool {
-        let aside = self.set_stream_aside().await;
+    /// Saves the session for the next start, or for the next home of its slot. Returns false if it cannot continue.
+    async fn suspend(&mut self) -> bool {
+        let aside = self.detach_for_move().await;
         let goes_on = aside.is_some() || self.outlasts_stream();
         if !(goes_on && self.save().await) {
             self.wire = self.wire.take().or(aside.map(|aside| aside.wire));
@@ -152,7 +153,7 @@ impl Session {
         true
     }
 
-    /// Takes the session out of the account and passes on what its client never acknowledged.
+    /// Removes the session from its account, and passes on the stanzas that its client never acknowledged.
     async fn leave(&mut self) {
         if let Some(id) = self.sm.as_ref().and_then(|sm| sm.id.as_deref()) {
             self.parts.resumables.remove(id);
@@ -168,7 +169,7 @@ impl Session {
         leave(&self.parts, &self.handle, untaken).await;
     }
 
-    /// Writes the session down for the next start. False where storage failed.
+    /// Saves the session with all its queued stanzas. Returns false if that failed.
     async fn save(&mut self) -> bool {
         for delivery in self.client_state.release() {
             self.put(delivery);
@@ -176,7 +177,7 @@ impl Session {
         let behind_owed = std::mem::take(&mut self.behind_owed);
         let mail = self.handle.mailbox.close();
         self.obey_all(mail.controls);
-        // Behind owed messages that were not read yet, a debt stays one: the next run reads all in order.
+        // A debt that follows unread owed messages stays in storage, so that the restored session reads all in order.
         let mut catching_up = self.catch_up.is_some();
         for queued in behind_owed.into_iter().chain(mail.stanzas) {
             match queued {
@@ -199,11 +200,11 @@ impl Session {
         let orphaned = self.orphaned_lately();
         let saved = Saved::whole(&self.handle, sm, mechanism, sent, left, orphaned);
         let id = sm.id.clone().unwrap_or_default();
-        self.put_away(id, &saved).await
+        self.store(id, &saved).await
     }
 
-    /// Into the database; a session without an account has no place there, and goes to all members.
-    async fn put_away(&mut self, id: String, saved: &Saved) -> bool {
+    /// Stores the session in the database. An anonymous session has no account row, so it is sent to all members instead.
+    async fn store(&mut self, id: String, saved: &Saved) -> bool {
         let (parts, peers) = (&self.parts, &self.parts.sessions.peers);
         let Some(account) = self.account() else {
             let Ok(state) = serde_json::to_string(saved) else {
@@ -221,7 +222,7 @@ impl Session {
                 .give_all(&messages::Anonymous { session: moving })
                 .await;
         };
-        let (moves, until) = (self.parting.is_some(), Instant::now() + SAVING);
+        let (moves, until) = (self.parting.is_some(), Instant::now() + SAVE_TIMEOUT);
         while let Some(stored) = saved.stored(id.clone(), account) {
             if parts.saver.save(stored).await {
                 return true;
@@ -233,8 +234,8 @@ impl Session {
         false
     }
 
-    /// It is saved for the next home of its slot. A client whose stream stays here is cut off once that home is known, so that it
-    /// comes back there.
+    /// Unregisters a session that was saved for its next home, and waits until that home is known. A client whose stream is not
+    /// carried is disconnected only then, so that it reconnects to the new home.
     async fn move_away(&mut self) {
         let (parts, handle) = (&self.parts, &self.handle);
         if let Some(id) = self.sm.as_ref().and_then(|sm| sm.id.as_deref()) {
@@ -248,10 +249,10 @@ impl Session {
         let peers = &parts.sessions.peers;
         let slot = peers.slot(handle.bare.as_str());
         let moved = peers.until(|view| peers.admits(slot) || !peers.is_own(view.home(slot)));
-        let _ = tokio::time::timeout(MOVE, moved).await;
+        let _ = tokio::time::timeout(MOVE_TIMEOUT, moved).await;
     }
 
-    /// A last `<a/>`, then close_notify and FIN without a closing tag: clients keep their session.
+    /// Sends a last `<a/>`, then close_notify and FIN. There is no closing tag, so that the client keeps its session.
     async fn close_unfinished(&mut self) {
         self.send_acknowledgement();
         let late = self.pending_resume.take().map(|resume| resume.0);
@@ -261,7 +262,7 @@ impl Session {
     }
 }
 
-/// One line, and the metrics.
+/// Logs the end of a session and updates the metrics.
 fn note_end(parts: &SessionParts, handle: &SessionHandle, reason: &'static str) {
     parts.metrics.session_ended(reason);
     parts.metrics.sessions.dec();
@@ -276,7 +277,7 @@ fn note_end(parts: &SessionParts, handle: &SessionHandle, reason: &'static str) 
     );
 }
 
-/// Cleans up after a session whose task panicked: it costs that session, nothing else.
+/// Cleans up after a session whose task panicked. Other sessions are not affected.
 pub async fn after_panic(parts: &SessionParts, handle: &Arc<SessionHandle>) {
     parts.metrics.panics.inc();
     note_end(parts, handle, "panic");
@@ -288,7 +289,7 @@ pub async fn after_panic(parts: &SessionParts, handle: &Arc<SessionHandle>) {
     handle.ended().cancel();
 }
 
-/// What writes the paid debts of a session's account when that is taken out.
+/// Returns the callback that stores the account's paid debts when the session is removed.
 fn write_paid(parts: &SessionParts, handle: &SessionHandle) -> impl FnOnce(Acknowledged) {
     move |acknowledged| {
         if let Some(account) = handle.account {
@@ -297,7 +298,7 @@ fn write_paid(parts: &SessionParts, handle: &SessionHandle) -> impl FnOnce(Ackno
     }
 }
 
-/// Unavailable to everyone who saw it, out of the account, then what becomes of each untaken stanza.
+/// Sends unavailable presence, removes the session from its account, and then handles each undelivered stanza.
 async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut untaken: Vec<Delivery>) {
     if !handle.has_stream() {
         parts.metrics.sessions_waiting.dec();
@@ -312,7 +313,7 @@ async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut untaken: V
     let metrics = &parts.metrics;
     metrics.refused_times("session_queue_bytes", refused);
     untaken.extend(stanzas.into_iter().filter_map(Queued::into_stanza));
-    // What was not paid is owed again; without stream management that is what did not leave.
+    // Unpaid debts are owed again. Without stream management, these are the messages that were not written.
     if parts.sessions.remove(handle, write_paid(parts, handle)) {
         parts.catch_up.settled(handle.bare.as_str());
     }

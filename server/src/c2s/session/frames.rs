@@ -1,4 +1,4 @@
-//! Reading: frames from the wire, nonzas answered at once, stanzas into the inbox.
+//! Input from the client: stanzas go into the inbox, and other elements (nonzas) are handled at once.
 
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
@@ -27,7 +27,7 @@ impl Session {
     pub(super) fn poll_read(&mut self, cx: &mut Context<'_>) -> Move {
         let mut moved = false;
         loop {
-            // A client that does not read is not read either: each frame may ask for an answer.
+            // Do not read from a client that does not read, because each frame may need an answer.
             if self.is_congested() || self.is_paused() || self.holds_back_input() {
                 break;
             }
@@ -70,7 +70,7 @@ impl Session {
         }
     }
 
-    /// Bytes have come: the client is alive, and its traffic class is charged.
+    /// Records that the client is alive, and counts the bytes against its traffic class.
     fn on_read(&mut self, bytes: u64) -> Move {
         let Some(wire) = self.wire.as_mut() else {
             return Move::None;
@@ -104,7 +104,7 @@ impl Session {
         Move::Some
     }
 
-    /// Whether the server has reasons of its own not to read the socket now.
+    /// Whether the server itself has stopped reading: for a rate limit, a drain, a slot move or a full inbox.
     pub(super) fn holds_back_input(&self) -> bool {
         let is_paused = self
             .paused_until
@@ -122,7 +122,7 @@ impl Session {
         paused
     }
 
-    /// Shows a stanza's header to whoever traces the account.
+    /// Records a stanza's header if `eider trace` is following the account.
     pub(super) fn trace(&self, direction: Direction, stanza: &Stanza) {
         if self.parts.tracer.is_active() {
             let account = self.handle.bare.as_str();
@@ -170,7 +170,7 @@ impl Session {
     }
 
     fn on_nonza(&mut self, bytes: Bytes) -> Move {
-        // As nearly every client writes it, and by far the most frequent.
+        // Fast path for the most frequent nonza, in the forms that nearly all clients use.
         if matches!(
             &bytes[..],
             b"<r xmlns='urn:xmpp:sm:3'/>" | b"<r xmlns=\"urn:xmpp:sm:3\"/>"
@@ -182,7 +182,7 @@ impl Session {
         };
         let element = match Element::parse(&bytes) {
             Ok(element) => element,
-            // Prefixes of the stream header are unknown here; the stanza parser knows them.
+            // It may use a prefix from the stream header, which only the stanza parser knows.
             Err(_) => {
                 return match Stanza::parse(bytes, &wire.context, wire.limits()) {
                     Ok(stanza) => self.on_stanza(stanza),
@@ -199,7 +199,7 @@ impl Session {
                 Move::Some
             }
             (ns::CSI, "inactive") => {
-                // Without a word where the host is without it: it may have been switched off since it was offered.
+                // Ignore it silently if the feature is off, because it may have been disabled after it was offered.
                 if self.host_has(Feature::ClientState) {
                     self.client_state.deactivate();
                     self.handle.about.inactive.store(true, Ordering::Relaxed);
@@ -211,7 +211,7 @@ impl Session {
                 self.activate();
                 Move::Some
             }
-            // Not one of ours: a stanza in disguise, or a stream error of the parser's choosing.
+            // Not a known nonza. The stanza parser either accepts it or chooses the stream error.
             _ => match Stanza::parse(bytes, &wire.context, wire.limits()) {
                 Ok(stanza) => self.on_stanza(stanza),
                 Err(error) => self.violated(error.into()),
@@ -225,7 +225,7 @@ impl Session {
         host.is_some_and(|host| host.has(feature))
     }
 
-    /// XEP-0352 §4: what was held back goes out.
+    /// XEP-0352 §4: marks the client as active, and sends the stanzas that were held back.
     pub(super) fn activate(&mut self) {
         if self.handle.about.inactive.swap(false, Ordering::Relaxed) {
             self.parts.presence.awake(&self.handle);
@@ -235,7 +235,7 @@ impl Session {
         }
     }
 
-    /// XEP-0198 §4: answered at once with what is handled; an unasked answer follows for the rest.
+    /// XEP-0198 §4: answers `<r/>` at once with the current count. If stanzas are pending, another `<a/>` follows for them.
     fn on_request(&mut self) -> Move {
         let Some(sm) = &self.sm else {
             return self.unsupported();
@@ -278,7 +278,7 @@ impl Session {
         }
     }
 
-    /// XEP-0198 §3.
+    /// Handles `<enable/>` (XEP-0198 §3).
     fn on_enable(&mut self, element: &Element) -> Move {
         let config = self.parts.config.borrow().clone();
         if !self.host_has(Feature::StreamManagement) {
@@ -317,7 +317,7 @@ impl Session {
         if let Some(id) = id {
             enabled = enabled.with_attr("id", id).with_attr("resume", "true");
             enabled = enabled.with_attr("max", resume.as_secs().to_string());
-            // XEP-0198 §5: a client that comes back there needs no other member.
+            // XEP-0198 §5: a client that reconnects to this address reaches its home directly.
             let location = self.parts.config.borrow().cluster.client_address.clone();
             enabled = enabled.with_attr_opt("location", location);
         }
@@ -335,7 +335,7 @@ impl Session {
         }
     }
 
-    /// The connection is gone. What was read before is still handled.
+    /// Handles a lost connection. Stanzas that were already read are still processed.
     pub(super) fn lost(&mut self, why: &'static str) -> Move {
         if self.is_resumable() {
             tracing::debug!(jid = %self.handle.full, why, "waiting for the client to return");
@@ -353,14 +353,14 @@ impl Session {
     }
 }
 
-/// A cheap look at the first bytes; the parser decides.
+/// A cheap check of the first bytes. Only the parser decides whether it is a stanza.
 fn looks_like_stanza(bytes: &[u8]) -> bool {
     [&b"<message"[..], b"<presence", b"<iq"]
         .iter()
         .any(|name| bytes.starts_with(name))
 }
 
-/// XEP-0198 §4, example of `handled-count-too-high`.
+/// The `handled-count-too-high` stream error, as in the example in XEP-0198 §4.
 pub(super) fn handled_too_high(h: u32, send_count: u32) -> StreamError {
     let detail = Element::new("handled-count-too-high", ns::SM)
         .with_attr("h", h.to_string())

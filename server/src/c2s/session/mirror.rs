@@ -1,5 +1,7 @@
-//! A session that may be resumed has a mirror at the heir of its slot, and writes to its client only what that knows: so whatever
-//! the client has counted, the mirror has counted too.
+//! Keeps a resumable session's mirror up to date on its successor, the member that would take over its slot.
+//!
+//! The session updates the mirror before it writes to its client. The mirror has therefore counted every stanza that the client
+//! has counted, and the client can resume after a failover.
 
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -14,28 +16,28 @@ use crate::cluster::peers::messages::{self, MirrorNews};
 use crate::cluster::slots::{NOBODY, Run, Slot};
 use crate::sessions::mailbox::Missed;
 
-/// Between two looks whether an heir is reached again.
+/// How often to check whether an unreachable successor is reachable again.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// What a session's mirror has been told.
+/// The state that was last sent to a session's mirror.
 pub(super) struct Mirrored {
     slot: Slot,
-    /// Where it is; [`NOBODY`] while there is none.
+    /// The run that holds the mirror; [`NOBODY`] while there is no mirror.
     run: Run,
-    /// Of the session's handle.
+    /// The version of the session's handle.
     version: u32,
     sent: u32,
     acknowledged: u32,
     handled: u32,
     is_inactive: bool,
-    /// Whether it has said that it has all that.
+    /// Whether the successor has confirmed this state.
     is_confirmed: bool,
-    /// Its word, where the session waits for that.
+    /// The pending confirmation, if the session is waiting for it.
     awaited: Option<BoxFuture<'static, bool>>,
 }
 
 impl Session {
-    /// Has a mirror from now on, where it may be resumed and mirrors are wanted.
+    /// Starts mirroring if the session is resumable and mirrors are enabled.
     pub(super) fn begin_mirror(&mut self) {
         let peers = &self.parts.sessions.peers;
         let is_resumable = self.is_resumable();
@@ -55,7 +57,7 @@ impl Session {
         });
     }
 
-    /// It needs none any more.
+    /// Stops mirroring, and tells the successor to drop the mirror.
     pub(super) fn end_mirror(&mut self) {
         if let Some(mirrored) = self.mirrored.take() {
             let end = messages::Unmirror {
@@ -65,14 +67,14 @@ impl Session {
         }
     }
 
-    /// Whether a client that has had so many stanzas has had some that its mirror knew nothing of.
+    /// Whether a client that has handled `h` stanzas has received some that the mirror did not have.
     pub(super) fn has_passed_mirror(&self, h: u32) -> bool {
         self.orphaned
             .is_some_and(|orphaned| h.wrapping_sub(orphaned.sent).cast_signed() > 0)
     }
 
-    /// Its client is back. After the death of its home that sends again what was stored and not counted, and is shown what was
-    /// held back.
+    /// Called when the client resumes. After a failover, it starts duplicate detection, because the client resends messages that
+    /// were stored but not counted. It also sends the presence that the failed home held back.
     pub(super) fn adopt(&mut self, id: &str) {
         let Some((orphaned, account)) = self.orphaned.take().zip(self.account()) else {
             return;
@@ -91,7 +93,8 @@ impl Session {
             .make_good(&self.handle, Missed { presence, events });
     }
 
-    /// What the next home has to know of that: also where its client is back, and may not have sent all again yet.
+    /// The failover state that the next home needs. It also applies after the client has resumed, because the client may not have
+    /// resent everything yet.
     pub(super) fn orphaned_lately(&self) -> Option<Orphaned> {
         let sm = self.sm.as_ref()?;
         let own = self.parts.resumables.read(sm.id.as_ref()?).first().copied();
@@ -103,7 +106,7 @@ impl Session {
             .or(is_watched.then_some(Orphaned { sent, has_missed }))
     }
 
-    /// Waits for the mirror's word, where that is awaited; whether it has just come.
+    /// Waits for a pending confirmation from the mirror. Returns true if it has just arrived.
     pub(super) fn poll_mirror(&mut self, cx: &mut Context<'_>) -> Poll<bool> {
         let Some(mirrored) = self.mirrored.as_mut() else {
             return Poll::Ready(false);
@@ -114,14 +117,14 @@ impl Session {
         let is_confirmed = std::task::ready!(awaited.as_mut().poll(cx));
         (mirrored.awaited, mirrored.is_confirmed) = (None, true);
         if !is_confirmed {
-            // Its heir has no such mirror.
+            // The successor does not have this mirror, so start again with a full copy.
             self.end_mirror();
             self.begin_mirror();
         }
         Poll::Ready(true)
     }
 
-    /// Tells the mirror what is new; whether the session has to wait for its word before it writes.
+    /// Sends changes to the mirror. Returns whether the session must wait for the confirmation before it writes.
     pub(super) fn tell_mirror(&mut self) -> bool {
         let (Some(mirrored), Some(sm)) = (self.mirrored.as_mut(), self.sm.as_ref()) else {
             return false;
@@ -144,7 +147,7 @@ impl Session {
             || (mirrored.sent, mirrored.acknowledged) != (sm.sent, sm.acknowledged)
             || sm.handled.wrapping_sub(mirrored.handled) as usize >= self.limits.inbox_stanzas
             || mirrored.version != self.handle.version();
-        // Its client does not wait for a member that hangs: that catches up, unless this home dies first.
+        // Do not keep the client waiting for a slow successor. The mirror catches up, unless this home fails first.
         let waits = writes && named == Heir::Prompt(heir);
         let is_due =
             writes && ((waits && !mirrored.is_confirmed) || mirrored.handled != sm.handled);
@@ -178,7 +181,7 @@ impl Session {
         };
         let sent = queue.iter().skip(queue.len() - new).map(saved::delivery);
         let mut heard = Vec::new();
-        // Under their lock: seats are told by their places in the state.
+        // Read the version under the rooms' lock, because updates name each room by its index in the state.
         let version = handle.with_seats(|seats| {
             for (seat, place) in seats.0.iter_mut().zip(0..) {
                 if !std::mem::replace(&mut seat.is_mirrored, true) {

@@ -1,4 +1,4 @@
-//! Owed messages: read in pages as the client takes them, before anything live.
+//! Delivers owed messages before any live ones. They are read from storage in pages, as fast as the client takes them.
 
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
@@ -13,12 +13,12 @@ use crate::sessions::mailbox::{Delivery, Origin, Queued};
 use crate::sessions::{Entry, SessionHandle};
 use crate::xep::pep::has_expired;
 
-/// After storage failed, owed messages are looked for again.
+/// The delay before owed messages are read again after a storage error.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
 impl Session {
-    /// After each of its own presences, and before each message: a resource that begins to take
-    /// messages gets what is owed.
+    /// Starts a catch-up if the resource has just begun to take messages. Called after each of its own presences, and before each
+    /// message.
     pub(super) fn after_presence(&mut self) {
         if self.handle.takes_messages() {
             if !self.took_messages {
@@ -30,7 +30,7 @@ impl Session {
         }
     }
 
-    /// Begins to read what is owed, from the start. Whether that goes on now.
+    /// Starts to read owed messages from the beginning, unless that is in progress. Returns whether a catch-up is running.
     pub(super) fn start_catch_up(&mut self) -> bool {
         if self.catch_up.is_none() && self.account().is_some() && self.handle.takes_messages() {
             let drops = |entry: Option<&mut Entry>| entry.map_or(0, |entry| entry.ledger.drops());
@@ -42,22 +42,22 @@ impl Session {
         self.catch_up.is_some()
     }
 
-    /// Another session has given debts back, which may lie behind what was read already.
-    pub(super) fn catch_up_anew(&mut self) {
+    /// Reads owed messages again, because another session has released debts that may precede the current cursor.
+    pub(super) fn restart_catch_up(&mut self) {
         match self.catch_up.as_mut() {
             Some(catch_up) => catch_up.again = true,
             None => drop(self.start_catch_up()),
         }
     }
 
-    /// A stanza comes live that must not pass what is owed.
+    /// Queues a live stanza that must not overtake the owed messages.
     pub(super) fn put_behind_owed(&mut self, delivery: Delivery) {
         let has_begun =
             |all: &CatchUp| all.cursor > 0 || all.reading.is_some() || all.page.is_some();
         if self.wire.is_some() || self.catch_up.as_deref().is_none_or(has_begun) {
             return self.behind_owed.push_back(Queued::Stanza(delivery));
         }
-        // Without a stream nothing is read, perhaps for long, and what waits here is in no mirror.
+        // A disconnected session reads no owed messages, perhaps for a long time, and this queue is not mirrored.
         let look = |entry: Option<&mut Entry>| {
             let ledger = &entry?.ledger;
             Some((
@@ -69,7 +69,7 @@ impl Session {
         let is_left = |queued: &Queued| matches!(queued, Queued::Owed(_));
         match (found, delivery.debt) {
             (Some((true, _)), Some(debt)) if self.leave_owed(&delivery) => self.left_owed(debt),
-            // Another session of its account has read all.
+            // Another session of the account has read all owed messages.
             (Some((false, false)), _) if !self.behind_owed.iter().any(is_left) => {
                 (self.catch_up, self.owed_retry_at) = (None, None);
                 self.pass_all_behind_owed();
@@ -86,15 +86,15 @@ impl Session {
         }
     }
 
-    /// Leaves a message in storage, to be read in its turn; false where it would not be found there.
+    /// Leaves a message in storage, to be read in order later. Returns false if a catch-up would not find it there.
     pub(super) fn leave_owed(&self, delivery: &Delivery) -> bool {
         let debt = delivery.debt.filter(|_| delivery.origin == Origin::Direct);
         let leave = |entry: Option<&mut Entry>| Some(entry?.ledger.leave(debt?, self.handle.key));
         self.parts.sessions.with(self.handle.bare.as_str(), leave) == Some(true)
     }
 
-    /// Since and until when the session waits for its client; 0 once that is back. Who has a stream then reads what waits
-    /// only for who has none, and is told so under the same lock: what comes later comes behind it.
+    /// Records since and until when the session waits for its client; both are 0 when it is connected. A connected session then
+    /// reads the debts that only disconnected ones hold. It is notified under the same lock, so later messages follow them.
     pub(super) fn set_waiting(&self, since: u64, until: u64) {
         let about = &self.handle.about;
         self.parts
@@ -103,7 +103,7 @@ impl Session {
                 about.waits_since.store(since, Ordering::Relaxed);
                 about.waits_until.store(until, Ordering::Relaxed);
                 let reader = entry.and_then(|entry| entry.reader());
-                // From the start: what it has read past because others had it may be theirs alone by now.
+                // Restart the catch-up: debts that it skipped because others held them may now have only disconnected holders.
                 let reads_already = |reader: &SessionHandle| {
                     let catch_up = self.catch_up.as_ref();
                     reader.key == self.handle.key && catch_up.is_some_and(|all| all.cursor == 0)
@@ -117,11 +117,10 @@ impl Session {
             });
     }
 
-    /// The mailbox had no room for the message at `position`: it is read from storage, in its place
-    /// among what comes live.
+    /// The mailbox had no room for the message at `position`. It is read from storage, in order with the live stanzas.
     pub(super) fn left_owed(&mut self, position: i64) {
         if !self.start_catch_up() {
-            // Not a resource that takes its account's messages: it stays owed to the account.
+            // This resource does not take its account's messages, so the message stays owed to the account.
             self.handle.mailbox.reads_owed();
             self.handle.mailbox.has_read_owed();
         } else if !matches!(self.behind_owed.back(), Some(Queued::Owed(_))) {
@@ -141,14 +140,13 @@ impl Session {
         let Some(catch_up) = self.catch_up.as_mut() else {
             return Move::None;
         };
-        // Always: a read under way holds one of the few connections to the database, whether its client
-        // takes anything or not.
+        // Always poll a read in progress, even if the client is stalled, because it holds one of the few database connections.
         if let Some(reading) = catch_up.reading.as_mut() {
             let Poll::Ready(page) = reading.as_mut().poll(cx) else {
                 return Move::None;
             };
             catch_up.reading = None;
-            // What was queued before the last of the page was committed is taken first.
+            // Keep the page for the next round, so that stanzas queued before its last commit are taken first.
             catch_up.page = Some(page);
             return Move::Some;
         }
@@ -164,7 +162,7 @@ impl Session {
         Move::Some
     }
 
-    /// A page is read only while less than half of the session's bound is in use.
+    /// A page is read only while less than half of the session's queue limit is in use.
     fn has_room_for_owed(&self) -> bool {
         self.wire.is_some()
             && !self.is_congested()
@@ -174,7 +172,7 @@ impl Session {
     fn on_page(&mut self, page: Page) -> Move {
         match page {
             Ok(page) => {
-                // Also past what the account sent, so that nobody looks at that again.
+                // The cursor also passes messages that the account sent, so that they are not examined again.
                 if let Some(catch_up) = self.catch_up.as_mut() {
                     catch_up.cursor = page.up_to;
                 }
@@ -185,7 +183,7 @@ impl Session {
                 }
             }
             Err(error) => {
-                tracing::warn!(jid = %self.handle.full, %error, "owed messages cannot be read yet");
+                tracing::warn!(jid = %self.handle.full, %error, "cannot read offline messages, retrying");
                 let at = Instant::now() + RETRY_AFTER;
                 self.owed_retry_at = Some(at);
                 self.wake_at(at);
@@ -210,7 +208,7 @@ impl Session {
         let (expired, claimed): (Vec<Owed>, Vec<Owed>) = claimed
             .into_iter()
             .partition(|owed| has_expired(&owed.stanza, now));
-        // Nobody has to hear of it any more.
+        // Expired messages are paid without being delivered.
         self.pay(expired.iter().map(|owed| owed.position));
         self.take_mail();
         for owed in claimed {
@@ -224,8 +222,8 @@ impl Session {
         self.request_acknowledgement();
     }
 
-    /// What was delivered until the page was claimed lies behind the owed messages from here on, not
-    /// in the mailbox, where its place among them would not be seen.
+    /// Moves stanzas that arrived before the page was claimed from the mailbox to `behind_owed`. In the mailbox, they could not
+    /// be ordered against the owed messages.
     fn take_mail(&mut self) {
         for queued in self.handle.mailbox.take_stanzas() {
             match queued {
@@ -235,8 +233,8 @@ impl Session {
         }
     }
 
-    /// Passes what came live before the message at `position`, and what came before it was left in
-    /// storage: a page may hold what was committed later.
+    /// Sends the live stanzas that arrived before the message at `position`, or before it was left in storage. A page can contain
+    /// messages that were committed after them.
     fn pass_before(&mut self, position: i64) {
         let is_before = |queued: &Queued| match queued {
             Queued::Owed(left) => *left <= position,
@@ -251,7 +249,7 @@ impl Session {
         }
     }
 
-    /// Everything owed was read: ends where nothing was left in storage meanwhile, else reads on.
+    /// Called after the last page. Ends the catch-up, unless more messages were left in storage meanwhile.
     fn read_all(&mut self) {
         self.take_mail();
         if self.handle.mailbox.has_read_owed() {
@@ -259,7 +257,7 @@ impl Session {
         }
     }
 
-    /// Nothing is owed any more: what came live meanwhile follows. Where there may be more by now, that is read first.
+    /// Ends the catch-up and sends the live stanzas that waited for it. If more debts may have appeared, those are read first.
     fn caught_up(&mut self) {
         let Some(catch_up) = self.catch_up.take() else {
             return;
@@ -279,7 +277,7 @@ impl Session {
         }
         self.pass_all_behind_owed();
         self.request_acknowledgement();
-        // Debts are dropped for as long as there are too many: nothing waits for the end of that.
+        // The ledger keeps dropping debts while there are too many, so live stanzas do not wait for this repeat.
         if !is_complete {
             self.start_catch_up();
         }

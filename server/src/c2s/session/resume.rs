@@ -1,4 +1,4 @@
-//! XEP-0198 §5: a session waits for its client, and a new stream takes it over.
+//! XEP-0198 §5: a disconnected session waits for its client, and is resumed on a new stream.
 
 use std::sync::atomic::Ordering;
 use std::time::UNIX_EPOCH;
@@ -17,24 +17,24 @@ use crate::stream::wire::Wire;
 use crate::xep::stream_management::Sent;
 
 impl Session {
-    /// The stream goes, the session stays, for another stream or to wait; `None` where it was gone already.
+    /// Detaches and returns the stream, while the session continues. Returns `None` if there is no stream.
     pub(super) fn detach(&mut self) -> Option<Box<Wire>> {
         let mut wire = self.wire.take()?;
         self.meter = Some(Box::new(wire.meter().clone()));
         self.parts.metrics.sessions_waiting.inc();
-        // XEP-0352 §5: it is active again until it says otherwise.
+        // XEP-0352 §5: a resumed client is active until it reports otherwise.
         self.handle.about.inactive.store(false, Ordering::Relaxed);
         self.probed_at = None;
         self.request_at = None;
         self.requested_at = None;
-        // What client state held back will be resent with the rest.
+        // Stanzas held back by client state indication are resent with the unacknowledged ones.
         for delivery in self.client_state.activate() {
             self.put(delivery);
         }
         Some(wire)
     }
 
-    /// Waits for the client from now on, as administrators are shown.
+    /// Starts the resumption timeout, and records it in the handle for administrators.
     pub(super) fn wait(&mut self) {
         let now = Instant::now();
         self.detached_at = Some(now);
@@ -46,8 +46,7 @@ impl Session {
         self.wake_at(now + resume);
     }
 
-    /// The new stream becomes this session's. Called once everything read before is handled, so
-    /// that `h` is exact.
+    /// Attaches the stream that is waiting to resume. Called when the inbox is empty, so that `h` is exact.
     pub(super) fn take_over(&mut self) -> Move {
         let Some(resume) = self.pending_resume.take() else {
             return Move::None;
@@ -88,18 +87,18 @@ impl Session {
             .with_attr("previd", previd.as_str())
             .with_attr("h", sm.handled.to_string());
         wire.send(resumed.to_xml().as_bytes());
-        write_again(&mut wire, &self.handle, sm.unacknowledged());
+        resend(&mut wire, &self.handle, sm.unacknowledged());
         wire.acknowledged();
         self.parts.metrics.resumptions.inc();
         self.pay(paid.into_iter());
-        self.has_stream_again(wire, &previd);
+        self.reattach(wire, &previd);
         self.request_now();
         self.parts.presence.awake(&self.handle);
         tracing::info!(jid = %self.handle.full, "session resumed");
     }
 
-    /// It waits no more under this id.
-    pub(super) fn has_stream_again(&mut self, mut wire: Wire, id: &str) {
+    /// Attaches a new stream to the session with this resumption id, and ends its waiting state.
+    pub(super) fn reattach(&mut self, mut wire: Wire, id: &str) {
         self.adopt(id);
         self.handle.set_peer(Some(wire.peer.ip()));
         if let Some(earlier) = self.meter.take() {
@@ -115,8 +114,8 @@ impl Session {
     }
 }
 
-/// Writes stanzas of a queue to a stream that has not had them.
-pub(super) fn write_again<'a>(
+/// Writes queued stanzas to a stream that has not received them.
+pub(super) fn resend<'a>(
     wire: &mut Wire,
     to: &SessionHandle,
     queue: impl IntoIterator<Item = &'a Sent>,
@@ -129,7 +128,7 @@ pub(super) fn write_again<'a>(
     }
 }
 
-/// Ends a stream that could not take the session over; the session goes on waiting.
+/// Closes a stream that could not resume the session. The session keeps waiting.
 pub(super) fn refuse(mut wire: Wire, error: Option<StreamError>) {
     if error.is_some() {
         wire.end(error.as_ref());

@@ -1,4 +1,4 @@
-//! Everything of a session that happens by time: one timer, set to the nearest deadline.
+//! A session's timeouts and keepalives. They share one timer, which is set to the nearest deadline.
 
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -10,11 +10,11 @@ use tokio::time::Instant;
 use super::{Move, Session, SessionEnd};
 use crate::config::ProbeKind;
 
-/// Where nothing is due, the timer is set this far ahead.
+/// The timer is set this far ahead if there is no deadline.
 const FAR: Duration = Duration::from_secs(3_600);
 
 impl Session {
-    /// Makes sure the session looks at its deadlines at `at` or before.
+    /// Ensures that the session checks its deadlines no later than `at`.
     pub(super) fn wake_at(&mut self, at: Instant) {
         if at < self.timer_at {
             self.timer_at = at;
@@ -39,7 +39,7 @@ impl Session {
         }
     }
 
-    /// What is due at `now`.
+    /// Handles the deadlines that have passed at `now`.
     fn due(&mut self, now: Instant) -> Move {
         self.handle.resends.lock().forget_if_over(now);
         if let Some(since) = self.detached_at {
@@ -72,12 +72,12 @@ impl Session {
             }
             self.requested_at = Some(now);
         }
-        // A client that has not taken what was sent is not asked for more.
+        // Do not probe a client that has not read its pending output.
         if self.is_congested() {
             self.probed_at = None;
             return Move::None;
         }
-        // While the socket is not read, an answer would go unnoticed.
+        // While the socket is not read, the answer to a ping would go unnoticed.
         let kind = if self.holds_back_input() {
             self.probed_at = None;
             ProbeKind::Whitespace
@@ -127,14 +127,14 @@ impl Session {
         next.max(now + Duration::from_millis(10))
     }
 
-    /// Finds out whether a silent client is still there (XEP-0199 §4.1, RFC 6120 §4.6.1).
+    /// Checks whether a silent client is still connected (XEP-0199 §4.1, RFC 6120 §4.6.1).
     fn probe(&mut self, kind: ProbeKind, now: Instant) {
         let with_sm = self.sm.is_some();
         let Some(wire) = self.wire.as_mut() else {
             return;
         };
         match kind {
-            // A space asks for no answer: it is repeated each interval, and a broken connection shows itself.
+            // A space needs no answer. It is sent every interval, and the write fails if the connection is broken.
             ProbeKind::Whitespace => {
                 wire.keep_alive();
                 wire.last_read = now;

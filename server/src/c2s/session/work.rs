@@ -1,4 +1,4 @@
-//! The inbox at work: items begin in order, end in order, and are counted as handled when they end.
+//! Processes the inbox. Items start in order and complete in order, and count as handled when they complete.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -10,7 +10,7 @@ use crate::c2s::inbox::{Entry, Item, State};
 use crate::router::{After, Step};
 
 impl Session {
-    /// Begins what may begin, ends what has come to its end.
+    /// Starts the items that may start, and completes those that are finished.
     pub(super) fn poll_inbox(&mut self, cx: &mut Context<'_>) -> Move {
         let mut moved = false;
         loop {
@@ -40,34 +40,33 @@ impl Session {
         if moved { Move::Some } else { Move::None }
     }
 
-    /// Whether the client holds so much unacknowledged that it gets nothing more before it acknowledges.
+    /// Whether the client has so much unacknowledged data that it gets no more until it acknowledges.
     pub(super) fn waits_for_acknowledgement(&self) -> bool {
         self.sm.is_some()
             && (self.is_asking_too_much() || self.held_bytes() >= self.limits.queue_bytes / 2)
     }
 
-    /// Whether the client has not taken what it asked for, up to a session's bound.
+    /// Whether the answers that the client has not taken have reached the session's queue limit.
     fn is_asking_too_much(&self) -> bool {
         self.answer_bytes() >= self.limits.queue_bytes
     }
 
-    /// Nothing begins while the client takes nothing of what it asked for before. Where waiting would
-    /// be for ever, what stands behind is begun, so that an acknowledgement is read or the inbox
-    /// comes to its end.
+    /// Nothing starts while the client does not take its earlier answers. If that would wait forever, the items start anyway, so
+    /// that an acknowledgement behind them can be read or the inbox can empty.
     fn may_begin(&self) -> bool {
         let waits = self.is_congested() || (self.is_asking_too_much() && !self.is_inbox_full());
-        self.hurries() || !waits
+        self.must_finish_inbox() || !waits
     }
 
-    /// Whether its stream is about to go: what has begun has to come to its end, whatever the client takes.
-    pub(super) fn hurries(&self) -> bool {
+    /// Whether the stream is gone or about to go, so that the inbox must empty even if the client reads nothing.
+    pub(super) fn must_finish_inbox(&self) -> bool {
         self.draining
             || self.parting.is_some()
             || self.pending_resume.is_some()
             || self.wire.is_none()
     }
 
-    /// Routes every item whose turn to begin has come. Over the bound, requests are refused.
+    /// Routes every item that may start. While unread answers exceed the limit, all stanzas except messages are refused.
     fn begin(&mut self) -> bool {
         let mut begun = false;
         if !self.may_begin() {
@@ -97,7 +96,7 @@ impl Session {
             Some(Item::End(end)) => Move::End(end.clone()),
             Some(Item::Stanza(entry)) => match poll_entry(entry, cx) {
                 Poll::Pending => Move::None,
-                Poll::Ready(Ended::Again) => {
+                Poll::Ready(Completion::Again) => {
                     entry.state = State::Unread;
                     Move::Some
                 }
@@ -109,15 +108,15 @@ impl Session {
         }
     }
 
-    /// The head is handled: what it became, then its count.
-    fn end_head(&mut self, ended: &Ended) {
+    /// Completes the oldest item: reports a failure to its sender, then counts it as handled.
+    fn end_head(&mut self, ended: &Completion) {
         let Some(Item::Stanza(entry)) = self.inbox.pop() else {
             return;
         };
         match ended {
-            Ended::NotStored => self.parts.router.not_stored(&self.handle, &entry.stanza),
-            Ended::Unconfirmed => self.parts.router.unconfirmed(&self.handle, &entry.stanza),
-            Ended::Handled | Ended::Again => {}
+            Completion::NotStored => self.parts.router.not_stored(&self.handle, &entry.stanza),
+            Completion::Unconfirmed => self.parts.router.unconfirmed(&self.handle, &entry.stanza),
+            Completion::Handled | Completion::Again => {}
         }
         if entry.stanza.kind() == Kind::Presence {
             self.after_presence();
@@ -137,26 +136,26 @@ impl Session {
     }
 }
 
-enum Ended {
+enum Completion {
     Handled,
     NotStored,
     Unconfirmed,
     Again,
 }
 
-fn poll_entry(entry: &mut Entry, cx: &mut Context<'_>) -> Poll<Ended> {
+fn poll_entry(entry: &mut Entry, cx: &mut Context<'_>) -> Poll<Completion> {
     match &mut entry.state {
         State::Unread => Poll::Pending,
-        State::Finished => Poll::Ready(Ended::Handled),
+        State::Finished => Poll::Ready(Completion::Handled),
         // Without an answer, another member may have stored the message.
         State::Committing(answer) => Pin::new(answer).poll(cx).map(|answer| match answer {
-            Ok(Ok(_)) => Ended::Handled,
-            Ok(Err(_)) => Ended::NotStored,
-            Err(_) => Ended::Unconfirmed,
+            Ok(Ok(_)) => Completion::Handled,
+            Ok(Err(_)) => Completion::NotStored,
+            Err(_) => Completion::Unconfirmed,
         }),
         State::Running(future) => future.as_mut().poll(cx).map(|after| match after {
-            After::Done => Ended::Handled,
-            After::Again => Ended::Again,
+            After::Done => Completion::Handled,
+            After::Again => Completion::Again,
         }),
     }
 }

@@ -1,4 +1,4 @@
-//! What is owed, left and paid
+//! Tests of the ledger: debts that are owed, left in storage and paid.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! The bound of a mailbox: what is left, dropped, remembered and made good
+//! Tests of a full mailbox: which stanzas are left in storage, dropped, remembered and sent again.
 
 use std::task::Waker;
 

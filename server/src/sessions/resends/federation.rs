@@ -1,8 +1,8 @@
-//! What another server sends again after a stream has broken is not delivered twice.
+//! Duplicate detection for federation: a message that a remote server resends after a broken stream is not delivered twice.
 //!
-//! For some minutes after a stream has begun that may follow a broken one, its messages are compared with those that their
-//! addressees have from the same sender: by sender, addressee, id and payload. Storage says what these are, so that it holds
-//! after a crash too; memory only saves asking again.
+//! For some minutes after the start of a stream that may follow a broken one, its messages are compared with those that their
+//! recipients already have from the same sender. The comparison uses sender, recipient, id and payload. The earlier messages come
+//! from storage, so this also works after a crash. Memory is only a cache.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -76,7 +76,8 @@ struct Pair {
 }
 
 struct State {
-    /// Until then every stream is in doubt of whose forerunner nothing is known: an earlier run, or another member, may have had it.
+    /// Until then every stream is in doubt of whose forerunner nothing is known: an earlier run, or another member, may have had
+    /// it.
     unknown_until: Instant,
     domains: HashMap<String, Vec<Pair>, RandomState>,
     /// Senders whose last message came from another home with a doubt.
@@ -191,25 +192,25 @@ pub enum Seen {
     New,
     /// It has.
     Again,
-    /// [`Doubts::load`] has to find out.
+    /// [`FederatedResends::load`] has to find out.
     Unknown,
 }
 
-/// See the module's documentation.
-pub struct Doubts {
+/// Tracks which remote domains and senders may repeat messages, and caches the messages to compare them with.
+pub struct FederatedResends {
     storage: Arc<dyn Storage>,
     state: Mutex<State>,
 }
 
-impl Doubts {
+impl FederatedResends {
     /// Every server may send something again after a start, which is now; and a member at any time.
-    pub fn new(storage: Arc<dyn Storage>, is_member: bool) -> Doubts {
+    pub fn new(storage: Arc<dyn Storage>, is_member: bool) -> FederatedResends {
         let state = State {
             unknown_until: Instant::now() + if is_member { ALWAYS } else { REMEMBERED },
             domains: HashMap::default(),
             told: HashMap::default(),
         };
-        Doubts {
+        FederatedResends {
             storage,
             state: Mutex::new(state),
         }

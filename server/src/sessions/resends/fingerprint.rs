@@ -1,9 +1,9 @@
-//! What makes a message the same as one sent before.
+//! Defines when a message is the same as one that was sent before.
 //!
-//! Clients build a message anew when they send it again: another chat state, other keys, another text for those who
-//! cannot decrypt it. So an origin-id (XEP-0359 §3.2) names a message of its account for good, together with its
-//! addressee and type; only a readable body that differs makes it another one. A plain `id` is unique on its stream
-//! alone (RFC 6120 §8.1.3), so that it needs the session that sent it, and all of the payload but chat states.
+//! Clients rebuild a message when they resend it, so its chat state, encryption keys and fallback text can differ. An origin-id
+//! (XEP-0359 §3.2), together with the recipient and the type, therefore identifies a message of an account permanently. Only a
+//! different readable body makes it another message. A plain `id` is unique only on its stream (RFC 6120 §8.1.3), so the sending
+//! session and the whole payload except chat states must match too.
 
 use std::num::NonZeroU64;
 
