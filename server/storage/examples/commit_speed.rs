@@ -1,5 +1,5 @@
-//! What a commit of the archive costs on each engine, beside the same rows inserted bare: CPU of this process and of the
-//! database, and the time. `cargo run --release -p eider-storage --example commit_speed`
+//! Measures an archive commit on each engine against plain inserts of the same rows: the CPU time of this process and of the
+//! database, and the elapsed time. Run it with `cargo run --release -p eider-storage --example commit_speed`.
 
 #[path = "../../../tests/src/harness/postgres.rs"]
 #[allow(dead_code, reason = "the harness can do more than is measured here")]

@@ -1,11 +1,11 @@
-//! XEP-0313: the archive, and delivery debts; XEP-0431 full text.
+//! XEP-0313: the message archive and delivery debts. XEP-0431: full-text search.
 //!
-//! A message's bytes are stored once; each owner has a row at a dense, growing position, which is its commit order and
-//! the row's key. `(owner, position)` is never given twice, whatever is deleted. The public stanza-id is made from it by
-//! the server.
+//! A message's bytes are stored once. Each owner has a row for the message. The positions of an owner's rows increase without
+//! gaps in commit order, and are the rows' keys. An `(owner, position)` pair is never reused, even after deletions. The server
+//! derives the public stanza-id from it.
 //!
-//! A *debt* is a row with [`RowFlags::debt`] that is neither below the account's [`Watermark`] nor in its ranges. Rows that
-//! are not archived exist only for their debt and are deleted by [`Archive::archive_forget_paid`].
+//! A *debt* is a row with [`RowFlags::debt`] that is neither below the account's [`Watermark`] nor in one of its ranges. Rows
+//! that are not archived exist only for their debt, and are deleted by [`Archive::archive_forget_paid`].
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -257,8 +257,9 @@ pub struct ArchiveMetadata {
     pub last: Option<(Position, Timestamp)>,
 }
 
-/// Rows that one page of debts looks at: most rows above a watermark may be no debts, those the account sent.
-pub const DEBT_LOOK_ROWS_MAX: u32 = 4096;
+/// The most rows that one page of debts scans. Most rows above a watermark may not be debts, for example the account's sent
+/// messages.
+pub const DEBT_SCAN_ROWS_MAX: u32 = 4096;
 
 /// Debts in order, and how far they were looked for.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -355,7 +356,7 @@ pub trait Archive {
     async fn archive_resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error>;
 
     /// Debts after `after` in order, at most `limit` and, beyond the first, at most `bytes_max` together, among the next
-    /// [`DEBT_LOOK_ROWS_MAX`] rows. Read from what is durable now.
+    /// [`DEBT_SCAN_ROWS_MAX`] rows. Read from what is durable now.
     async fn archive_debts(
         &self,
         owner: AccountId,
@@ -364,7 +365,7 @@ pub trait Archive {
         bytes_max: u64,
     ) -> Result<DebtPage, Error>;
 
-    /// How much is owed, counting at most `rows_max` of both kinds among that many and [`DEBT_LOOK_ROWS_MAX`] rows.
+    /// How much is owed, counting at most `rows_max` of both kinds among that many and [`DEBT_SCAN_ROWS_MAX`] rows.
     async fn archive_debt_total(
         &self,
         owner: AccountId,

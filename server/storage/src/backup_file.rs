@@ -1,4 +1,4 @@
-//! A backup's file while it is written: under another name, so that what has the right name is whole.
+//! A backup file is written under a temporary name, so that a file with the final name is always complete.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ impl BackupFile {
     /// For a `target` that does not exist. What an interrupted backup left under the other name goes.
     pub(crate) fn new(target: &Path) -> Result<BackupFile, Error> {
         if target.exists() {
-            return Err(Error::Conflict("the backup's file exists"));
+            return Err(Error::Conflict("the backup file already exists"));
         }
         let mut part = target.as_os_str().to_owned();
         part.push(".part");

@@ -1,8 +1,8 @@
-//! Where the clock was set back.
+//! Records the periods in which the system clock was set back.
 //!
-//! A row has the time that the clock showed, so that a clock that was wrong for an hour is wrong for that hour's rows
-//! alone. But times are searched by position (no index is kept for them), which needs them to grow together. They do, but
-//! between the two times of a step back: there each row has to be looked at, and that is all that is stored of it.
+//! A row stores the time that the clock showed, so a clock that was wrong for an hour affects only that hour's rows. There is no
+//! index on time, however: a search by time works on positions, and needs time to increase with position. That holds except
+//! between the two times of a backward step, where each row must be examined. Only these two times are stored for a step.
 
 use crate::heads::SetBack;
 use crate::{Error, Timestamp, codec};
@@ -26,7 +26,7 @@ impl ClockSteps {
         };
         let times = stored.strip_prefix(&[VERSION]).map(<[u8]>::as_chunks::<8>);
         let Some((times, [])) = times.filter(|(times, _)| times.len() % 2 == 0) else {
-            return Err(codec::corrupt("steps of the clock"));
+            return Err(codec::corrupt("invalid record of clock adjustments"));
         };
         let pairs = times.chunks_exact(2);
         let steps = pairs.map(|pair| (i64::from_be_bytes(pair[0]), i64::from_be_bytes(pair[1])));

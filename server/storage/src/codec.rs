@@ -1,4 +1,4 @@
-//! How values lie in columns, the same on both engines. Each format starts with its version or is JSON.
+//! The encoding of values in columns, shared by both engines. Each format starts with its version or is JSON.
 
 use crate::words::words;
 use crate::{
@@ -34,7 +34,7 @@ pub(crate) fn encode_credentials(credentials: &Credentials) -> Vec<u8> {
 pub(crate) fn decode_credentials(bytes: &[u8]) -> Result<Credentials, Error> {
     let mut input = bytes;
     if take(&mut input, 1)? != [CREDENTIALS_VERSION] {
-        return Err(corrupt("credentials of an unknown version"));
+        return Err(corrupt("the credentials have an unknown format version"));
     }
     Ok(Credentials {
         sha1: take_keys(&mut input)?,
@@ -46,7 +46,7 @@ pub(crate) fn decode_credentials(bytes: &[u8]) -> Result<Credentials, Error> {
 fn take<'a>(input: &mut &'a [u8], length: usize) -> Result<&'a [u8], Error> {
     let (head, tail) = input
         .split_at_checked(length)
-        .ok_or_else(|| corrupt("credentials end early"))?;
+        .ok_or_else(|| corrupt("the credentials are truncated"))?;
     *input = tail;
     Ok(head)
 }
@@ -88,7 +88,7 @@ pub(crate) fn decode_watermark(acked_up_to: i64, ranges: &[u8]) -> Result<Waterm
     if let Some((version, rest)) = ranges.split_first() {
         let (chunks, odd) = rest.as_chunks::<8>();
         if *version != RANGES_VERSION || !odd.is_empty() || chunks.len() % 2 != 0 {
-            return Err(corrupt("ranges of a watermark"));
+            return Err(corrupt("invalid watermark ranges"));
         }
         for pair in chunks.chunks_exact(2) {
             acked_above.push(PosRange {
@@ -127,7 +127,7 @@ pub(crate) fn encode_strings(strings: &[String]) -> String {
 }
 
 pub(crate) fn decode_strings(json: &str) -> Result<Vec<String>, Error> {
-    serde_json::from_str(json).map_err(|_| corrupt("a list of strings"))
+    serde_json::from_str(json).map_err(|_| corrupt("invalid list of strings"))
 }
 
 pub(crate) fn encode_archive_preferences(preferences: &ArchivePreferences) -> String {
@@ -137,7 +137,7 @@ pub(crate) fn encode_archive_preferences(preferences: &ArchivePreferences) -> St
 pub(crate) fn decode_archive_preferences(
     json: Option<&str>,
 ) -> Result<Option<ArchivePreferences>, Error> {
-    json.map(|json| serde_json::from_str(json).map_err(|_| corrupt("archive preferences")))
+    json.map(|json| serde_json::from_str(json).map_err(|_| corrupt("invalid archive preferences")))
         .transpose()
 }
 
@@ -156,7 +156,7 @@ pub(crate) fn decode_subscription(value: i16) -> Result<Subscription, Error> {
         1 => Subscription::To,
         2 => Subscription::From,
         3 => Subscription::Both,
-        _ => return Err(corrupt("a subscription state")),
+        _ => return Err(corrupt("invalid subscription state")),
     })
 }
 
@@ -167,7 +167,7 @@ pub(crate) fn decode_kind(value: i16) -> Result<MessageKind, Error> {
         2 => MessageKind::Groupchat,
         3 => MessageKind::Headline,
         4 => MessageKind::Error,
-        _ => return Err(corrupt("a message's type")),
+        _ => return Err(corrupt("invalid message type")),
     })
 }
 
@@ -177,7 +177,7 @@ pub(crate) fn decode_purpose(value: i16) -> Result<UploadPurpose, Error> {
         1 => UploadPurpose::Profile,
         2 => UploadPurpose::Ephemeral,
         3 => UploadPurpose::Permanent,
-        _ => return Err(corrupt("what a file is for")),
+        _ => return Err(corrupt("invalid upload purpose")),
     })
 }
 

@@ -1,4 +1,4 @@
-//! Where the data is and how it is reached.
+//! Storage configuration: which database to use and how to connect to it.
 
 use std::path::PathBuf;
 use std::time::Duration;

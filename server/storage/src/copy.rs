@@ -1,5 +1,5 @@
-//! Copies of a whole database between engines, table by table in key order, so that an interrupted copy goes on where it
-//! stopped. A backup of PostgreSQL is a copy into an SQLite file; restoring is a copy out of one.
+//! Copies a whole database between engines, table by table in key order, so that an interrupted copy can resume. A backup of
+//! PostgreSQL is a copy into an SQLite file, and a restore is a copy out of one.
 
 mod left_out;
 
@@ -109,7 +109,7 @@ pub(crate) async fn to_file(
     file.close()?;
     if counts != postgres_tables::counts(source, progress).await? {
         return Err(Error::Corrupt(
-            "the backup differs from what it was made of".into(),
+            "the backup differs from the source database".into(),
         ));
     }
     backup.finish()?;
@@ -154,7 +154,7 @@ async fn on<T: Send + 'static>(
 ) -> Result<T, Error> {
     let connection = side
         .take()
-        .ok_or_else(|| Error::Other("the copy was given up".into()))?;
+        .ok_or_else(|| Error::Other("the copy was aborted".into()))?;
     let run = move || {
         let result = work(&connection);
         (connection, result)
@@ -173,7 +173,7 @@ impl Side {
                 let connection = open_to_read(&sqlite.path)?;
                 if !READABLE.contains(&sqlite_migrate::version(&connection)?) {
                     return Err(Error::Other(
-                        "the file was made by another version; start that version on it".into(),
+                        "the file has a schema that this version cannot read; use the version of Eider that created it".into(),
                     ));
                 }
                 connection
@@ -185,7 +185,8 @@ impl Side {
                 let mut lease = Postgres::console_alone(postgres).await?;
                 if !READABLE.contains(&postgres_migrate::version(&mut lease).await?) {
                     return Err(Error::Other(
-                        "the database was made by another version; start that on it".into(),
+                        "the database has a schema that this version cannot read; use the version of Eider that \
+                         created it".into(),
                     ));
                 }
                 lease.begin_snapshot().await?;
@@ -344,7 +345,7 @@ async fn check_target(target: &mut Side, from: &str) -> Result<(), Error> {
         });
     match mark {
         Some(mark) if mark == from.as_bytes() => return Ok(()),
-        Some(_) => return Err(Error::Conflict("the target holds a part of another copy")),
+        Some(_) => return Err(Error::Conflict("the target contains an unfinished copy from another source")),
         None => {}
     }
     for table in TABLES.iter().filter(|table| table.name != "meta") {
@@ -409,7 +410,7 @@ async fn run(
             .map(|(a, _)| a.table.as_str())
             .collect();
         return Err(Error::Corrupt(format!(
-            "the copy differs in {}",
+            "the copy differs from the source in {}",
             wrong.join(", ")
         )));
     }

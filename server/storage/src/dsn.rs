@@ -1,4 +1,4 @@
-//! An address of PostgreSQL that names several servers, in libpq's form.
+//! Splits a PostgreSQL connection URL that lists several hosts, in libpq's syntax.
 
 /// Parameters of which each server has its own.
 const LISTS: [&str; 3] = ["host", "hostaddr", "port"];
@@ -39,11 +39,11 @@ pub fn split_dsn(dsn: &str) -> Result<Vec<String>, &'static str> {
         .chain([addresses.len()])
         .any(|n| n != 1 && n != count)
     {
-        return Err("has not as many ports as addresses");
+        return Err("has different numbers of hosts and ports");
     }
     let is_empty = |address: &&str| address.is_empty() || address.starts_with(':');
     if addresses.len() > 1 && addresses.iter().any(is_empty) {
-        return Err("has a comma without an address beside it");
+        return Err("has an empty entry in its list of hosts");
     }
 
     let nth = |n: usize| {
@@ -104,7 +104,7 @@ mod tests {
         for (dsn, what) in [
             ("postgres://u:hunter2@a,/db", "comma"),
             ("postgres://u:hunter2@a,:5432/db", "comma"),
-            ("postgres://u:hunter2@a,b/db?port=1,2,3", "as many ports"),
+            ("postgres://u:hunter2@a,b/db?port=1,2,3", "numbers of hosts and ports"),
         ] {
             let told = split_dsn(dsn).unwrap_err();
             assert!(told.contains(what) && !told.contains("hunter2"), "{told}");

@@ -1,4 +1,4 @@
-//! What can go wrong when something is kept or read; absence is never an error but `None`.
+//! Storage errors. A missing value is never an error: it is returned as `None`.
 
 /// The outcome classes a caller has to tell apart (requests that surely failed may be refused at once).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -22,19 +22,19 @@ pub enum Error {
     #[error("impossible: {0}")]
     Impossible(&'static str),
     /// This member's run has been declared dead, for good: it must serve nobody and say nothing more. Surely not done.
-    #[error("this run of the member has been declared dead")]
+    #[error("this member's process has been declared dead by the cluster")]
     Fenced,
     /// Stored data that cannot be read as what it should be.
     #[error("stored data is corrupt: {0}")]
     Corrupt(String),
     /// The database holds a part of a copy of what is named: the same copy or restore has to be run to its end.
     #[error(
-        "the database holds an unfinished copy of {0}: run the same copy or restore again, it goes on"
+        "the database holds an unfinished copy of {0}: run the same copy or restore again to resume it"
     )]
     Unfinished(String),
     /// Another server uses the database; what the database knows of it.
     #[error(
-        "another server uses this database ({0}): stop that one, or give this one a database of its own"
+        "another server uses this database ({0}): stop that server, or give this one its own database"
     )]
     InUse(String),
     /// Surely not done: anything else (disk full, a refused statement, a bad path).

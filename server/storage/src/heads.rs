@@ -1,4 +1,4 @@
-//! The newest position and time of each owner, kept by the one writer so that a commit needs no read.
+//! A cache of each owner's newest archive position and time. The single writer maintains it, so that a commit needs no read.
 
 use std::collections::HashMap;
 

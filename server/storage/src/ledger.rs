@@ -1,4 +1,4 @@
-//! What became of commits whose callers stopped waiting.
+//! Records the outcome of commits whose callers stopped waiting, so that they can query it later.
 
 use std::collections::HashMap;
 
@@ -54,7 +54,7 @@ impl CommitLedger {
         match self.fates.get(&ticket) {
             None => {
                 return Err(Error::Other(
-                    "this commit's outcome was asked for before".into(),
+                    "the outcome of this commit has already been retrieved".into(),
                 ));
             }
             Some(Fate::Pending) => {

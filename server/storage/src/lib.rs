@@ -1,8 +1,8 @@
-//! What Eider keeps: one trait file per topic, on SQLite and PostgreSQL.
+//! Eider's database access: one trait per topic, implemented for SQLite and PostgreSQL.
 //!
-//! [`open`] gives an `Arc<dyn Storage>`, the sum of the topic traits; every method name starts with its topic.
-//! Each call ends within the configured deadline (4 s by default): a database that hangs yields an error.
-//! JIDs are passed as prepared strings (RFC 7622): this crate compares them byte by byte and knows no XMPP.
+//! [`open`] returns an `Arc<dyn Storage>`, which combines the topic traits. Every method name starts with its topic. Each call
+//! returns within the configured timeout (4 s by default), so a database that hangs causes an error. JIDs are passed as prepared
+//! strings (RFC 7622): this crate compares them byte by byte and does not depend on XMPP.
 
 mod accounts;
 mod archive;
@@ -38,7 +38,7 @@ use std::sync::Arc;
 pub use accounts::{AccountSummary, Accounts, Credentials, LastActivity, LoginRecord, ScramKeys};
 pub use archive::{
     Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, ArchivedRow, Commit, CommitError,
-    DEBT_LOOK_ROWS_MAX, DebtPage, DebtTotal, DebtTotals, Direction, Forgotten, Keep, MessageKind,
+    DEBT_SCAN_ROWS_MAX, DebtPage, DebtTotal, DebtTotals, Direction, Forgotten, Keep, MessageKind,
     NewMessage, OwnerRow, PageRequest, PosRange, Position, ResendKey, Retained, RowFlags, SentRow,
     Tombstone, Unknown, Watermark,
 };

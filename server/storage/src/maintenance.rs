@@ -1,4 +1,4 @@
-//! Secrets and settings of the server itself, health, checks, backup and copies.
+//! The server's own secrets and settings, health and consistency checks, backups and copies.
 
 use std::path::Path;
 
@@ -78,7 +78,7 @@ pub struct TableCount {
 }
 
 /// A round of upkeep, which ends with this value.
-#[must_use = "the turn ends at once"]
+#[must_use = "dropping this value ends the maintenance round"]
 pub struct UpkeepTurn {
     /// The connection whose lock says so, where there are others.
     pub(crate) _lock: Option<Box<dyn Send>>,

@@ -1,9 +1,9 @@
-//! The outbox: messages that wait until another server has them.
+//! The outbox: messages that are queued until a remote server has confirmed them.
 //!
-//! A message enters it with the [`Commit`](crate::Commit) that stores it for its owners here, so that what was acknowledged
-//! to its sender is kept for both. It has bytes of its own: neither an archive that deletes its rows nor the removal of an
-//! account takes it away. To count it as one more owner of the archive's bytes would cost more, for PostgreSQL writes a whole
-//! row anew when its count changes.
+//! A message enters the outbox in the same [`Commit`](crate::Commit) that stores it for its local owners, so an acknowledged
+//! message is durable in both places. The outbox has its own copy of the bytes, which survives the deletion of archive rows and
+//! the removal of an account. Counting the outbox as one more owner of the archive's copy would cost more, because PostgreSQL
+//! rewrites the whole row when its reference count changes.
 
 use async_trait::async_trait;
 use bytes::Bytes;

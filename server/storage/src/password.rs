@@ -1,4 +1,4 @@
-//! A password of the database that may change while the server runs.
+//! A database password that can change while the server runs.
 
 use std::fmt;
 use std::sync::Arc;
@@ -46,7 +46,7 @@ impl Password {
         let again = self.again.clone();
         let read = tokio::task::spawn_blocking(move || again()).await;
         let read = read.ok().flatten().filter(|read| read != refused)?;
-        tracing::info!("the database's password has changed");
+        tracing::info!("the database password has changed");
         self.known.lock().clone_from(&read);
         Some(read)
     }

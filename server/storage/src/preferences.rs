@@ -1,4 +1,4 @@
-//! What a user sets: archive preferences (XEP-0441), block list (XEP-0191), private XML (XEP-0049), vCard (XEP-0054).
+//! User preferences: archive preferences (XEP-0441), block list (XEP-0191), private XML (XEP-0049) and vCard (XEP-0054).
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! XEP-0248: collections of pubsub nodes. A collection is a node; which nodes lie in it is kept beside them, as a tree.
+//! XEP-0248: collections of pubsub nodes. A collection is itself a node; the tree of parents and children is stored separately.
 
 use async_trait::async_trait;
 
@@ -34,7 +34,7 @@ pub trait PubsubCollections {
 pub(crate) fn check_tree((above, below): (u32, u32), children: u32) -> Result<(), Error> {
     if above + below > COLLECTIONS_ABOVE_MAX {
         return Err(Error::Impossible(
-            "pubsub collections in themselves or too deep",
+            "pubsub collections would form a cycle or be nested too deeply",
         ));
     }
     match children > COLLECTION_NODES_MAX {

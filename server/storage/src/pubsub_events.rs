@@ -1,7 +1,7 @@
-//! XEP-0060: what happened at nodes and is not told to all of their subscribers yet.
+//! XEP-0060: events of pubsub nodes that have not been sent to all subscribers yet.
 //!
-//! The events of a node have one order, which is that of its changes. They are told one after another, each to one page of
-//! subscribers after another, so that neither their number nor a crash between two pages matters.
+//! A node's events are ordered like the changes that caused them. They are sent one after another, each to one page of
+//! subscribers at a time. This works for any number of subscribers, and survives a crash between two pages.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -17,7 +17,7 @@ pub(crate) fn check_waiting((events, bytes): (i64, i64)) -> Result<(), Error> {
     match events < WAITING_MAX && bytes < WAITING_BYTES_MAX {
         true => Ok(()),
         false => Err(Error::Full(
-            "subscribers are still to be told of earlier changes",
+            "too many notifications of earlier changes are still pending",
         )),
     }
 }
@@ -48,7 +48,8 @@ pub struct PubsubSubscriber {
     pub affiliation: String,
 }
 
-/// See the module's documentation. Nodes go by their numbers: one that was deleted may share its name with another.
+/// Storage of pending pubsub notifications. Nodes are identified by number, because a deleted node may share its name with a new
+/// one.
 #[async_trait]
 pub trait PubsubEvents {
     /// Nodes with events in the order of their numbers above `after`, at most `limit`. A node whose name another had before

@@ -1,4 +1,4 @@
-//! XEP-0377: what accounts report of whom they block, for administrators.
+//! XEP-0377: spam and abuse reports that users send when they block someone. They are stored for administrators.
 
 use async_trait::async_trait;
 
@@ -24,7 +24,7 @@ pub struct Report {
     pub messages: Vec<String>,
 }
 
-/// See the module's documentation.
+/// Storage of the spam and abuse reports that administrators can list.
 #[async_trait]
 pub trait Reports {
     /// Keeps a report; of its host the newest `reports_max` stay.

@@ -1,4 +1,4 @@
-//! XEP-0045: rooms, who is affiliated with them, and who was inside when the server ended.
+//! XEP-0045: rooms, their affiliations, and their occupants at the time the server stopped.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -185,4 +185,4 @@ pub trait Rooms {
 }
 
 /// The same on both engines.
-pub(crate) const NO_ROOM: Error = Error::Conflict("the room is gone");
+pub(crate) const NO_ROOM: Error = Error::Conflict("the room no longer exists");

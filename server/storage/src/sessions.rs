@@ -1,4 +1,4 @@
-//! XEP-0198: stream-management sessions saved by a drained server for its next start.
+//! XEP-0198: stream-management sessions that a graceful shutdown saves for the next start.
 
 use async_trait::async_trait;
 use bytes::Bytes;

@@ -1,4 +1,4 @@
-//! Every table as backup, copy and checks walk it: columns and how each value is typed, the same on both engines.
+//! Describes every table for backups, copies and checks: its columns and their types, which are the same on both engines.
 
 use crate::Error;
 

@@ -1,4 +1,4 @@
-//! Files that users upload (XEP-0363): whose they are and how long they stay. Their bytes are elsewhere.
+//! XEP-0363: records of uploaded files, with their owners and expiry times. The contents are not stored in the database.
 
 use async_trait::async_trait;
 

@@ -1,4 +1,4 @@
-//! Small values that every topic uses.
+//! Small value types that all storage topics share.
 
 use std::fmt;
 

@@ -1,8 +1,8 @@
-//! What full text search finds: the same words on both engines, which index and look for these and nothing else.
+//! Splits text into words for full-text search. Both engines index and search exactly these words, so their results agree.
 //!
-//! Marks belong to the letters that they are typed after: `ệ` is one letter, two or three, as the keyboard has it, and the
-//! tone marks of Thai make other words. Earlier versions split words there, so that what they stored is asked for as they
-//! would have.
+//! A combining mark belongs to the letter before it: `ệ` is one, two or three code points depending on the keyboard, and Thai
+//! tone marks distinguish words. Earlier versions split words at marks, so a search also looks for the words that they would
+//! have stored.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! Rows that the target of a copy cannot take: they are left out and named, and the copy goes on.
+//! Rows that the target of a copy rejects. They are skipped and reported by name, and the copy continues.
 
 use std::collections::{BTreeMap, HashSet};
 

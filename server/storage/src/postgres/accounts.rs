@@ -104,7 +104,7 @@ impl Accounts for Postgres {
             .bind(now.0);
         let made = self.write(statement).await?.pop();
         Ok(AccountId(
-            scalar(made)?.ok_or(Error::Conflict("the account exists"))?,
+            scalar(made)?.ok_or(Error::Conflict("the account already exists"))?,
         ))
     }
 
@@ -285,6 +285,6 @@ pub(super) async fn delete_rows(
     let rows = lease.all(statement).await?;
     let row = rows
         .first()
-        .ok_or_else(|| Error::Other("a count without a row".into()))?;
+        .ok_or_else(|| Error::Other("a count query returned no row".into()))?;
     Ok((get::<i64>(row, 0)? as u64, get(row, 1)?))
 }

@@ -1,4 +1,4 @@
-//! Reading the archive: pages and debts.
+//! Archive queries on PostgreSQL: pages of messages, and delivery debts.
 
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe};
@@ -9,7 +9,7 @@ use crate::clock_steps::{self, ClockSteps};
 use crate::codec::{decode_kind, decode_watermark, owner_word, told_by_newest_row};
 use crate::words::{MARKED, Wanted};
 use crate::{
-    AccountId, ArchiveFilter, ArchivePage, ArchivedRow, DEBT_LOOK_ROWS_MAX, DebtPage, DebtTotal,
+    AccountId, ArchiveFilter, ArchivePage, ArchivedRow, DEBT_SCAN_ROWS_MAX, DebtPage, DebtTotal,
     DebtTotals, Direction, Error, PageRequest, Position, RowFlags, Timestamp, Watermark,
 };
 
@@ -324,7 +324,7 @@ pub(super) async fn debts(
          SELECT {COLUMNS}, a.candidates, l.looked, l.up_to
          FROM (SELECT count(*) AS looked, max(pos) AS up_to FROM looked) l LEFT JOIN
          (fitting a LEFT JOIN message m ON m.id = a.message AND m.month = a.month) ON true ORDER BY a.pos",
-        looked(DEBT_LOOK_ROWS_MAX)
+        looked(DEBT_SCAN_ROWS_MAX)
     );
     let found = lease
         .all(sqlx::query_with(AssertSqlSafe(sql), arguments))
@@ -333,7 +333,7 @@ pub(super) async fn debts(
     let mut candidates = 0;
     for row in &found {
         page.up_to = get::<Option<i64>>(row, 9)?.map_or(after, Position);
-        page.complete = get::<i64>(row, 8)? < i64::from(DEBT_LOOK_ROWS_MAX);
+        page.complete = get::<i64>(row, 8)? < i64::from(DEBT_SCAN_ROWS_MAX);
         // Without a debt one row says how far the look went.
         if get::<Option<i64>>(row, 0)?.is_some() {
             page.rows.push(archived_row(row)?);
@@ -359,14 +359,14 @@ pub(super) async fn debt_total(
          count(*) FILTER (WHERE NOT s.archived), coalesce(sum(s.size) FILTER (WHERE NOT s.archived), 0)::bigint FROM
          (SELECT octet_length(coalesce(a.own_bytes, m.bytes, '')) AS size, a.flags & 1 = 1 AS archived
          FROM {LOOKED_TABLES} WHERE {OWED} ORDER BY a.pos LIMIT {rows_max}) s",
-        looked(rows_max.saturating_add(DEBT_LOOK_ROWS_MAX))
+        looked(rows_max.saturating_add(DEBT_SCAN_ROWS_MAX))
     );
     let rows = lease
         .all(sqlx::query_with(AssertSqlSafe(sql), arguments))
         .await?;
     let row = rows
         .first()
-        .ok_or_else(|| Error::Other("a count without a row".into()))?;
+        .ok_or_else(|| Error::Other("a count query returned no row".into()))?;
     let of = |rows, bytes| {
         Ok::<_, Error>(DebtTotal {
             rows: get::<i64>(row, rows)? as u64,

@@ -1,4 +1,4 @@
-//! How a connection is made and set up, and what PostgreSQL's errors mean for a caller.
+//! Opens and sets up PostgreSQL connections, and classifies PostgreSQL's errors for callers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,8 +25,8 @@ const TIMEOUTS_OFF: &str = "SELECT set_config(name, '0', false) FROM pg_settings
 const IS_STANDBY: &str = "SELECT pg_is_in_recovery()";
 
 /// What is wrong where statements of one connection meet different backends, or several connections one backend.
-pub(crate) const POOLED: &str = "a pooler in transaction mode stands before the database; \
-     connect directly, or through one in session mode";
+pub(crate) const POOLED: &str = "the database is behind a connection pooler in transaction mode; \
+     connect directly, or use session mode";
 
 /// What a pooler says under the code of a broken connection (08P01), and goes on saying until somebody changes something.
 const REFUSALS: [&str; 7] = [
@@ -80,7 +80,7 @@ impl Setup {
             Some(value @ ("off" | "local" | "remote_write" | "on" | "remote_apply")) => {
                 settings.push_str(&format!("SET synchronous_commit = {value};"));
             }
-            Some(_) => return Err(Error::Other("synchronous_commit has no such value".into())),
+            Some(_) => return Err(Error::Other("synchronous_commit must be off, local, remote_write, on or remote_apply".into())),
             // Weaker than `on` would break the promise that what is acknowledged is kept.
             None => settings.push_str(
                 "SELECT set_config('synchronous_commit', 'on', false)
@@ -159,7 +159,7 @@ impl Setup {
     }
 
     /// Refuses a pooler that gives several connections one backend: a lock of one protects nothing then.
-    pub(super) async fn check_apart(&self, backend: i32) -> Result<(), Error> {
+    pub(super) async fn check_not_pooled(&self, backend: i32) -> Result<(), Error> {
         let (mut other, place) = self.connect().await?;
         if place.set_up(Box::pin(backend_id(&mut other))).await? == backend {
             return Err(Error::Other(POOLED.into()));
@@ -254,7 +254,7 @@ pub(crate) fn error(error: sqlx::Error) -> Error {
             Some("25006") => Error::Unavailable(format!("the server is read-only: {text}")),
             Some("XX001" | "XX002") => Error::Corrupt(text),
             Some("42501") => Error::Other(format!(
-                "{text}: the database has to belong to the role that connects (ALTER DATABASE … OWNER TO …)"
+                "{text}: the connecting role must own the database (ALTER DATABASE … OWNER TO …)"
             )),
             // A prepared statement that is not there, or is there already.
             Some("26000" | "42P05") => Error::Other(format!("{text}: {POOLED}")),

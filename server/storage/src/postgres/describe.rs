@@ -1,4 +1,4 @@
-//! The database as `eider check` reports it.
+//! Collects the PostgreSQL settings and findings that `eider check` reports.
 
 use super::pool::Lease;
 use super::{Postgres, get, migrate};
@@ -39,7 +39,7 @@ pub(super) async fn describe(
     let rows = lease.all(sqlx::query(sql)).await?;
     let row = rows
         .first()
-        .ok_or_else(|| Error::Other("settings without a row".into()))?;
+        .ok_or_else(|| Error::Other("the settings query returned no row".into()))?;
     let durability: Vec<(String, String)> = DURABILITY
         .iter()
         .enumerate()
@@ -119,8 +119,8 @@ async fn permission_findings(lease: &mut Lease, wanted: u32) -> Result<Vec<Findi
         let (role, database): (String, String) = (get(&row, 0)?, get(&row, 1)?);
         if !get::<bool>(&row, 2)? {
             found.push(finding(
-                format!("the role {role} may not make tables in the database {database}"),
-                "nothing yet; the next upgrade of eider does not start",
+                format!("the role {role} may not create tables in the database {database}"),
+                "Eider will fail to start after the next upgrade",
                 &format!("sudo -u postgres psql -c 'alter database {database} owner to {role}'"),
             ));
         }
@@ -129,8 +129,8 @@ async fn permission_findings(lease: &mut Lease, wanted: u32) -> Result<Vec<Findi
             let most: i32 = get(&row, column)?;
             if (0..i64::from(wanted)).contains(&i64::from(most)) {
                 found.push(finding(
-                    format!("the pools may open {wanted} connections and the {kind} {name} allows {most}"),
-                    "logins and messages fail when it is busy",
+                    format!("the pools may open {wanted} connections, but the {kind} {name} allows {most}"),
+                    "logins and messages fail under load",
                     &format!("sudo -u postgres psql -c 'alter {kind} {name} connection limit -1'"),
                 ));
             }

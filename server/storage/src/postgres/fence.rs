@@ -1,9 +1,9 @@
-//! Fencing of a cluster's members by their connections.
+//! Fences cluster members through their database connections. A *run* is one process of a member, from its start to its exit.
 //!
-//! A member's connection that may write takes a shared lock of its run first, and looks in the next statement whether the
-//! run is marked dead. Whoever declares the run dead commits the mark, then ends connections until nobody holds the lock:
-//! one that had it before is ended, one that takes it later sees the mark. No write pays for it, and a process that is
-//! frozen within a transaction keeps nobody waiting.
+//! Each connection that may write first takes a shared lock for its run. Its next statement checks whether the run is marked
+//! dead. To fence a run, another member commits the mark and then terminates connections until none holds the lock. A connection
+//! that already had the lock is terminated, and one that takes it later sees the mark. Writes need no extra check, and a process
+//! that freezes inside a transaction cannot block the others.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,17 +18,17 @@ use super::{lock, scalar};
 use crate::tables::{Cell, row_digest};
 use crate::{Error, Run};
 
-/// Between two looks whether a run's connections have ended.
+/// The delay between checks whether a run's connections have closed.
 const PAUSE: Duration = Duration::from_millis(10);
-/// What the keys of all runs' locks begin with, and no other lock's.
+/// The first byte of every run's lock key. No other lock uses it.
 const TAG: u8 = 0x66;
 
-/// As whom a process of a cluster connects: the same for all its pools.
+/// The identity with which a member's process connects. All its pools share it.
 #[derive(Debug, Clone)]
 pub(crate) struct Membership {
-    /// `None`: not a run yet, and nothing of an account is written.
+    /// `None` until the process has a run. It writes no account data before that.
     pub(super) run: Option<Run>,
-    /// It was seen dead. That holds though a failover may lose the mark.
+    /// Set once the run was seen marked dead. It stays set even if a database failover loses the mark.
     dead: Arc<AtomicBool>,
 }
 
@@ -40,7 +40,7 @@ impl Membership {
         }
     }
 
-    /// `Fenced` where the run is known to be dead.
+    /// Returns `Fenced` if the run is known to be dead.
     pub(super) fn check(&self) -> Result<(), Error> {
         if self.dead.load(Ordering::Relaxed) {
             return Err(Error::Fenced);
@@ -48,13 +48,13 @@ impl Membership {
         Ok(())
     }
 
-    /// What a new connection does before anything else.
+    /// Takes the locks and checks for the dead mark. Every new connection does this first.
     pub(super) async fn enter(&self, connection: &mut PgConnection) -> Result<(), Error> {
         let mut sql = lock::share_sql(lock::DATABASE);
         if let Some(run) = self.run {
             sql.push_str(&lock::share_run_sql(key(run)));
-            // A statement of its own: one that takes a lock sees the tables as they were before it had that. Under READ
-            // COMMITTED, which every connection is set to, each statement of a script gets a new snapshot.
+            // This must be a separate statement, because one that takes a lock sees the tables as they were before it had the
+            // lock. Every connection uses READ COMMITTED, in which each statement of a script gets a new snapshot.
             sql.push_str(&format!(
                 "SELECT EXISTS (SELECT 1 FROM member_fence WHERE cluster = decode('{:032x}', 'hex') AND run = {} AND dead)",
                 u128::from_be_bytes(run.cluster),
@@ -64,7 +64,7 @@ impl Membership {
         let rows = script(connection, sql).await?;
         if !is_true(rows.first())? {
             let holder = lock::holder(connection, lock::DATABASE).await?;
-            let gone = || Error::Unavailable("another server has just let go of it".into());
+            let gone = || Error::Unavailable("another server has just released the database lock".into());
             return Err(holder.map_or_else(gone, Error::InUse));
         }
         if self.run.is_none() {
@@ -78,47 +78,47 @@ impl Membership {
         if is_locked {
             return Ok(());
         }
-        Err(Error::Unavailable("the lock of this run is held".into()))
+        Err(Error::Unavailable("the fencing lock of this member is held by another connection".into()))
     }
 }
 
-/// The key of a run's lock: 8 bits that tell it from other locks, and 56 that are each run's own in its cluster, and as good
-/// as surely among several.
+/// The key of a run's lock. The top 8 bits distinguish it from other locks. The other 56 are unique within a cluster, and almost
+/// certainly unique across clusters.
 fn key(run: Run) -> i64 {
     let cluster = row_digest(&[Cell::Bytes(run.cluster.to_vec())]);
     let mixed = cluster ^ run.incarnation;
     (u64::from(TAG) << 56 | mixed & (u64::MAX >> 8)).cast_signed()
 }
 
-/// A run's number in tables.
+/// The run's number as it is stored in tables.
 pub(super) fn number(run: Run) -> i64 {
     run.incarnation.cast_signed()
 }
 
-/// Declares a run dead. All of it on one connection, so that it is one server which has the mark and lets go of the locks.
+/// Fences a run. It uses one connection throughout, so that the same database server stores the mark and releases the locks.
 pub(super) async fn kill(lease: &mut Lease, run: Run, deadline: Instant) -> Result<(), Error> {
     mark(lease, run).await?;
     while !lock::is_free(lease, key(run)).await? {
         lock::end_sharers(lease, key(run)).await?;
         if Instant::now() >= deadline {
-            let text = "connections of the dead run do not end";
+            let text = "timed out closing the database connections of the dead member";
             return Err(Error::Unavailable(text.into()));
         }
         tokio::time::sleep(PAUSE).await;
     }
-    // What the run committed last may still be on its way to a standby. This commit comes after it in the log: when this one
-    // is acknowledged, so is that.
+    // The run's last commits may not have reached a standby yet. This commit follows them in the WAL, so they are replicated
+    // once it is acknowledged.
     mark(lease, run).await
 }
 
-/// For how long all connections that have the run's lock have been silent; `None` where there are none.
+/// How long all connections that hold the run's lock have been idle, or `None` if there are none.
 pub(super) async fn silence(lease: &mut Lease, run: Run) -> Result<Option<Duration>, Error> {
     let seconds = lock::silence(lease, key(run)).await?;
     // The clock may have been set back.
     Ok(seconds.map(|seconds| Duration::try_from_secs_f64(seconds).unwrap_or_default()))
 }
 
-/// From where connections come that have the lock of some run.
+/// The client addresses of the connections that hold the lock of any run.
 pub(super) async fn connected(lease: &mut Lease) -> Result<Vec<String>, Error> {
     lock::sharers(lease, i64::from(TAG)).await
 }
@@ -130,7 +130,7 @@ async fn mark(lease: &mut Lease, run: Run) -> Result<(), Error> {
     lease.write(statement).await.map(drop)
 }
 
-/// Notes a run that begins.
+/// Registers a new run. Returns `Fenced` if it is already marked dead.
 pub(super) async fn register(lease: &mut Lease, run: Run) -> Result<(), Error> {
     let sql = "INSERT INTO member_fence (cluster, run) VALUES ($1, $2)
                ON CONFLICT (cluster, run) DO UPDATE SET dead = member_fence.dead RETURNING dead";

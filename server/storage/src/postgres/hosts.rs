@@ -1,9 +1,9 @@
-//! The servers that an address names, and which of them is the primary.
+//! Finds the primary among the hosts of a connection URL.
 //!
-//! A connection is tried at one after the other, beginning with the last that worked. That finds a standby that took over
-//! from a server that is gone. An old primary that goes on beside its successor still says that it takes writes, and so does
-//! the one that a name led to before it was given to another: all are looked at every two seconds, and as each promotion
-//! begins a new timeline, the primary is the one with the highest. Whatever is connected elsewhere then leaves.
+//! The hosts are tried in turn, starting with the last one that worked. This finds a standby that replaced a failed server.
+//! However, an old primary that keeps running beside its successor still accepts writes, and so does the server that a DNS name
+//! pointed to before it was changed. All hosts are therefore polled every two seconds. Each promotion starts a new timeline, so
+//! the primary is the server with the highest timeline. Connections to any other server are then closed.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,18 +21,18 @@ use super::latency::Latency;
 use crate::{Error, Password, split_dsn};
 
 /// How long one of several servers may take to answer.
-const PATIENCE: Duration = Duration::from_millis(1_500);
+const HOST_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Added to the timeout of a login that may be slow: with TLS and SCRAM it takes up to seven round trips.
 const SLOW_LOGIN: Duration = Duration::from_secs(4);
 /// For a step of up to six round trips on a connection that has logged in.
 const SETUP_STEP_TIMEOUT: Duration = Duration::from_secs(6);
 /// Round trips of a login and of the questions that identify the primary.
-const LOOK_ROUND_TRIPS: u32 = 12;
+const POLL_ROUND_TRIPS: u32 = 12;
 /// Why there is no answer.
-pub(super) const SILENT: &str = "the database does not answer";
+pub(super) const SILENT: &str = "the database is not responding";
 pub(super) const LEFT: &str = "another server is the primary now";
-/// Between two looks at all of them.
-const LOOK: Duration = Duration::from_secs(2);
+/// The interval at which all hosts are polled to find the primary.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// What is known of the servers.
 #[derive(Debug, Clone, Copy, Default)]
@@ -124,7 +124,7 @@ impl Hosts {
             let host = options.get_host().trim_matches(['[', ']']).to_owned();
             Ok(prepare(options.host(&host)))
         };
-        let each = split_dsn(dsn).map_err(|what| Error::Other(format!("its address {what}")))?;
+        let each = split_dsn(dsn).map_err(|what| Error::Other(format!("the database address {what}")))?;
         let all: Result<Vec<_>, sqlx::Error> = each.iter().map(parse).collect();
         let all = all.map_err(|e| Error::Other(e.to_string()))?;
         Ok(Arc::new(Hosts {
@@ -172,7 +172,7 @@ impl Hosts {
         let first = self.view.borrow().current;
         let mut failures = Vec::new();
         for index in (first..self.all.len()).chain(0..first) {
-            let failure = match self.open(index, setup, PATIENCE).await {
+            let failure = match self.open(index, setup, HOST_TIMEOUT).await {
                 Ok(connected) => return Ok(connected),
                 Err(failure) => failure,
             };
@@ -245,7 +245,7 @@ impl Hosts {
         });
         if moved {
             let address = address(&self.all[index]);
-            tracing::warn!("the database's primary is {address} now: a standby was promoted");
+            tracing::warn!("the database primary is now {address}: a standby was promoted");
         }
         if old {
             let text = "the server is an old primary: a standby was promoted in its place";
@@ -277,7 +277,7 @@ impl Hosts {
         let mut addresses = Vec::new();
         if has_name(host)
             && let Ok(Ok(found)) = timeout(
-                PATIENCE,
+                HOST_TIMEOUT,
                 tokio::net::lookup_host((host.get_host(), host.get_port())),
             )
             .await
@@ -308,7 +308,7 @@ impl Hosts {
     }
 
     async fn look_at(&self, index: usize) {
-        let limit = PATIENCE + self.latency.extension(LOOK_ROUND_TRIPS);
+        let limit = HOST_TIMEOUT + self.latency.extension(POLL_ROUND_TRIPS);
         let asked = timeout(limit, self.ask(index)).await;
         if let Ok(Ok(timeline)) = asked {
             // An old one is no news.
@@ -326,7 +326,7 @@ async fn look_on(hosts: Weak<Hosts>) {
             .view
             .send_if_modified(|view| !std::mem::replace(&mut view.complete, true));
         drop(hosts);
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -1,4 +1,4 @@
-//! Advisory locks of sessions, which end with these and not before: of the one that writes, of a cluster's members, of upkeep.
+//! Session-level advisory locks for the archive writer, cluster members and maintenance. Each is held until its session ends.
 
 use sqlx::postgres::PgConnection;
 use sqlx::{AssertSqlSafe, Row};

@@ -1,4 +1,4 @@
-//! Server values, checks, partitions, counts on PostgreSQL.
+//! The server's own values, checks, partitions and row counts on PostgreSQL.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -47,7 +47,7 @@ impl Maintenance for Postgres {
         self.write(sqlx::query(sql).bind(key).bind(value)).await?;
         self.meta_get(key)
             .await?
-            .ok_or_else(|| Error::Other("a value vanished".into()))
+            .ok_or_else(|| Error::Other("a server value was deleted while it was being read".into()))
     }
 
     async fn meta_set(&self, key: &str, value: &[u8]) -> Result<(), Error> {

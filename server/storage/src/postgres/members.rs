@@ -1,4 +1,4 @@
-//! What members of a cluster keep in the database that they share, besides what all servers keep there.
+//! The additional data that the members of a cluster store in their shared database.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +60,7 @@ impl Members {
         let pool = Pool::new("members", setup.clone(), CONNECTIONS, config.deadline);
         let mut lease = pool.acquire().await?;
         let backend = backend_id(lease.connection()).await?;
-        setup.check_apart(backend).await?;
+        setup.check_not_pooled(backend).await?;
         drop(lease);
         Ok(Members {
             pool,
@@ -166,7 +166,7 @@ impl Members {
         let (cluster, founder) = self
             .founding()
             .await?
-            .ok_or_else(|| Error::Unavailable("the founding row is gone".into()))?;
+            .ok_or_else(|| Error::Unavailable("the cluster's founding record is missing".into()))?;
         Ok(Founded::Exists(cluster, founder))
     }
 
@@ -234,7 +234,7 @@ impl Members {
         let select = || sqlx::query(sqlx::AssertSqlSafe(sql.clone()));
         let rows = self.rows(Repeat::Always, select).await?;
         let row = rows.first();
-        let row = row.ok_or_else(|| Error::Corrupt("the clock shows nothing".into()))?;
+        let row = row.ok_or_else(|| Error::Corrupt("the query for the database time returned no row".into()))?;
         Ok(Timestamp(get(row, 0)?))
     }
 

@@ -1,4 +1,4 @@
-//! Migrations of the PostgreSQL engine, under one lock, each in a transaction of its own together with its version.
+//! PostgreSQL schema migrations. All run under one lock, and each commits in its own transaction with its version number.
 
 use sqlx::AssertSqlSafe;
 
@@ -54,7 +54,7 @@ pub(crate) async fn run(lease: &mut Lease) -> Result<(), Error> {
     if version(lease).await? >= NEWEST {
         return Ok(());
     }
-    tracing::info!(to = NEWEST, "brings the database's tables up to date");
+    tracing::info!(to = NEWEST, "migrating the database schema");
     for (index, sql) in MIGRATIONS.iter().enumerate() {
         lease.execute(sqlx::query("BEGIN")).await?;
         let result = step(lease, index as i64 + 1, sql).await;

@@ -1,4 +1,4 @@
-//! The PostgreSQL engine: pools apart for logins, archive pages and the console, and one connection that writes the
+//! The PostgreSQL engine: separate pools for logins, archive queries and the console, and one connection that writes the
 //! archive.
 
 mod accounts;

@@ -1,5 +1,5 @@
-//! A small pool. sqlx's own leaks permits when a dead connection is returned (launchbadge/sqlx issue 4349); here a
-//! connection goes back only when its last statement has ended well, and everything else is closed.
+//! A small connection pool. The pool of sqlx leaks permits when a dead connection is returned (launchbadge/sqlx issue 4349).
+//! This pool reuses a connection only if its last statement succeeded, and closes all others.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -19,14 +19,14 @@ use crate::{Error, PoolState};
 /// A connection idle for longer is asked before it is used.
 const TRUSTED_IDLE: Duration = Duration::from_secs(1);
 /// How long an idle connection may take to show that it lives. A server that is gone without a word never answers.
-const CHECK_PATIENCE: Duration = Duration::from_secs(1);
+const PING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Round trips of logging in and setting up a connection.
 const CONNECT_ROUND_TRIPS: u32 = 24;
 /// Round trips of a statement that is not prepared yet.
 const STATEMENT_ROUND_TRIPS: u32 = 2;
 
 /// How often idle connections to a server that is not the primary any more are looked for.
-const LOOK_FOR_OLD: Duration = Duration::from_secs(1);
+const OLD_PRIMARY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A statement with its values.
 pub(crate) type Statement<'q> = Query<'q, Postgres, PgArguments>;
@@ -93,7 +93,7 @@ impl Pool {
         let leased = timeout_at(soon, self.lease()).await;
         self.waiting.fetch_sub(1, Ordering::Relaxed);
         let mut lease = leased
-            .map_err(|_| Error::Unavailable(format!("no {} connection in time", self.name)))??;
+            .map_err(|_| Error::Unavailable(format!("timed out waiting for a connection from the {} pool", self.name)))??;
         lease.deadline = deadline + began.elapsed().min(extension);
         Ok(lease)
     }
@@ -110,7 +110,7 @@ impl Pool {
     }
 
     async fn lives(&self, connection: &mut PgConnection) -> bool {
-        let (began, limit) = (Instant::now(), CHECK_PATIENCE + self.extension(1));
+        let (began, limit) = (Instant::now(), PING_TIMEOUT + self.extension(1));
         let lives = timeout(limit, self.setup.check(connection)).await == Ok(true);
         if lives {
             self.setup.latency().record(began.elapsed());
@@ -212,7 +212,7 @@ async fn leave_old(pool: Weak<Pool>) {
     while let Some(pool) = pool.upgrade() {
         pool.drop_old();
         drop(pool);
-        tokio::time::sleep(LOOK_FOR_OLD).await;
+        tokio::time::sleep(OLD_PRIMARY_INTERVAL).await;
     }
 }
 

@@ -1,4 +1,4 @@
-//! What a user sets, on PostgreSQL.
+//! User preferences on PostgreSQL.
 
 use async_trait::async_trait;
 
@@ -43,7 +43,7 @@ async fn block(
 ) -> Result<BlockList, Error> {
     let mut list = block_list(lease, account)
         .await?
-        .ok_or(Error::Conflict("the account is gone"))?;
+        .ok_or(Error::Conflict("the account no longer exists"))?;
     if add_sorted(&mut list.jids, jids) {
         if list.jids.len() > blocked_max as usize {
             return Err(Error::Conflict("the block list is full"));
@@ -154,7 +154,7 @@ impl Preferences for Postgres {
             .bind(xml)
             .bind(i64::try_from(bytes_max).unwrap_or(i64::MAX));
         match self.write(statement).await?.is_empty() {
-            true => Err(Error::Full("private XML, or the account is gone")),
+            true => Err(Error::Full("private XML, or the account no longer exists")),
             false => Ok(()),
         }
     }

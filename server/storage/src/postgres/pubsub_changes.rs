@@ -1,4 +1,4 @@
-//! Changes of pubsub nodes on PostgreSQL, each in the transaction of its caller.
+//! Changes to pubsub nodes on PostgreSQL. Each runs in its caller's transaction.
 
 use sqlx::AssertSqlSafe;
 
@@ -105,7 +105,7 @@ async fn create(
         .bind(config)
         .bind(now.0);
     let key = scalar(lease.optional(statement).await?)?;
-    key.ok_or(Error::Conflict("the pubsub node exists"))
+    key.ok_or(Error::Conflict("the pubsub node already exists"))
 }
 
 pub(super) async fn configure(
@@ -245,7 +245,7 @@ async fn publish(
         let statement = sqlx::query(sql).bind(key).bind(&item.id);
         let others = lease.optional(statement.bind(&item.publisher)).await?;
         if others.is_some() {
-            return Err(Error::Conflict("the pubsub item is another publisher's"));
+            return Err(Error::Conflict("the pubsub item belongs to another publisher"));
         }
     }
     let sql = "DELETE FROM pubsub_item WHERE node = $1 AND id = $2";
@@ -368,7 +368,7 @@ pub(super) async fn subscribe(
     let sql = "INSERT INTO pubsub_subscription (node, jid, subid, state, options, ends_at, since)
                SELECT id, $2, $3, $4, $5, $6, item_seq FROM pubsub_node WHERE id = $1 ON CONFLICT DO NOTHING";
     match lease.execute(about(sql, node, new)).await? {
-        0 => Err(Error::Conflict("the pubsub subscription exists")),
+        0 => Err(Error::Conflict("the pubsub subscription already exists")),
         _ => Ok(()),
     }
 }

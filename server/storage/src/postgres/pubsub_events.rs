@@ -1,4 +1,4 @@
-//! What subscribers are still to be told, on PostgreSQL.
+//! Pending pubsub notifications on PostgreSQL.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;

@@ -1,4 +1,4 @@
-//! The read replica for archive queries. Whatever goes wrong with it, the primary answers instead and the operator is told.
+//! The read replica for archive queries. If it fails, the primary answers the query and the problem is reported to the operator.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -160,7 +160,7 @@ impl Replica {
         let before = std::mem::replace(&mut *self.problem.lock(), problem.clone());
         match (before, problem) {
             (None, Some(problem)) => tracing::warn!(
-                "the read replica is not used, archive queries go to the primary: {problem}"
+                "the read replica is unusable, so archive queries go to the primary: {problem}"
             ),
             (Some(_), None) => tracing::info!("the read replica is usable again"),
             _ => {}

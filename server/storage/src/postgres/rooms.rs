@@ -100,7 +100,7 @@ async fn create(
         .bind(i16::from(settings.persistent))
         .bind(now.0);
     let id: Option<i64> = scalar(lease.optional(statement).await?)?;
-    let id = id.ok_or(Error::Conflict("the room exists"))?;
+    let id = id.ok_or(Error::Conflict("the room already exists"))?;
     let sql = "INSERT INTO archive_owner (owner) VALUES ($1)";
     lease.execute(sqlx::query(sql).bind(id)).await?;
     let sql = "DELETE FROM room_gone WHERE service = $1 AND name = $2";

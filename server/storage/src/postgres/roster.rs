@@ -62,7 +62,7 @@ async fn next_version(lease: &mut Lease, account: AccountId) -> Result<i64, Erro
         "UPDATE account SET roster_version = greatest(roster_version + 1, {NOW_US}) WHERE id = $1 RETURNING roster_version"
     );
     let statement = sqlx::query(AssertSqlSafe(sql)).bind(account.0);
-    scalar(lease.optional(statement).await?)?.ok_or(Error::Conflict("the account is gone"))
+    scalar(lease.optional(statement).await?)?.ok_or(Error::Conflict("the account no longer exists"))
 }
 
 #[async_trait]

@@ -1,4 +1,5 @@
-//! A batch of the archive as one statement: a chain of `WITH` over binary arrays, with only the parts that the batch has.
+//! Builds one SQL statement for a whole archive batch: a chain of `WITH` clauses over binary arrays. It contains only the
+//! clauses that the batch needs.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What the archive's writer has to know of what is stored: newest rows, steps of the clock, the fate of a commit.
+//! The archive writer's queries about stored state: the newest rows, backward steps of the clock, and the outcome of a commit.
 
 use sqlx::postgres::PgConnection;
 use sqlx::{AssertSqlSafe, Row};

@@ -1,4 +1,4 @@
-//! Whole tables: reading, writing and counting their rows.
+//! Reads, writes and counts the rows of whole PostgreSQL tables, for copies and backups.
 
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe};

@@ -1,4 +1,4 @@
-//! Files of users on PostgreSQL.
+//! Records of uploaded files on PostgreSQL.
 
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;
@@ -40,7 +40,7 @@ async fn reserve(
 ) -> Result<Reserved, Error> {
     let account = upload.account.0;
     if !lock(lease, account).await? {
-        return Err(Error::Conflict("the account is gone"));
+        return Err(Error::Conflict("the account no longer exists"));
     }
     let first_of_day = "SELECT made_at FROM upload WHERE account = $1 AND made_at > $2
                         ORDER BY made_at DESC LIMIT 1 OFFSET $3";

@@ -1,9 +1,9 @@
-//! The one connection that writes the archive: one statement for a batch, the next batch gathering while one is under
-//! way.
+//! The single connection that writes the archive. Each batch is one statement, and the next batch fills up while one is in
+//! progress.
 //!
-//! A connection that dies during a commit leaves the commit's fate open. The writer's session holds an advisory lock, so
-//! that a new connection which has that lock knows the old backend to be gone: nothing of it can commit any more, and
-//! looking one row up tells what happened to all of its batch. Only then goes the next batch out.
+//! If the connection breaks during a commit, the outcome is unknown. The writer's session holds an advisory lock, so a new
+//! connection that obtains the lock knows that the old backend has exited and can no longer commit. Looking up one row then
+//! shows whether the whole batch was stored. The next batch is sent only after that.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -27,22 +27,22 @@ use crate::heads::Heads;
 use crate::ledger::CommitLedger;
 use crate::{AccountId, Commit, CommitError, Error, PoolState, Position, Unknown};
 
-/// Batches that may wait.
+/// The maximum number of queued batches.
 const QUEUE_COMMITS_MAX: usize = 1024;
-/// Ids taken from the sequence at once.
+/// Message ids are reserved from the sequence in blocks of this size.
 pub(super) const BLOCK_MESSAGES: i64 = 65_536;
-/// Between two attempts to reach the server.
+/// The delay between attempts to reach the database.
 const RETRY: Duration = Duration::from_millis(100);
 
 /// Round trips of the first commit on a connection, with a margin.
 const COMMIT_ROUND_TRIPS: u32 = 8;
 
-/// How often a server that writes nothing looks whether it still holds its lock, and takes it again: until it knows that
-/// another has it, its other connections go on writing.
-const LOCK_LOOK: Duration = Duration::from_secs(1);
-/// For each step of that check.
+/// How often an idle writer checks that it still holds its lock, and takes it again if not. The server's other connections keep
+/// writing until it learns that another server has the lock.
+const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The timeout for each step of that check.
 const IDLE_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long letting go waits for a commit whose fate is open.
+/// How long a release of the lock waits for the outcome of an unresolved commit.
 const RELEASE_MAX: Duration = Duration::from_secs(2);
 
 /// Why a writer that has claimed the database has no connection.
@@ -69,7 +69,7 @@ enum Request {
     },
 }
 
-/// The handle.
+/// The handle through which the engine sends requests to the writer task.
 pub(crate) struct Writer {
     setup: Setup,
     sender: Mutex<Option<mpsc::Sender<Request>>>,
@@ -134,7 +134,7 @@ impl Writer {
             .ok_or_else(|| Error::Unavailable("database is closed".into()))?;
         sender
             .try_send(request)
-            .map_err(|_| Error::Unavailable("too many commits wait".into()))?;
+            .map_err(|_| Error::Unavailable("too many commits are queued".into()))?;
         self.waiting.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
@@ -157,14 +157,14 @@ impl Writer {
 
     pub(crate) fn resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error> {
         let fate = self.ledger.lock().ask(unknown.ticket);
-        // Whoever follows a member that was declared dead learns it; the member never does.
+        // A fenced member never learns the outcome; only its successor does.
         match &fate {
             Err(Error::Unavailable(_)) => self.setup.check_fence().and(fate),
             _ => fate,
         }
     }
 
-    /// The account is gone: positions must be refused from now on.
+    /// Drops the cached position of a removed account, so that it gets no more rows.
     pub(crate) async fn forget(&self, owner: AccountId) -> Result<(), Error> {
         let (done, answered) = oneshot::channel();
         self.send(Request::Forget { owner, done })?;
@@ -173,7 +173,7 @@ impl Writer {
             .map_err(|_| Error::Unavailable("database is closed".into()))
     }
 
-    /// Takes the lock of the one that writes.
+    /// Takes the writer's lock.
     pub(crate) async fn claim(&self) -> Result<(), Error> {
         let (answer, answered) = oneshot::channel();
         self.send(Request::Claim { answer })?;
@@ -182,7 +182,7 @@ impl Writer {
             .map_err(|_| Error::Unavailable("database is closed".into()))?
     }
 
-    /// Lets go of that lock, and of all that memory says.
+    /// Releases the writer's lock and clears all cached state.
     pub(crate) async fn release(&self) -> Result<(), Error> {
         let (answer, answered) = oneshot::channel();
         self.send(Request::Release { answer })?;
@@ -191,7 +191,7 @@ impl Writer {
             .map_err(|_| Error::Unavailable("database is closed".into()))?
     }
 
-    /// Who has taken the database from this server, if anybody.
+    /// Describes the server that has taken the database lock from this one, if any.
     pub(crate) fn taken_by(&self) -> Option<String> {
         self.taken_by.lock().clone()
     }
@@ -208,7 +208,7 @@ impl Writer {
         }
     }
 
-    /// Ends the task after what is queued is written.
+    /// Stops the task after the queued batches are written.
     pub(crate) async fn close(&self) {
         drop(self.sender.lock().take());
         let task = self.task.lock().take();
@@ -218,20 +218,20 @@ impl Writer {
     }
 }
 
-/// A commit whose fate is open.
+/// A commit whose outcome is unknown.
 struct Open {
     ticket: u64,
     positions: Vec<Position>,
-    /// `None`: what it wrote may be written again.
+    /// The row that shows whether the commit succeeded. `None` if the batch can safely be written again.
     probe: Option<Probe>,
 }
 
 /// How an attempt ended.
 enum Attempt {
     Done(Vec<Position>),
-    /// Surely nothing is stored, and trying again would not help.
+    /// Nothing was stored, and a retry would not help.
     Failed(Error),
-    /// Not done or not known (then `Task::open` is set); try again.
+    /// Retry: the commit failed, or its outcome is unknown (then `Task::open` is set).
     Again(Error),
 }
 
@@ -240,17 +240,17 @@ struct Task {
     ledger: Arc<Mutex<CommitLedger>>,
     connected: Arc<AtomicU32>,
     connection: Option<PgConnection>,
-    /// The attempt to connect that is under way.
+    /// The connection attempt in progress.
     locking: Option<Locking>,
-    /// Where the newest connection is or was.
+    /// The database server of the most recent connection.
     place: Place,
-    /// The database is this server's, also while nothing is written.
+    /// This server has claimed the database, and keeps the lock even while idle.
     claimed: bool,
     taken_by: TakenBy,
     problem: Problem,
     /// Process id of our newest backend.
     backend: i32,
-    /// The lock of the one that writes, here.
+    /// The key of this writer's advisory lock.
     lock: i32,
     heads: Heads,
     cleared: Cleared,
@@ -276,7 +276,7 @@ impl Task {
                     deadline,
                     answer,
                 } => {
-                    // A caller that left before its batch began does not want it.
+                    // Skip a batch whose caller gave up before it started.
                     if !answer.is_closed() {
                         let result = self.commit(&batch, ticket, deadline).await;
                         drop(answer.send(result));
@@ -287,7 +287,7 @@ impl Task {
         self.hang_up().await;
     }
 
-    /// Ends the connection, and with it the lock, without leaving that to the server's notice.
+    /// Closes the connection explicitly, so that the lock is released without waiting for PostgreSQL to notice.
     async fn hang_up(&mut self) {
         self.locking = None;
         *self.problem.lock() = None;
@@ -298,7 +298,7 @@ impl Task {
     }
 
     async fn release(&mut self) -> Result<(), Error> {
-        // Whoever writes next must not meet a commit that may still come.
+        // The next writer must not start while one of our commits could still complete.
         if self.open.is_some() {
             self.ready(Instant::now() + RELEASE_MAX).await?;
         }
@@ -308,19 +308,18 @@ impl Task {
         Ok(())
     }
 
-    /// The next request. While none comes, a commit whose fate is open is settled for whoever waits for it, and a server
-    /// keeps its lock.
+    /// Waits for the next request. While idle, it resolves a commit whose outcome is unknown and keeps the writer's lock.
     async fn next(&mut self, receiver: &mut mpsc::Receiver<Request>) -> Option<Request> {
         loop {
-            let patience = match &self.open {
+            let interval = match &self.open {
                 Some(_) => RETRY,
                 _ if !self.claimed && self.connection.is_none() => {
                     self.locking = None;
                     return receiver.recv().await;
                 }
-                _ => LOCK_LOOK,
+                _ => LOCK_CHECK_INTERVAL,
             };
-            if let Ok(request) = tokio::time::timeout(patience, receiver.recv()).await {
+            if let Ok(request) = tokio::time::timeout(interval, receiver.recv()).await {
                 return request;
             }
             if !self.place.is_current() {
@@ -350,8 +349,8 @@ impl Task {
         deadline: Instant,
     ) -> Result<Vec<Position>, CommitError> {
         if self.setup.is_members() && !self.claimed {
-            // Where it took the lock now, it would keep it from the member whose archives they are.
-            return Err(Error::Unavailable("another member writes the archives".into()).into());
+            // Taking the lock now would block the member that owns these archives.
+            return Err(Error::Unavailable("this member does not hold the archive writer's lock".into()).into());
         }
         loop {
             let failure = match self.attempt(batch, ticket, deadline).await {
@@ -451,7 +450,8 @@ impl Task {
         Attempt::Again(failure)
     }
 
-    /// Connects where needed and settles the commit whose fate is open: its ticket and what was stored.
+    /// Connects if necessary and resolves a commit whose outcome is unknown. Returns its ticket, and its positions if it was
+    /// stored.
     async fn ready(
         &mut self,
         deadline: Instant,
@@ -490,7 +490,7 @@ impl Task {
     fn disconnect(&mut self) {
         self.connection = None;
         self.connected.store(0, Ordering::Relaxed);
-        // On another server, or after another's work, what memory says need not hold.
+        // The cached state may be wrong after a failover, or after another writer's commits.
         self.heads.clear();
         self.cleared = Cleared::default();
         self.next_message = 0;
@@ -532,16 +532,16 @@ impl Task {
         }
     }
 
-    /// Connects and takes the lock, or says who has it.
+    /// Connects and takes the lock. If another server holds it, the error names that server.
     async fn claim(&mut self) -> Result<(), Error> {
         // Another member may have written meanwhile.
         self.heads.clear();
         if self.connection.is_none() {
             self.connect().await?;
         }
-        // `Members::open` has checked that for a member, whose first slots wait for this.
+        // For a member, `Members::open` has already made this check; repeating it would delay the member's first slots.
         if !self.claimed && !self.setup.is_members() {
-            self.setup.check_apart(self.backend).await?;
+            self.setup.check_not_pooled(self.backend).await?;
         }
         self.claimed = true;
         Ok(())
@@ -588,5 +588,5 @@ impl Task {
 }
 
 fn silent() -> Error {
-    Error::Unavailable("the database does not answer".into())
+    Error::Unavailable("the database is not responding".into())
 }

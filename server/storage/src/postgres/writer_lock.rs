@@ -71,7 +71,7 @@ impl Locker {
             let blocked_by = match place.set_up(Box::pin(self.take(&mut connection))).await? {
                 Ok(backend) => {
                     if self.taken_by.lock().take().is_some() {
-                        tracing::warn!("the database is this server's again");
+                        tracing::warn!("this server holds the database lock again");
                     }
                     return Ok(Locked {
                         connection,
@@ -117,9 +117,10 @@ impl Locker {
 
     fn report(&self, holder: &str) {
         if !self.claimed {
-            tracing::warn!("waits for another server to let go of the database");
+            tracing::warn!("waiting for another server to release the database lock");
         } else if self.taken_by.lock().replace(holder.to_owned()).is_none() {
-            tracing::error!("another server has taken the database ({holder}): nothing is stored");
+            tracing::error!("another server has taken the database ({holder}): messages cannot be stored until one of the two is \
+             stopped");
         }
     }
 }

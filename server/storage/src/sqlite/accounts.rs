@@ -111,7 +111,7 @@ impl Accounts for Sqlite {
                 params![host, localpart, keys, now.0],
                 |row| row.get(0),
             )?;
-            let id = id.ok_or(Error::Conflict("the account exists"))?;
+            let id = id.ok_or(Error::Conflict("the account already exists"))?;
             execute(connection, "INSERT INTO archive_owner (owner) VALUES (?1)", [id])?;
             Ok(AccountId(id))
         })

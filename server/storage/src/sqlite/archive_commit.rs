@@ -1,4 +1,4 @@
-//! One batch of the archive in one transaction, by cached statements; heads of owners come from memory.
+//! Writes one archive batch in one transaction, with cached statements. Each owner's newest position is cached in memory.
 
 use rusqlite::{CachedStatement, Connection, Transaction, TransactionBehavior, params};
 
@@ -10,10 +10,10 @@ use crate::codec::{encode_flags, encode_ranges, searchable};
 use crate::heads::{Head, SetBack};
 use crate::{AccountId, Commit, Error, Position, Timestamp, Tombstone};
 
-/// Texts that are indexed in one transaction: few enough not to be felt by a message that waits behind them.
+/// Texts indexed per transaction. The number is small, so that a message queued behind them is not noticeably delayed.
 pub(super) const WORDS_STEP_TEXTS: u32 = 512;
 
-/// Writes the batch inside the transaction that is open.
+/// Writes the batch in the caller's open transaction, and returns the position of each row.
 pub(super) fn commit(
     connection: &Connection,
     state: &mut WriterState,
@@ -72,7 +72,7 @@ fn bury(connection: &Connection, tombstone: &Tombstone) -> Result<(), Error> {
     }
 }
 
-/// The clock was set back: searches by time have to know.
+/// Records that the clock was set back, which searches by time must take into account.
 fn note_step(connection: &Connection, step: SetBack) -> Result<(), Error> {
     let mut steps = clock_steps(connection)?;
     if steps.add(step) {
@@ -101,8 +101,10 @@ fn give_places(
     Ok(places)
 }
 
-/// `None`: no such account. What only the newest row tells of the watermark is noted here: the rows that follow may not
-/// know it, as where the owner is away since a crash.
+/// Loads the owner's newest position and time, or returns `None` if the account does not exist.
+///
+/// The newest row may carry a higher watermark than the owner's record. It is saved here, because later rows may not carry it,
+/// for example if the owner has been offline since a crash.
 fn load_head(connection: &Connection, owner: AccountId) -> Result<Option<Head>, Error> {
     let found = optional(
         connection,
@@ -123,7 +125,7 @@ fn load_head(connection: &Connection, owner: AccountId) -> Result<Option<Head>, 
     Ok(Some(head))
 }
 
-/// Stores the messages that some row refers to; answers an id for each, 0 for those not stored.
+/// Stores the messages that at least one row refers to. Returns an id for each message, or 0 if it was not stored.
 fn insert_messages(
     connection: &Connection,
     state: &mut WriterState,
@@ -131,7 +133,7 @@ fn insert_messages(
     places: &[Place],
 ) -> Result<Vec<i64>, Error> {
     if state.next_message == 0 {
-        // An id below the head of the words would never be indexed.
+        // An id at or below the position that the search index has reached would never be indexed.
         let next = optional(
             connection,
             "SELECT max((SELECT coalesce(max(id), 0) FROM message), up_to) + 1 FROM words_head",
@@ -211,7 +213,7 @@ fn prepared<'c>(connection: &'c Connection, sql: &str) -> Result<CachedStatement
     connection.prepare_cached(sql).map_err(error)
 }
 
-/// Indexes the words of the next texts, in a transaction of its own; true: there are more.
+/// Adds the next texts to the search index, in a separate transaction. Returns true if more may be waiting.
 pub(super) fn index_words(connection: &Connection) -> Result<bool, Error> {
     let transaction =
         Transaction::new_unchecked(connection, TransactionBehavior::Immediate).map_err(error)?;
@@ -252,7 +254,7 @@ pub(super) fn delete_row(
     message.map_or(Ok(()), |message| release_message(connection, message))
 }
 
-/// One owner less; with the last, message and words go.
+/// Decrements the message's reference count. At zero, deletes the message, its text and its search index entry.
 pub(super) fn release_message(connection: &Connection, message: i64) -> Result<(), Error> {
     execute(
         connection,
@@ -271,7 +273,7 @@ pub(super) fn release_message(connection: &Connection, message: i64) -> Result<(
     Ok(())
 }
 
-/// Positions up to here are never given again, though their rows are gone.
+/// Ensures that positions up to `pos` are never reused, even after their rows are deleted.
 pub(super) fn raise_floor(
     connection: &Connection,
     owner: AccountId,

@@ -1,4 +1,4 @@
-//! Reading the archive: pages, bounds by time, debts.
+//! Archive queries on SQLite: pages of messages, time ranges and delivery debts.
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, Row, params, params_from_iter};
@@ -8,7 +8,7 @@ use crate::clock_steps::{self, ClockSteps};
 use crate::codec::{decode_kind, decode_watermark, owner_word, told_by_newest_row};
 use crate::words::{MARKED, Wanted};
 use crate::{
-    AccountId, ArchiveFilter, ArchivePage, ArchivedRow, DEBT_LOOK_ROWS_MAX, DebtPage, DebtTotals,
+    AccountId, ArchiveFilter, ArchivePage, ArchivedRow, DEBT_SCAN_ROWS_MAX, DebtPage, DebtTotals,
     Direction, Error, PageRequest, Position, RowFlags, Timestamp, Watermark,
 };
 
@@ -286,7 +286,7 @@ pub(super) fn debts(
     limit: u32,
     bytes_max: u64,
 ) -> Result<DebtPage, Error> {
-    let owed = owed(connection, owner, after, DEBT_LOOK_ROWS_MAX)?;
+    let owed = owed(connection, owner, after, DEBT_SCAN_ROWS_MAX)?;
     let sql = format!(
         "SELECT {COLUMNS} FROM archive a LEFT JOIN message m ON m.id = a.message WHERE a.owner = ?1 AND a.pos = ?2"
     );
@@ -315,7 +315,7 @@ pub(super) fn debt_total(
     owner: AccountId,
     rows_max: u32,
 ) -> Result<DebtTotals, Error> {
-    let look_rows = rows_max.saturating_add(DEBT_LOOK_ROWS_MAX);
+    let look_rows = rows_max.saturating_add(DEBT_SCAN_ROWS_MAX);
     let owed = owed(connection, owner, Position(0), look_rows)?;
     let sql = "SELECT length(coalesce(a.own_bytes, m.bytes)), a.flags FROM archive a LEFT JOIN message m ON m.id = a.message
                WHERE a.owner = ?1 AND a.pos = ?2";

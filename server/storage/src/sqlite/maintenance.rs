@@ -1,4 +1,4 @@
-//! Server values, checks, backup on SQLite.
+//! The server's own values, checks and backups on SQLite.
 
 use std::path::Path;
 use std::time::Instant;
@@ -191,7 +191,7 @@ fn describe(
     if !durable {
         findings.push(Finding {
             problem: format!("SQLite runs with synchronous={name}, journal_mode={journal}"),
-            effect: "a power cut loses messages that were acknowledged".into(),
+            effect: "a power cut can lose acknowledged messages".into(),
             remedy: "remove the setting that weakens it; the default is synchronous=FULL".into(),
         });
     }
@@ -260,7 +260,7 @@ fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<Tabl
         .map_err(error)?;
     if intact != "ok" {
         return Err(Error::Corrupt(format!(
-            "the backup fails its check: {intact}"
+            "the backup failed its integrity check: {intact}"
         )));
     }
     drop(copy);
@@ -268,7 +268,7 @@ fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<Tabl
     let original = tables::counts(&source, progress)?;
     if written != original {
         return Err(Error::Corrupt(
-            "the backup differs from what it was made of".into(),
+            "the backup differs from the source database".into(),
         ));
     }
     file.finish()?;

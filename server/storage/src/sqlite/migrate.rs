@@ -1,4 +1,4 @@
-//! Migrations of the SQLite engine, each in a transaction of its own together with its version.
+//! SQLite schema migrations. Each commits in its own transaction with its version number.
 
 use rusqlite::Connection;
 
@@ -28,7 +28,7 @@ pub(crate) const NEWEST: i64 = MIGRATIONS.len() as i64;
 /// Runs what has not run yet. The lock is SQLite's own: one writer.
 pub(crate) fn run(connection: &mut Connection) -> Result<(), Error> {
     if (1..NEWEST).contains(&version(connection)?) {
-        tracing::info!(to = NEWEST, "brings the database's tables up to date");
+        tracing::info!(to = NEWEST, "migrating the database schema");
     }
     for (index, sql) in MIGRATIONS.iter().enumerate() {
         let version = index as i64 + 1;

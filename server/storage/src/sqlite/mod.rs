@@ -1,4 +1,4 @@
-//! The SQLite engine: one file in WAL mode, one thread that writes, a few that read.
+//! The SQLite engine: one file in WAL mode, one writer thread and a few reader threads.
 
 mod accounts;
 mod archive;

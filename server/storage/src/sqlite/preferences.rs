@@ -1,4 +1,4 @@
-//! What a user sets, on SQLite.
+//! User preferences on SQLite.
 
 use async_trait::async_trait;
 use rusqlite::{Connection, params};
@@ -65,7 +65,7 @@ impl Preferences for Sqlite {
         let jids = jids.to_vec();
         self.write(move |connection| {
             let mut list =
-                block_list(connection, account)?.ok_or(Error::Conflict("the account is gone"))?;
+                block_list(connection, account)?.ok_or(Error::Conflict("the account no longer exists"))?;
             if add_sorted(&mut list.jids, &jids) {
                 if list.jids.len() > blocked_max as usize {
                     return Err(Error::Conflict("the block list is full"));

@@ -436,7 +436,7 @@ impl Pubsub for Sqlite {
             let ends_at = new.ends_at.map(|end| end.0);
             let values = params![node, new.jid, new.subid, new.state, options, ends_at];
             match execute(connection, sql, values)? {
-                0 => Err(Error::Conflict("the pubsub subscription exists")),
+                0 => Err(Error::Conflict("the pubsub subscription already exists")),
                 _ => Ok(()),
             }
         })

@@ -1,4 +1,4 @@
-//! Changes of pubsub nodes on SQLite, each within the transaction of its caller.
+//! Changes to pubsub nodes on SQLite. Each runs in its caller's transaction.
 
 use rusqlite::{Connection, params};
 
@@ -92,7 +92,7 @@ pub(super) fn create(
                ON CONFLICT DO NOTHING RETURNING id";
     let values = params![service, node, config, now.0];
     let key = optional(connection, sql, values, |row| row.get(0))?;
-    key.ok_or(Error::Conflict("the pubsub node exists"))
+    key.ok_or(Error::Conflict("the pubsub node already exists"))
 }
 
 /// How many nodes of a service an account has made.
@@ -180,7 +180,7 @@ pub(super) fn publish(
     let sql =
         "UPDATE pubsub_node SET item_seq = item_seq + 1 WHERE id = ?1 RETURNING item_seq, version";
     let row = optional(connection, sql, [key], |row| Ok((row.get(0)?, row.get(1)?)))?;
-    let (seq, version): (i64, i64) = row.ok_or(Error::Conflict("the pubsub node is gone"))?;
+    let (seq, version): (i64, i64) = row.ok_or(Error::Conflict("the pubsub node no longer exists"))?;
     if !terms.replaces_others {
         let sql = "SELECT 1 FROM pubsub_item WHERE node = ?1 AND id = ?2
                    AND substr(publisher, 1, instr(publisher || '/', '/') - 1)
@@ -188,7 +188,7 @@ pub(super) fn publish(
         let values = params![key, item.id, item.publisher];
         let others: Option<i64> = optional(connection, sql, values, |row| row.get(0))?;
         if others.is_some() {
-            return Err(Error::Conflict("the pubsub item is another publisher's"));
+            return Err(Error::Conflict("the pubsub item belongs to another publisher"));
         }
     }
     let sql = "DELETE FROM pubsub_item WHERE node = ?1 AND id = ?2";

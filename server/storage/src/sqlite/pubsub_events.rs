@@ -1,4 +1,4 @@
-//! What subscribers are still to be told, on SQLite.
+//! Pending pubsub notifications on SQLite.
 
 use async_trait::async_trait;
 use rusqlite::{Connection, params};

@@ -122,7 +122,7 @@ fn create(
         now.0
     ];
     let id: Option<i64> = optional(connection, sql, values, |row| row.get(0))?;
-    let id = id.ok_or(Error::Conflict("the room exists"))?;
+    let id = id.ok_or(Error::Conflict("the room already exists"))?;
     execute(
         connection,
         "INSERT INTO archive_owner (owner) VALUES (?1)",

@@ -56,7 +56,7 @@ fn next_version(connection: &Connection, account: AccountId) -> Result<i64, Erro
     let sql = "UPDATE account SET roster_version = max(roster_version + 1, CAST(unixepoch('subsec') * 1000000 AS INTEGER))
                WHERE id = ?1 RETURNING roster_version";
     optional(connection, sql, [account.0], |row| row.get(0))?
-        .ok_or(Error::Conflict("the account is gone"))
+        .ok_or(Error::Conflict("the account no longer exists"))
 }
 
 #[async_trait]

@@ -1,4 +1,4 @@
-//! Whole tables: reading, writing and counting their rows.
+//! Reads, writes and counts the rows of whole SQLite tables, for copies and backups.
 
 use rusqlite::types::{Value, ValueRef};
 use rusqlite::{Connection, params, params_from_iter};
@@ -16,7 +16,7 @@ fn cell(value: ValueRef<'_>) -> Result<Cell, Error> {
         ValueRef::Integer(value) => Cell::Integer(value),
         ValueRef::Text(value) => Cell::Text(String::from_utf8_lossy(value).into_owned()),
         ValueRef::Blob(value) => Cell::Bytes(value.to_vec()),
-        ValueRef::Real(_) => return Err(Error::Corrupt("a number that is not whole".into())),
+        ValueRef::Real(_) => return Err(Error::Corrupt("a column contains a non-integer number".into())),
     })
 }
 

@@ -1,4 +1,4 @@
-//! Files of users on SQLite.
+//! Records of uploaded files on SQLite.
 
 use async_trait::async_trait;
 use rusqlite::{Row, params};
@@ -43,7 +43,7 @@ impl Uploads for Sqlite {
             let account = upload.account.0;
             let there = "SELECT 1 FROM account WHERE id = ?1";
             optional(connection, there, [account], |_| Ok(()))?
-                .ok_or(Error::Conflict("the account is gone"))?;
+                .ok_or(Error::Conflict("the account no longer exists"))?;
             let first_of_day = "SELECT made_at FROM upload WHERE account = ?1 AND made_at > ?2
                                 ORDER BY made_at DESC LIMIT 1 OFFSET ?3";
             let values = params![account, upload.made_at.0 - DAY, limits.per_day.saturating_sub(1)];

@@ -1,4 +1,4 @@
-//! The threads that own the connections. Writes that wait together share one transaction and one flush to the disk.
+//! The threads that own the SQLite connections. Writes that are queued together share one transaction and one flush to disk.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -122,7 +122,7 @@ impl<J> Threads<J> {
         sender.try_send(job).map_err(|e| {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
             Error::Unavailable(match e {
-                TrySendError::Full(_) => "too many calls wait for the database".into(),
+                TrySendError::Full(_) => "too many database requests are queued".into(),
                 TrySendError::Disconnected(_) => "database is closed".into(),
             })
         })
@@ -209,7 +209,7 @@ impl Writer {
 pub(crate) fn withdraw(stage: &StageCell) -> Error {
     let mut stage = stage.lock();
     if *stage == Stage::Running {
-        return Error::Unknown("the disk does not answer".into());
+        return Error::Unknown("the disk is not responding".into());
     }
     *stage = Stage::Cancelled;
     Error::Unavailable("the database is busy".into())
@@ -257,7 +257,7 @@ fn next(
         if due {
             let indexed = index_words(connection);
             if let Err(failure) = &indexed {
-                tracing::warn!(%failure, "words are not indexed yet; searches take longer");
+                tracing::warn!(%failure, "cannot update the full-text index; searches are slower until it has caught up");
             }
             // After a failure the next texts try again.
             state.unindexed = u32::from(indexed.unwrap_or(false)) * WORDS_STEP_TEXTS;
@@ -329,8 +329,8 @@ fn commit(connection: &Connection) -> Result<(), Error> {
 fn end_process(failure: &rusqlite::Error) -> ! {
     tracing::error!(
         %failure,
-        "the disk failed while messages were being stored: this server ends, so that nobody is told anything wrong; \
-         look at the disk, then start it again"
+        "the disk failed while messages were being stored; exiting because it is unknown which of them were \
+         written. Check the disk, then restart the server"
     );
     std::process::exit(EXIT_DISK_FAILED)
 }
@@ -422,8 +422,8 @@ impl Readers {
     }
 }
 
-/// Steps of SQLite's machine between two looks at the clock.
-const STEPS_PER_LOOK: std::ffi::c_int = 100_000;
+/// Instructions of SQLite's virtual machine between two checks of the deadline.
+const STEPS_PER_CHECK: std::ffi::c_int = 100_000;
 
 fn interruptible<T>(
     connection: &Connection,
@@ -433,7 +433,7 @@ fn interruptible<T>(
     let end = std::time::Instant::now() + deadline;
     connection
         .progress_handler(
-            STEPS_PER_LOOK,
+            STEPS_PER_CHECK,
             Some(move || std::time::Instant::now() > end),
         )
         .map_err(error)?;

@@ -1,4 +1,5 @@
-//! What else ends a backend of PostgreSQL, or its transaction: a disk that takes no log, time-outs of a role, other roles.
+//! Other causes that end a PostgreSQL backend or its transaction: a disk that cannot store the WAL, a role's timeouts, other
+//! roles.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! PostgreSQL behind a PgBouncer with its defaults.
+//! PostgreSQL behind PgBouncer with its default settings.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};

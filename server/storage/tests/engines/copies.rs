@@ -1,4 +1,4 @@
-//! Copies between engines, backups and their restoring.
+//! Copies between engines, backups and restores.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! An address that names a primary and its synchronous standby, and the standby is promoted.
+//! Failover: the connection URL lists a primary and its synchronous standby, and the standby is promoted.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -146,7 +146,7 @@ async fn failures_name_servers_and_no_password() {
     let wrong = open("postgres://u:hunter2@a,b/db?port=1,2,3".to_owned()).await;
     let text = wrong.to_string();
     assert!(
-        !wrong.is_transient() && text.contains("as many ports"),
+        !wrong.is_transient() && text.contains("numbers of hosts and ports"),
         "{text}"
     );
     assert!(!text.contains("hunter2"), "{text}");

@@ -1,4 +1,4 @@
-//! Both engines: one conformance suite on each, failures, a pooler and a replica of PostgreSQL, copies between them.
+//! Tests of both engines: a conformance suite, copies between them, and PostgreSQL failures, poolers and replicas.
 
 mod backends;
 mod bouncer;

@@ -1,4 +1,4 @@
-//! Several members of a cluster on one PostgreSQL, as a role that may do no more than it has to.
+//! Several cluster members on one PostgreSQL database, using a role with minimal privileges.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The outbox on PostgreSQL: an answer that is lost, and a backup that reads meanwhile.
+//! The outbox on PostgreSQL when a commit's response is lost, and while a backup is reading.
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! Archive pages from a streaming replica, never staler than the bound.
+//! Archive queries on a streaming replica, whose results must never be staler than the configured limit.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! A database so far away that connecting takes longer than a request may.
+//! A database with such high latency that connecting takes longer than the request timeout.
 
 use std::time::Duration;
 

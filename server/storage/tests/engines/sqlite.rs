@@ -1,4 +1,4 @@
-//! The conformance suite on SQLite, and what is particular to it.
+//! The conformance suite on SQLite, and tests that are specific to SQLite.
 
 use std::path::PathBuf;
 use std::sync::Arc;

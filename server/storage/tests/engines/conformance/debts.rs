@@ -1,6 +1,6 @@
 //! Delivery debts on either engine.
 
-use eider_storage::{DEBT_LOOK_ROWS_MAX, DebtPage, DebtTotal, DebtTotals, PosRange, Watermark};
+use eider_storage::{DEBT_SCAN_ROWS_MAX, DebtPage, DebtTotal, DebtTotals, PosRange, Watermark};
 
 use super::*;
 
@@ -244,7 +244,7 @@ pub async fn debts_among_sent_rows(bench: &mut Bench) {
         (rows, page.up_to.0, page.complete)
     };
     assert_eq!(page(0, 9).await, (vec![], 0, true));
-    let look = i64::from(DEBT_LOOK_ROWS_MAX);
+    let look = i64::from(DEBT_SCAN_ROWS_MAX);
     let debts = [look + 2, look + 4];
     let mut commit = single("x", vec![]);
     for pos in 1..=look + 5 {

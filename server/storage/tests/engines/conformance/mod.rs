@@ -1,4 +1,4 @@
-//! One suite for both engines. Every case gets a database of its own.
+//! One test suite for both engines. Each test gets its own database.
 
 pub mod accounts;
 pub mod archive;

@@ -1,4 +1,4 @@
-//! Calls of storage that need no check of whose data they touch.
+//! Lists the storage calls that need no check of which account owns the data.
 
 /// Calls that take nobody's key, and why that is right.
 pub const NOBODYS: [(&str, &str); 55] = [

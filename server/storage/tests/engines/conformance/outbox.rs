@@ -1,4 +1,4 @@
-//! Messages for other servers on either engine.
+//! The outbox of messages for remote servers on either engine.
 
 use eider_storage::{CommitError, Keep, OutboxCleared, OutboxKept, OutboxRow};
 

@@ -1,4 +1,4 @@
-//! What a user sets, on either engine.
+//! User preferences on either engine.
 
 use eider_storage::{ArchiveDefault, ArchivePreferences, Error, VCard};
 

@@ -1,4 +1,4 @@
-//! What subscribers of pubsub nodes are still to be told, on either engine.
+//! Pending pubsub notifications on either engine.
 
 use eider_storage::{Error, PubsubAlong, PubsubEvent, PubsubNews};
 use futures_util::future::join_all;

@@ -1,4 +1,4 @@
-//! Reports of abuse on either engine.
+//! Abuse reports on either engine.
 
 use eider_storage::Report;
 

@@ -1,4 +1,4 @@
-//! Filters and full text of archive queries on either engine.
+//! Filters and full-text search in archive queries on either engine.
 
 use eider_storage::{ArchiveFilter, Error, Keep, Position, Timestamp};
 

@@ -1,6 +1,6 @@
-//! Every storage call with another account's key: it sees nothing of the first account's, and changes nothing of it.
+//! Account isolation: a storage call with another account's key neither reads nor changes the first account's data.
 //!
-//! The calls are listed as the traits have them: one that is not in this table fails the test.
+//! The list of calls is taken from the traits, so a call that is missing from this table fails the test.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Files of users, on either engine.
+//! Records of uploaded files on either engine.
 
 use eider_storage::{Error, Reserved, UPLOAD_SLOT_SECONDS, Upload, UploadLimits, UploadPurpose};
 
