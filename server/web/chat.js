@@ -4,7 +4,7 @@
 const server = await (await fetch('server.json')).json();
 
 /**
- * Takes the place of one of the client's own elements, which name its makers and load pictures from their site.
+ * Replaces one of Converse's own elements, which show its branding and load images from its website.
  * @param {string} name
  * @param {string} content
  */
@@ -25,12 +25,12 @@ replace('converse-footer', 'footer');
 const socket = new URL('../ws', location.href);
 socket.protocol = socket.protocol === 'http:' ? 'ws:' : 'wss:';
 
-// The client looks for its elements as it is loaded.
+// Import Converse only now, because it checks for these elements when it loads.
 const { default: converse } = await import('./converse/converse.min.js');
 
-// A page that is loaded again resumes its session. The client keeps the account's address for that, without the resource, and
-// makes up another one: what it then sends from there ends the stream. So it finds the whole address as it begins. Once it is
-// connected it puts its own there again, for other windows.
+// A reloaded page resumes its session. Converse stores only the bare JID and generates a new resource, and a stanza from that
+// resource would close the resumed stream. So the full JID is put into its storage before it starts. Once connected, Converse
+// stores its own value again, for other windows.
 const ADDRESS = 'conversejs-session-jid';
 const account = localStorage.getItem(ADDRESS)?.split('/')[0];
 const session = sessionStorage.getItem(ADDRESS);

@@ -1,6 +1,6 @@
-//! RFC 7395 §3.3: a stream whose elements travel one by one, each a document of its own, and the same as a stream of bytes
+//! RFC 7395 §3.3: converts between elements that are sent as separate XML documents and a continuous XML stream
 //!
-//! What carries them (WebSocket, BOSH) stands between a client and a stream of RFC 6120, which knows nothing of it.
+//! WebSocket and BOSH use this conversion, so that the rest of the server only sees the byte stream of RFC 6120.
 
 use std::borrow::Cow;
 

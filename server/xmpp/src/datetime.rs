@@ -5,7 +5,7 @@ use time::{OffsetDateTime, UtcOffset};
 
 /// Why a string is not a `DateTime`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not a date and time of XEP-0082")]
+#[error("not a valid XEP-0082 date and time")]
 pub struct Error;
 
 /// Microseconds since 1970-01-01T00:00:00Z as `2026-01-02T03:04:05.123456Z`; years 0 to 9999,

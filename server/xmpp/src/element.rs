@@ -1,4 +1,4 @@
-//! A small owned tree of XML for payloads, stored values and everything that the server says itself
+//! A small owned XML tree for payloads, stored values and everything that the server generates
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -1,9 +1,9 @@
-//! RFC 6120 §4: cutting a stream of bytes into its header, its top-level elements and its end
+//! RFC 6120 §4: splits a byte stream into its header, its top-level elements and its closing tag
 //!
-//! Finds where each top-level element ends without building anything, looks at each byte a bounded
-//! number of times however the bytes trickle in, and stops at the first byte over a limit. What is
-//! inside an element is checked later, once, by [`crate::stanza::Received::parse`]; only what would
-//! keep that from ever being called (mismatched tags, DTDs, floods) is found here.
+//! The framer finds the end of each top-level element without building a tree. It examines each byte a bounded number of times
+//! however the input is fragmented, and stops at the first byte over a limit. The content of an element is validated later,
+//! once, by [`crate::stanza::Received::parse`]. The framer only detects the errors that would prevent that call: mismatched
+//! tags, DTDs and floods.
 
 use bytes::{Buf, Bytes, BytesMut};
 use memchr::{memchr, memchr2, memchr3};
@@ -165,7 +165,7 @@ impl Framer {
             None => Ok(false),
             Some(_) if self.stage == Stage::Closed => Err(StreamError::with_text(
                 StreamCondition::BadFormat,
-                "data behind the end",
+                "data after the end of the stream",
             )),
             Some(b'<') => {
                 self.scanned = 1;

@@ -45,10 +45,10 @@ pub enum JidError {
     #[error("resource with characters that are not allowed")]
     Resource,
     /// A resource where a bare JID is needed.
-    #[error("a bare JID has no resource")]
+    #[error("a bare JID must not have a resource")]
     NotBare,
     /// No resource where a full JID is needed.
-    #[error("a full JID has a resource")]
+    #[error("a full JID must have a resource")]
     NotFull,
 }
 

@@ -1,19 +1,16 @@
-//! The XMPP wire: addresses, framing, stanzas, errors, SASL and payloads
+//! The XMPP wire format: addresses, framing, stanzas, errors, SASL and payloads
 //!
-//! No I/O and nothing asynchronous: bytes in, values out, and the other way round. From the outside
-//! in:
+//! This crate only converts between bytes and values. It does no I/O and has no async code. Its layers, starting at the socket:
 //!
-//! - [`framing::Framer`] cuts a stream of hostile bytes into its header, its top-level elements and
-//!   its end, under [`Limits`], at a cost linear in the bytes however they trickle in.
-//! - [`stanza::Received::parse`] checks one such element once and for all (XML 1.0, Namespaces in
-//!   XML, RFC 6120 §11) and gives a [`Stanza`]: the received bytes with an index of what routing
-//!   needs, made independent of the stream it came by; or an [`Element`] for everything that is
-//!   not a stanza (SASL, stream management, client state).
-//! - [`Stanza::rewrite`] makes the next stanza out of one with one allocation.
+//! - [`framing::Framer`] splits an untrusted byte stream into its header, its top-level elements and its closing tag. It
+//!   enforces [`Limits`], and takes linear time however the input is fragmented.
+//! - [`stanza::Received::parse`] fully validates one such element (XML 1.0, Namespaces in XML, RFC 6120 §11). It returns a
+//!   [`Stanza`], or an [`Element`] for anything else (SASL, stream management, client state). A stanza consists of the
+//!   received bytes, made independent of their stream, and an index of the fields that routing needs.
+//! - [`Stanza::rewrite`] creates a modified copy of a stanza with one allocation.
 //! - [`Element`] is the owned tree for payloads; [`payload`] has one file per XEP.
 //!
-//! Everywhere inside `jabber:client` stands for the content namespace of whatever stream a stanza
-//! came by or goes to.
+//! Internally, `jabber:client` stands for the content namespace of any stream that a stanza arrives on or is sent to.
 
 pub mod carried;
 pub mod datetime;

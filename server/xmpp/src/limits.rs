@@ -1,4 +1,4 @@
-//! RFC 6120 §13.12: what one stanza may cost
+//! RFC 6120 §13.12: limits on the size and complexity of a stanza
 
 /// Bounds on one top-level element of a stream; whatever is over one ends the stream with
 /// `policy-violation`, unless the caller skips it with [`crate::framing::Discard`].

@@ -1,4 +1,4 @@
-//! Every XML namespace that the server speaks, with its specification
+//! Every XML namespace that the server uses, with its specification
 
 macro_rules! namespaces {
     ($($(#[$doc:meta])* $name:ident = $value:literal;)*) => {

@@ -1,4 +1,4 @@
-//! Addresses and stanzas in whatever serde writes: as their text, which is checked again when it is read.
+//! Serde support for addresses and stanzas. They are serialised as text, which is validated again on deserialisation.
 
 use bytes::Bytes;
 use serde::de::Error as _;

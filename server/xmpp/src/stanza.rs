@@ -1,4 +1,4 @@
-//! RFC 6120 §8: stanzas as received bytes with an index of what routing needs
+//! RFC 6120 §8: a stanza is stored as its received bytes, with an index of the fields that routing needs
 
 use std::borrow::Cow;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Seeded randomness, random XML and a second opinion on it, for tests
+//! Test support: seeded random numbers, random XML, and a second parser to compare results with
 
 use crate::element::Element;
 use crate::ns;

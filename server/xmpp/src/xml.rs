@@ -1,8 +1,7 @@
-//! XML 1.0 and Namespaces in XML 1.0 as RFC 6120 §11 restricts them: quick-xml, made strict
+//! A strict parser on top of quick-xml, for XML 1.0 and Namespaces in XML 1.0 as restricted by RFC 6120 §11
 //!
-//! Works on a whole element, never on a stream (that is [`crate::framing`]). Everything that
-//! well-formedness asks is checked here and nowhere else, so that no reader of received bytes can
-//! differ in what it takes for granted.
+//! It parses one complete element; [`crate::framing`] handles streams. All well-formedness checks are made here and nowhere
+//! else, so all code that reads received bytes can rely on the same guarantees.
 
 use crate::error::{StreamCondition, StreamError};
 

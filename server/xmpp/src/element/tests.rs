@@ -1,4 +1,4 @@
-//! Trees read and written
+//! Tests of parsing and serialising element trees
 
 use super::*;
 use crate::testing::{Random, mutate, random_element, second_opinion};

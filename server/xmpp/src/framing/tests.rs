@@ -1,4 +1,4 @@
-//! Streams whole, in pieces, damaged and hostile
+//! Tests of the framer with complete, fragmented, damaged and hostile streams
 
 use super::*;
 use crate::testing::{Random, mutate, random_element};

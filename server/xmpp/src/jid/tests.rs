@@ -1,4 +1,4 @@
-//! RFC 7622: the examples of §3.5 and what else has gone wrong in address parsers
+//! RFC 7622: the examples of §3.5, and inputs that address parsers have been known to get wrong
 
 use std::collections::HashSet;
 

@@ -22,7 +22,7 @@ pub enum Change {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// Nothing to block, or an item without address: `bad-request`.
-    #[error("nobody to block")]
+    #[error("the request contains no address to block")]
     Malformed,
     /// An address is no JID: `jid-malformed`.
     #[error("a malformed address")]

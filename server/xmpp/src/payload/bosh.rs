@@ -1,4 +1,4 @@
-//! XEP-0124 §6, XEP-0206: the element that wraps each request and each answer
+//! XEP-0124 §6, XEP-0206: the `<body/>` element that wraps each BOSH request and response
 
 use crate::carried::write_header;
 use crate::element::{Element, write_attr};

@@ -82,7 +82,7 @@ impl Error {
         let error = error.application(specific);
         match self {
             Error::Words => error.text("a search needs a letter or a digit"),
-            Error::Conflict => error.text("either everything is returned, or what has these words"),
+            Error::Conflict => error.text("a search for words cannot be combined with a request for all entries"),
             _ => error,
         }
     }
@@ -108,7 +108,7 @@ impl Query {
     /// Reads a submitted form; what it leaves out is as [`form`] has it.
     ///
     /// # Errors
-    /// See [`Error`].
+    /// Returns an [`Error`] if the form is invalid or asks for a search that is not supported.
     pub fn parse(x: &Element) -> Result<Query, Error> {
         let form = Form::parse(x).map_err(|_| Error::Form)?;
         let is_typed = form.form_type() == Some(ns::CHANNEL_SEARCH_PARAMS);

@@ -55,7 +55,7 @@ pub enum Error {
     #[error("unknown field {0}")]
     UnknownField(String),
     /// A value that the field cannot have: `bad-request`.
-    #[error("bad value of {0}")]
+    #[error("invalid value for {0}")]
     Value(&'static str),
     /// Not preferences of XEP-0441: `bad-request`.
     #[error("not archive preferences")]

@@ -109,7 +109,7 @@ pub struct HistoryWanted {
 pub struct Join {
     /// §7.2.5.
     pub password: Option<String>,
-    /// See [`HistoryWanted`].
+    /// How much of the room's history the client wants to receive.
     pub history: HistoryWanted,
 }
 

@@ -7,13 +7,13 @@ use crate::ns;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// No element with a namespace of its own is stored or asked for: `bad-request`.
-    #[error("no element is stored or asked for")]
+    #[error("the request contains no element to store or retrieve")]
     Empty,
     /// More than one is asked for: `not-acceptable`.
-    #[error("one element at a time")]
+    #[error("only one element can be requested at a time")]
     Several,
     /// An element of a namespace that others answer for: `not-acceptable`.
-    #[error("a reserved namespace")]
+    #[error("the namespace is reserved")]
     Reserved,
 }
 

@@ -1,4 +1,4 @@
-//! XEP-0060: Publish-Subscribe, requests as they come.
+//! XEP-0060: Publish-Subscribe, parsing of requests
 
 use crate::element::Element;
 use crate::ns;

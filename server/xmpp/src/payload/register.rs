@@ -36,7 +36,7 @@ impl std::fmt::Debug for Request {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// `<remove/>` beside something else: `bad-request`.
-    #[error("remove stands alone")]
+    #[error("a request to remove the account must not contain other elements")]
     RemoveNotAlone,
     /// A field is missing: `bad-request` (§3.3), which a registration turns into `not-acceptable`.
     #[error("user name and password are required")]

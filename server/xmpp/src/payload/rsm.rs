@@ -35,7 +35,7 @@ pub struct Request {
 
 /// The element is not a request of XEP-0059: `bad-request`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("not a request for a page")]
+#[error("invalid paging request (XEP-0059)")]
 pub struct Error;
 
 impl Request {

@@ -34,13 +34,13 @@ pub struct SlotRequest {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// No `filename`, or one that means a folder.
-    #[error("the attribute filename has to name the file")]
+    #[error("the filename attribute must contain a file name")]
     Name,
     /// No `size`, or nothing of it.
-    #[error("the attribute size has to say how many bytes the file has")]
+    #[error("the size attribute must give the file size in bytes")]
     Size,
     /// No end, or none that is a time.
-    #[error("the attribute expire-before has to be a time, as 2025-09-10T23:08:25Z")]
+    #[error("the expire-before attribute must be a time, for example 2025-09-10T23:08:25Z")]
     End,
 }
 
@@ -48,7 +48,7 @@ impl SlotRequest {
     /// Reads `<request/>`. The first purpose that is known counts.
     ///
     /// # Errors
-    /// See [`Error`].
+    /// Returns an [`Error`] if the file name, the size or the expiry time is missing or invalid.
     pub fn parse(request: &Element) -> Result<SlotRequest, Error> {
         let filename = request.attr("filename").filter(|name| !is_folder(name));
         let size = request

@@ -7,7 +7,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 /// A password that no preparation accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the password is empty or holds characters that are not allowed")]
+#[error("the password is empty or contains characters that are not allowed")]
 pub struct PasswordError;
 
 /// A password in each form from which clients derive keys, RFC 4013's first. `Debug` shows none.

@@ -1,4 +1,4 @@
-//! RFC 6120 §8: reading a stanza in one pass
+//! RFC 6120 §8: validates and indexes a stanza in one pass
 
 use std::borrow::Cow;
 

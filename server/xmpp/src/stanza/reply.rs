@@ -1,4 +1,4 @@
-//! RFC 6120 §8.2.3 and §8.3.1: answers to stanzas
+//! RFC 6120 §8.2.3 and §8.3.1: builds result and error replies to stanzas
 
 use super::{Fragment, IqType, Kind, MessageType, Slot, Stanza};
 use crate::element::Element;

@@ -1,4 +1,4 @@
-//! RFC 6120 §8: the next stanza out of one, with one allocation
+//! RFC 6120 §8: creates a modified copy of a stanza with one allocation
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Stanzas read, made independent of their streams, and rewritten
+//! Tests of parsing stanzas, making them independent of their streams, and rewriting them
 
 use super::*;
 use crate::error::{ErrorType, StreamCondition};

@@ -1,4 +1,4 @@
-//! Headers and errors on the wire
+//! Tests of the wire format of stream headers and errors
 
 use super::*;
 

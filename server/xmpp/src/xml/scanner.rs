@@ -1,7 +1,7 @@
-//! XML 1.0 §2 and §3, Namespaces in XML 1.0: the walk over one element
+//! XML 1.0 §2 and §3, Namespaces in XML 1.0: scans one element
 //!
-//! quick-xml finds the markup, pairs the tags and splits off the attributes. What it lets through
-//! and RFC 6120 §11 or XML 1.0 does not is refused here.
+//! quick-xml finds the markup, pairs the tags and splits the attributes. This module rejects input that quick-xml accepts but
+//! RFC 6120 §11 or XML 1.0 forbids.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! The examples of XEP-0115 §5.2 and §5.3, and what is ill-formed
+//! Tests with the examples of XEP-0115 §5.2 and §5.3, and with ill-formed input
 
 use super::*;
 use crate::payload::data_forms::{Field, FormKind};

@@ -1,4 +1,4 @@
-//! XEP-0313: queries that are read and refused
+//! XEP-0313: tests of valid and invalid queries
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! XEP-0045: lists of roles and affiliations, and changes of them
+//! XEP-0045: requests to list and change roles and affiliations
 
 use crate::element::Element;
 use crate::jid::Jid;
@@ -46,10 +46,10 @@ pub enum Change {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// Role and affiliation at once, neither, or one that there is not: `bad-request`.
-    #[error("not a change of a role or of an affiliation")]
+    #[error("invalid role or affiliation request")]
     Malformed,
     /// Whose is not said by a JID: `jid-malformed`.
-    #[error("whose affiliation it is has to be said by a JID")]
+    #[error("an affiliation change needs a valid JID")]
     Jid,
 }
 
@@ -72,7 +72,7 @@ fn items(query: &Element) -> impl Iterator<Item = &Element> {
 /// Reads `<query/>` of an iq get.
 ///
 /// # Errors
-/// See [`Error`].
+/// Returns an [`Error`] if there is no item, or an item does not name exactly one valid role or affiliation.
 pub fn list(query: &Element) -> Result<List, Error> {
     let item = items(query).next().ok_or(Error::Malformed)?;
     match (role(item)?, affiliation(item)?) {
@@ -85,7 +85,7 @@ pub fn list(query: &Element) -> Result<List, Error> {
 /// Reads `<query/>` of an iq set.
 ///
 /// # Errors
-/// See [`Error`].
+/// Returns an [`Error`] if there are no items or too many, or an item is not a valid change of a role or an affiliation.
 pub fn changes(query: &Element) -> Result<Vec<Change>, Error> {
     let changes: Vec<Change> = items(query).map(change).collect::<Result<_, _>>()?;
     if changes.is_empty() || changes.len() > ITEMS_MAX {

@@ -1,4 +1,4 @@
-//! XEP-0045: configuration and end of a room
+//! XEP-0045: requests to configure or destroy a room
 
 use crate::element::Element;
 use crate::ns;
@@ -18,14 +18,14 @@ pub enum Request {
 
 /// The element is none of these: `bad-request`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("neither a submitted form, nor a cancelled one, nor the end of the room")]
+#[error("expected a submitted form, a cancelled form or a request to destroy the room")]
 pub struct Error;
 
 impl Request {
     /// Reads `<query/>` of an iq set.
     ///
     /// # Errors
-    /// See [`Error`].
+    /// Returns an [`Error`] if the query contains neither a submitted or cancelled form nor `<destroy/>`.
     pub fn parse(query: &Element) -> Result<Request, Error> {
         if let Some(destroy) = query.child("destroy", ns::MUC_OWNER) {
             return Ok(Request::Destroy(Destroy::parse(destroy)));

@@ -1,4 +1,4 @@
-//! XEP-0045: what a room says of its occupants, and invitations
+//! XEP-0045: the information that a room sends about its occupants, and invitations
 
 use crate::element::{Element, write_attr};
 use crate::jid::Jid;
@@ -130,7 +130,7 @@ pub enum Request {
 
 /// An address is missing or no JID: `jid-malformed`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("whom the room is to invite, or to answer, is not said")]
+#[error("an invitation or a decline needs a valid JID in its to attribute")]
 pub struct Error;
 
 /// Invitations of one message that are read.
@@ -140,7 +140,7 @@ impl Request {
     /// Reads `<x/>` of a message to a room; `None` where it holds no such thing.
     ///
     /// # Errors
-    /// See [`Error`].
+    /// Returns an [`Error`] if an invitation or a decline has no valid `to` address.
     pub fn parse(x: &Element) -> Result<Option<Request>, Error> {
         let letter = |element: &Element| {
             let jid = element.attr("to").and_then(|to| Jid::parse(to).ok());

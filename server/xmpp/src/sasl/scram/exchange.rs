@@ -1,4 +1,4 @@
-//! RFC 5802 §5: the server's half of an exchange
+//! RFC 5802 §5: the server side of a SCRAM exchange
 
 use aws_lc_rs::constant_time;
 use base64::Engine as _;

@@ -1,4 +1,4 @@
-//! RFC 5802 §3: what is stored instead of a password
+//! RFC 5802 §3: the keys that are stored instead of a password
 
 use std::num::NonZeroU32;
 

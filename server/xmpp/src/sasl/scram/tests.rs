@@ -1,4 +1,4 @@
-//! RFC 5802 §5, RFC 7677 §3: examples, and what has to be refused
+//! Tests with the examples of RFC 5802 §5 and RFC 7677 §3, and with messages that must be rejected
 
 use std::cell::Cell;
 use std::num::NonZeroU32;
