@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 /// When so many wait, those who have gone are forgotten.
 const SWEEP_AT: usize = 64;
 
-/// See the module's documentation.
+/// Notifies waiting tasks of a change, in the order in which they started to wait.
 #[derive(Default)]
 pub(crate) struct Bell(Mutex<Vec<oneshot::Sender<()>>>);
 

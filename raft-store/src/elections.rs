@@ -48,7 +48,7 @@ const ANSWER: Duration = Duration::from_millis(880);
 /// More than what a leader appends of its own at once: its first entry, a membership.
 const FIRST_ENTRY_BYTES: usize = 4 << 10;
 /// How often a member that is no voter looks whether it has become one.
-const LEARNER_LOOKS: Duration = Duration::from_millis(200);
+const LEARNER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Runs until the core has ended.
 pub(crate) async fn run(core: Core) {
@@ -79,14 +79,14 @@ async fn step(core: &Core) -> Option<()> {
     let member = core.member();
     if !core.membership().is_voter(member) {
         core.standing().await?;
-        sleep(core, LEARNER_LOOKS).await;
+        sleep(core, LEARNER_POLL_INTERVAL).await;
         return Some(());
     }
     let patience = draw(core.random(), (SUSPECT, SUSPECT_SPREAD));
     if !is_silent(core, patience).await {
         return Some(());
     }
-    tracing::info!(%member, term = core.term(), "no leader is heard");
+    tracing::info!(%member, term = core.term(), "no contact with a Raft leader");
     while core.silence() >= LEASE && !core.is_leading() {
         let before = core.standing().await?;
         if before.has_promised(member, PROMISE) || !pre_vote(core).await {

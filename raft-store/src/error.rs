@@ -8,17 +8,17 @@ pub use crate::state::WriteRefusal as Refusal;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// As many proposals as may be are under way. Nothing was proposed.
-    #[error("too many proposals are under way")]
+    #[error("too many proposals are in progress")]
     Busy,
     /// No leader, or no quorum that answers it, before the deadline.
-    #[error("no quorum answers")]
+    #[error("no quorum: a majority of the voters is not responding")]
     NoQuorum,
     /// The deadline passed, or the store ended: the write may have been applied, or may be applied later.
     /// [`crate::Store::resolve`] tells.
-    #[error("nobody knows yet what became of proposal {0}")]
+    #[error("the outcome of proposal {0} is not known yet")]
     Unknown(ProposalId),
     /// So many later proposals, or so large ones, were made that nobody knows any more whether it was applied.
-    #[error("a proposal below the window")]
+    #[error("the proposal is too old for its outcome to be known")]
     Stale,
     /// [`crate::Store::resolve`] has taken its place: it never was and never will be applied.
     #[error("the proposal was withdrawn")]
@@ -28,7 +28,7 @@ pub enum Error {
     Draining,
     /// This run was declared dead; it can propose nothing any more. A write that was under way may have been applied
     /// before.
-    #[error("this run was declared dead")]
+    #[error("this member's process was declared dead")]
     Dead,
     /// This member was removed from the cluster, or the one that was named; its id never comes back.
     #[error("the member was removed")]
@@ -36,13 +36,13 @@ pub enum Error {
     #[error("there is no member {0}")]
     NoMember(MemberId),
     /// At the deadline: nobody can take its place yet, or nobody leads.
-    #[error("member {0} is not removed yet")]
+    #[error("member {0} has not been removed yet")]
     NotRemoved(MemberId),
     /// The cluster's format is above what this build reads: it cannot be a member.
     #[error("the cluster format is {found}; this build knows up to {known}")]
     Format { found: u16, known: u16 },
     /// Keys that begin with [`crate::transport::registry::RESERVED_PREFIX`] are the store's own.
-    #[error("the key is one of the store's own")]
+    #[error("the key is reserved for the store")]
     Reserved,
     #[error("the write was refused: {0:?}")]
     Refused(Refusal),
@@ -60,7 +60,7 @@ pub enum Error {
     #[error("the disk is full")]
     DiskFull,
     /// A proposal of another run: it alone can resolve it while it lives.
-    #[error("proposal {0} is of another run")]
+    #[error("proposal {0} belongs to another process")]
     Foreign(ProposalId),
     /// The founding record names this other cluster: a person must decide ([`crate::Store::belonging`]).
     #[error("the founding record names another cluster, {0}")]
@@ -80,21 +80,21 @@ pub enum OpenError {
         what: &'static str,
         source: std::io::Error,
     },
-    #[error("the member's identity: {0}")]
+    #[error("cannot use the member's identity file: {0}")]
     Identity(&'static str),
-    #[error("the log: {0}")]
+    #[error("Raft log: {0}")]
     Log(#[from] crate::log::Error),
-    #[error("the snapshot: {0}")]
+    #[error("Raft snapshot: {0}")]
     Snapshot(#[from] crate::snapshot::file::Error),
-    #[error("the state: {0}")]
+    #[error("Raft state: {0}")]
     State(#[from] state::Error),
-    #[error("consensus did not start: {0}")]
+    #[error("cannot start Raft: {0}")]
     Raft(String),
 }
 
 /// The store has ended by itself, and the process should too: what it knew is on disk, and a new start heals it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the store has failed: {reason}")]
+#[error("the Raft store has failed: {reason}")]
 pub struct Fatal {
     pub reason: String,
 }

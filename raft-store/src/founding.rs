@@ -47,10 +47,10 @@ pub const NOBODY: MemberId = MemberId(0);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// What was asked for may have happened, or may still happen.
-    #[error("the founding record's answer is unknown: {0}")]
+    #[error("the outcome of a request for the founding record is unknown: {0}")]
     Unknown(String),
     /// Nothing has happened.
-    #[error("the founding record cannot be asked: {0}")]
+    #[error("the founding record is unavailable: {0}")]
     Unavailable(String),
 }
 

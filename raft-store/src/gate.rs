@@ -98,7 +98,7 @@ impl Spawner for Tasks {
     }
 }
 
-/// See the module's documentation.
+/// Runs the tasks of one simulated process, so that a test can pause or kill them together.
 pub struct Gate {
     random: Box<dyn Random>,
     state: Mutex<State>,

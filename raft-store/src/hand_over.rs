@@ -34,13 +34,13 @@ use crate::raft::core::Core;
 use crate::waiters::Waiters;
 
 /// How often the target's progress is looked at.
-const LOOK: Duration = Duration::from_millis(2);
+const PROGRESS_POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// How often a store that is being drained is looked at.
-const DRAIN_LOOK: Duration = Duration::from_millis(10);
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Voters that have not stored the vote by then are left out: the target asks them itself.
 const STORE_LIMIT: Duration = Duration::from_millis(300);
 /// How often a leader looks whether it has space.
-const SPACE_LOOK: Duration = Duration::from_millis(200);
+const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Voters that do not say by then whether they have space are passed over.
 const SPACE_LIMIT: Duration = Duration::from_millis(800);
 /// For giving leadership to one that has space.
@@ -53,14 +53,14 @@ const ELECT_LIMIT: Duration = Duration::from_millis(500);
 /// Why leadership was not handed over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum HandOverError {
-    #[error("this member does not lead")]
+    #[error("this member is not the leader")]
     NotLeading,
     /// Two configurations decide until the change of voters is over.
     #[error("the voters are being changed")]
     Joint,
-    #[error("no other voter answers, or it is not one that was asked for")]
+    #[error("no eligible voter is responding")]
     NoTarget,
-    #[error("leadership is being handed over already")]
+    #[error("a leadership transfer is already in progress")]
     UnderWay,
     /// This member leads on.
     #[error("the target did not catch up before the deadline")]
@@ -144,7 +144,7 @@ impl HandOver {
         drop(held);
         let request = Request::Elect { leader, vote };
         let elected = core.link().call(target, request, ELECT_LIMIT).await;
-        tracing::info!(%target, ?elected, "leadership is handed over");
+        tracing::info!(%target, ?elected, "transferring leadership");
         let seen = core.wait_leadership(|| {
             let now = core.leadership();
             (now.term >= vote.term && now.leader.is_some()).then_some(now.leader)
@@ -178,7 +178,7 @@ impl HandOver {
                 return Ok(());
             }
             tracing::debug!(?given, "draining");
-            tokio::time::sleep(self.0.core.clock().wait(DRAIN_LOOK)).await;
+            tokio::time::sleep(self.0.core.clock().wait(DRAIN_POLL_INTERVAL)).await;
         }
         Err(HandOverError::Behind)
     }
@@ -188,13 +188,13 @@ impl HandOver {
     pub(crate) async fn give_way(self, waiters: Waiters) {
         let core = &self.0.core;
         while core.wait_leading(&waiters).await {
-            let mut pause = SPACE_LOOK;
+            let mut pause = SPACE_POLL_INTERVAL;
             if core.log().is_full()
                 && let Some(heir) = self.heir_with_space().await
             {
                 let deadline = Instant::now() + core.clock().wait(GIVE_LIMIT);
                 let given = self.run(Some(heir), deadline).await;
-                tracing::warn!(?given, %heir, "the disk is full: another member shall lead");
+                tracing::warn!(?given, %heir, "the disk is full: transferring leadership to another member");
                 if given.is_err() {
                     pause = GIVE_AGAIN;
                 }
@@ -272,7 +272,7 @@ impl HandOver {
                     _ => Err(HandOverError::Joint),
                 };
             }
-            tokio::time::sleep(core.clock().wait(LOOK)).await;
+            tokio::time::sleep(core.clock().wait(PROGRESS_POLL_INTERVAL)).await;
         }
     }
 

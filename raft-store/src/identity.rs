@@ -21,7 +21,7 @@ const BYTES_OF_FORMAT_1: usize = 23;
 const NAME: &str = "identity";
 const UNFINISHED: &str = "identity.unfinished";
 
-/// See the module's documentation.
+/// The contents of the identity file, which ties a data directory to one member id and one cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Identity {
     pub(crate) member: MemberId,
@@ -85,7 +85,7 @@ impl Identity {
         let file = disk.open(&path, Open::Read).map_err(io)?;
         let length = file.len().map_err(io)?;
         if length != BYTES as u64 && length != BYTES_OF_FORMAT_1 as u64 {
-            return Err(OpenError::Identity("a file of another length"));
+            return Err(OpenError::Identity("the file has the wrong length"));
         }
         let mut bytes = vec![0; length as usize];
         read_exact_at(&*file, &mut bytes, 0).map_err(io)?;
@@ -98,7 +98,7 @@ impl Identity {
             return Err(OpenError::Identity("damaged"));
         }
         let read = Self::read(Reader::new(content)).ok().flatten();
-        read.ok_or(OpenError::Identity("not of a format that this build reads"))
+        read.ok_or(OpenError::Identity("this version cannot read its format"))
     }
 
     fn read(mut from: Reader<'_>) -> Result<Option<(Self, u16)>, codec::Error> {

@@ -67,20 +67,20 @@ pub struct Anew {
 pub enum OfflineError {
     #[error(transparent)]
     Open(#[from] OpenError),
-    #[error("the snapshot: {0}")]
+    #[error("Raft snapshot: {0}")]
     Snapshot(#[from] file::Error),
     #[error("{0} is not empty; nothing is overwritten")]
     NotEmpty(PathBuf),
-    #[error("{0} is no member's directory, or one that has no log yet")]
+    #[error("{0} is not a member's directory, or has no log yet")]
     NoMember(PathBuf),
-    #[error("{0} has a log; only an empty directory founds")]
+    #[error("{0} contains a Raft log; founding a cluster needs an empty directory")]
     HasLog(PathBuf),
     /// What was written does not read back as it should.
-    #[error("what was written does not read back: {0}")]
+    #[error("verification of the written data failed: {0}")]
     Verify(&'static str),
-    #[error("the founding record names cluster {0}; say so if it is to be replaced")]
+    #[error("the founding record names cluster {0}; replacing that cluster must be confirmed")]
     Replaces(ClusterId),
-    #[error("the founding record has no row to be replaced")]
+    #[error("there is no founding record to replace")]
     NoRow,
     /// All was written; the record may or may not name the new cluster. To try again, use another directory.
     #[error(transparent)]
@@ -233,7 +233,7 @@ async fn publish(
     let job = snapshots.build(&*parts.spawner, state, meta, built)?;
     let built = told.await;
     job.join();
-    let ended = || file::Error::Content("the job that builds has ended");
+    let ended = || file::Error::Content("the task that builds the snapshot has stopped");
     Ok(built.map_err(|_| ended())??)
 }
 
@@ -387,7 +387,7 @@ async fn put_row(parts: &Parts, new: Founding, old: Option<ClusterId>) -> Result
 
 async fn limited<T>(call: impl Future<Output = Result<T, RecordError>>) -> Result<T, RecordError> {
     let limited = timeout(RECORD_LIMIT, call).await;
-    limited.unwrap_or_else(|_| Err(RecordError::Unknown("no answer in time".into())))
+    limited.unwrap_or_else(|_| Err(RecordError::Unknown("the request timed out".into())))
 }
 
 #[cfg(test)]

@@ -56,7 +56,7 @@ impl Random for SystemRandom {
             match rustix::rand::getrandom(rest, rustix::rand::GetRandomFlags::empty()) {
                 Ok(count) => filled += count,
                 Err(rustix::io::Errno::INTR) => {}
-                Err(error) => panic!("the system gives no randomness: {error}"),
+                Err(error) => panic!("cannot get random numbers from the system: {error}"),
             }
         }
     }

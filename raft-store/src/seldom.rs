@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 const EVERY: Duration = Duration::from_secs(60);
 
-/// See the module's documentation. One for each thing that is said.
+/// Limits a log message to once a minute. Each message has its own instance.
 #[derive(Default)]
 pub(crate) struct Seldom(Mutex<Option<Duration>>);
 

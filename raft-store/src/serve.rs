@@ -40,7 +40,7 @@ pub(crate) struct Running {
     pub(crate) limits: Limits,
 }
 
-/// See the module's documentation. Links begin before the parts run, since the core needs them.
+/// Dispatches requests from peers to the parts of the store. Links start before those parts, because the core needs them.
 pub(crate) struct Server {
     who: Who,
     log: Log,
@@ -118,7 +118,7 @@ impl Serve for Server {
         let Some(running) = self.running().filter(|_| why == Refused::Removed) else {
             return;
         };
-        tracing::error!(%by, "a peer says that this member was removed");
+        tracing::error!(%by, "a peer reports that this member was removed");
         let tasks = running.core.tasks().clone();
         tasks.spawn(async move { running.removed.told(&running.core).await });
     }

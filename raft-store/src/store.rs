@@ -321,7 +321,7 @@ impl Store {
         let job = self.0.spawner.spawn("save", Box::new(job))?;
         let saved = told.await;
         drop(job);
-        saved.map_err(|_| Content("the job that saves has ended"))?
+        saved.map_err(|_| Content("the task that saves the snapshot has stopped"))?
     }
 
     /// Which cluster this member belongs to, what it waits for, and whether the founding record names another.

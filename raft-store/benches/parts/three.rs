@@ -29,7 +29,7 @@ const MANY: usize = 1024;
 const KEYS: u64 = 100_000;
 const MILLION: u64 = 1_000_000;
 const WARM_UP: Duration = Duration::from_secs(1);
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The secret of a cluster that lives for a minute on loopback.
 const SECRET: &str = "00112233445566778899aabbccddeeff";
 
@@ -91,7 +91,7 @@ async fn cluster(directory: &Path) -> Vec<Store> {
     for number in 0..MEMBERS {
         stores.push(open(directory, &addresses, number).await);
     }
-    let deadline = tokio::time::Instant::now() + PATIENCE;
+    let deadline = tokio::time::Instant::now() + WAIT_TIMEOUT;
     for store in &stores {
         store.ready(deadline).await.expect("it joins");
     }
@@ -137,7 +137,7 @@ async fn puts(stores: &[Store], in_flight: usize, time: Duration, keys: u64) -> 
 
 /// In batches, as many in flight as are let in.
 async fn fill(store: &Store) {
-    let deadline = tokio::time::Instant::now() + 4 * PATIENCE;
+    let deadline = tokio::time::Instant::now() + 4 * WAIT_TIMEOUT;
     let batch = |from: u64| {
         let write = |number| Write {
             key: key(number).into(),

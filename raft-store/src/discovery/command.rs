@@ -17,7 +17,7 @@ use crate::transport::BoxFuture;
 const LIMIT: Duration = Duration::from_secs(8);
 const GLANCE: Duration = Duration::from_millis(10);
 
-/// See the module's documentation. Anything but success is an error, and so is more than [`DISCOVERY_BYTES`].
+/// Discovers members by running a command. A failure of the command is an error, and so is output over [`DISCOVERY_BYTES`].
 #[derive(Debug, Clone)]
 pub struct Command {
     program: String,
@@ -76,7 +76,7 @@ impl Command {
         let status = child.wait().await.map_err(failed)?;
         let (text, status) = match ended {
             Ok(output) => (output?, status),
-            Err(_) => return Err(failed("the command took too long")),
+            Err(_) => return Err(failed("the command timed out")),
         };
         succeeded(status)?;
         lines(&text)
@@ -86,7 +86,7 @@ impl Command {
 fn succeeded(status: ExitStatus) -> Result<(), DiscoveryError> {
     match status.success() {
         true => Ok(()),
-        false => Err(DiscoveryError(format!("the command ended with {status}"))),
+        false => Err(DiscoveryError(format!("the command failed with {status}"))),
     }
 }
 
@@ -99,7 +99,7 @@ async fn output(child: &mut Child, leader: Option<Pid>) -> Result<String, Discov
     out.read_to_end(&mut bytes).await.map_err(failed)?;
     if bytes.len() > DISCOVERY_BYTES {
         return Err(failed(format!(
-            "it printed more than {DISCOVERY_BYTES} bytes"
+            "the command printed more than {DISCOVERY_BYTES} bytes"
         )));
     }
     let text = String::from_utf8(bytes).map_err(failed)?;

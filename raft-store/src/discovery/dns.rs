@@ -14,7 +14,7 @@ use crate::transport::BoxFuture;
 /// One question; a search asks two at most.
 const LIMIT: Duration = Duration::from_secs(4);
 
-/// See the module's documentation. A name that does not exist has no addresses.
+/// Discovers members through address or SRV records. A name that does not exist has no addresses.
 pub struct Dns {
     resolver: TokioResolver,
     /// With a dot at its end: nothing is appended to it.
@@ -55,7 +55,7 @@ impl Dns {
             }
             Ok(Err(error)) if error.is_no_records_found() || error.is_nx_domain() => Ok(Vec::new()),
             Ok(Err(error)) => Err(DiscoveryError(error.to_string())),
-            Err(_) => Err(DiscoveryError("no answer in time".into())),
+            Err(_) => Err(DiscoveryError("the request timed out".into())),
         }
     }
 

@@ -8,7 +8,7 @@ use super::{Discovery, DiscoveryError};
 use crate::limits::DISCOVERY_BYTES;
 use crate::transport::BoxFuture;
 
-/// See the module's documentation. A file that does not exist has no addresses; one over [`DISCOVERY_BYTES`] is an error.
+/// Discovers members by rereading a file. A missing file has no addresses; a file over [`DISCOVERY_BYTES`] is an error.
 #[derive(Debug, Clone)]
 pub struct AddressFile {
     path: PathBuf,

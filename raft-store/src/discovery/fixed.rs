@@ -3,7 +3,7 @@
 use super::{Discovery, DiscoveryError};
 use crate::transport::BoxFuture;
 
-/// See the module's documentation.
+/// Discovery from a fixed list of addresses.
 #[derive(Debug, Clone)]
 pub struct Fixed(pub Vec<String>);
 

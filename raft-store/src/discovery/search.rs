@@ -78,7 +78,7 @@ impl Search {
                 }
                 Err(new) => {
                     if error.as_ref() != Some(&new) {
-                        tracing::warn!(way = way.name(), error = %new, "no members are found");
+                        tracing::warn!(way = way.name(), error = %new, "member discovery failed");
                         error = Some(new);
                     }
                     let wait = pause + pause.mul_f64(random.below(500) as f64 / 1e3);
@@ -103,7 +103,7 @@ impl Search {
                 way,
                 ?addresses,
                 left_out,
-                "members may be at these addresses"
+                "discovered possible member addresses"
             );
         }
         source.answered = true;

@@ -14,7 +14,7 @@ use crate::serve::Server;
 use crate::waiters::Waiters;
 
 /// Between two looks who is at the addresses that were found, until this run is registered.
-const LOOK: Duration = Duration::from_secs(2);
+const GREET_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The task that does it.
 pub(crate) struct Belong {
@@ -57,7 +57,7 @@ impl Belong {
         };
         if makes {
             let found = parts.transport.found(goes_on).await;
-            found.map_err(|error| format!("what members need to know each other: {error}"))?;
+            found.map_err(|error| format!("cannot set up the cluster's CA and certificates: {error}"))?;
         }
         self.server.belongs_to(cluster);
         if matches!(settled, Settled::Found(_)) {
@@ -77,7 +77,7 @@ impl Belong {
         // Who joins has no rows that say where others are: if the one that it knew ends, nothing else leads back to them.
         let greets = async {
             loop {
-                sleep(parts.clock.wait(LOOK)).await;
+                sleep(parts.clock.wait(GREET_INTERVAL)).await;
                 let limit = parts.clock.wait(parts.transport.connect_timeout());
                 let addresses = search.found().0;
                 join_all(addresses.iter().map(|address| link.greet(address, limit))).await;

@@ -79,26 +79,26 @@ pub(super) enum Reason {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Record => write!(f, "the founding record to answer"),
+            Self::Record => write!(f, "the founding record to become available"),
             Self::Looking => write!(
                 f,
-                "members at the known addresses: one that is there must let this one in"
+                "members at the known addresses: one of them must admit this member"
             ),
             Self::Members(row) => write!(
                 f,
-                "a member of cluster {0}; if all its disks are lost, a new one is to take its place",
+                "a member of cluster {0}; if all its disks are lost, a new cluster must replace it",
                 row.uuid
             ),
             Self::MembersOf(cluster) => {
                 write!(
                     f,
-                    "a member of cluster {cluster}, which this one was joining"
+                    "a member of cluster {cluster}, which this member was joining"
                 )
             }
-            Self::SomeCluster => write!(f, "a cluster: this member may not found one"),
+            Self::SomeCluster => write!(f, "an existing cluster: this member is not allowed to found one"),
             Self::Others { row, held } => write!(
                 f,
-                "a member of cluster {row}, which the founding record names; those that answer are of {}",
+                "a member of cluster {row}, which the founding record names; the members that respond belong to {}",
                 list(held)
             ),
             Self::Several(held) => write!(
@@ -108,12 +108,12 @@ impl fmt::Display for Reason {
             ),
             Self::SetBack(cluster) => write!(
                 f,
-                "this member has founded cluster {cluster}, which others go on with, and its own log is empty: the \
-                 directory was set back; start with an empty one"
+                "this member founded cluster {cluster}, which is still running, but its own log is empty: the \
+                 directory was restored to an earlier state; start with an empty directory"
             ),
             Self::NoIdentity => write!(
                 f,
-                "there is a log, and no identity that says of which cluster"
+                "the directory contains a Raft log, but no identity that names its cluster"
             ),
         }
     }

@@ -42,7 +42,7 @@ impl Keep {
                 }
                 Err(error) => {
                     // Nothing follows from it: the cluster goes on without the record.
-                    tracing::warn!(%error, "the founding record");
+                    tracing::warn!(%error, "cannot check the founding record");
                     self.standing.looked();
                     sleep(self.clock.wait(WATCHFUL)).await;
                     continue;
@@ -76,7 +76,7 @@ impl Keep {
     async fn create(&self, row: Founding) -> Result<Seen, RecordError> {
         match self.limited(self.record.create(row)).await? {
             Created::Yes => {
-                tracing::warn!(cluster = %row.uuid, "the founding record had lost its row");
+                tracing::warn!(cluster = %row.uuid, "the founding record was missing and has been written again");
                 Ok(Seen::Own)
             }
             Created::Exists(found) if found.uuid == self.cluster => Ok(Seen::Own),
@@ -89,7 +89,7 @@ impl Keep {
         call: impl Future<Output = Result<T, RecordError>>,
     ) -> Result<T, RecordError> {
         let limited = timeout(self.clock.wait(RECORD_LIMIT), call).await;
-        limited.unwrap_or_else(|_| Err(RecordError::Unknown("no answer in time".into())))
+        limited.unwrap_or_else(|_| Err(RecordError::Unknown("the request timed out".into())))
     }
 }
 

@@ -123,7 +123,7 @@ impl Settling {
     fn settled(&self, settled: Settled) -> Settled {
         let cluster = settled.cluster();
         let does = match settled {
-            Settled::Resume(_) => "goes on in its",
+            Settled::Resume(_) => "rejoins its",
             Settled::Found(_) => "founds a",
             Settled::Join(_) => "joins a",
         };
@@ -142,7 +142,7 @@ impl Settling {
             Ok(Ok(Some(row))) => Row::Read(row),
             Ok(Ok(None)) => Row::Missing,
             Ok(Err(error)) => {
-                tracing::warn!(%error, "the founding record was not read");
+                tracing::warn!(%error, "cannot read the founding record");
                 Row::Unknown
             }
             Err(_) => Row::Unknown,
@@ -158,7 +158,7 @@ impl Settling {
             Ok(Ok(Created::Yes)) => Row::Sure(own),
             Ok(Ok(Created::Exists(row))) => Row::Sure(row),
             Ok(Err(error)) => {
-                tracing::warn!(%error, "whether the founding record has this member's row is unknown");
+                tracing::warn!(%error, "cannot tell whether this member's founding record was written");
                 Row::Unknown
             }
             Err(_) => Row::Unknown,

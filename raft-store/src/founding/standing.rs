@@ -35,11 +35,11 @@ pub struct Waiting {
 fn says(why: Refused) -> Option<&'static str> {
     match why {
         Refused::Reverted => Some(
-            "its disk was set back: it has less than it once acknowledged; start with an empty one",
+            "its disk was restored to an earlier state and lacks acknowledged data; start with an empty directory",
         ),
-        Refused::TwoRuns => Some("another run has the same id: its disk was copied"),
+        Refused::TwoRuns => Some("another process has the same member id: its disk was copied"),
         Refused::Certificate => Some("its certificate names another member"),
-        Refused::Format => Some("they read no format in common"),
+        Refused::Format => Some("their versions have no data format in common"),
         // Another cluster's address, a removal (which ends the member), a full port.
         Refused::Cluster | Refused::Removed | Refused::Busy => None,
     }
@@ -83,12 +83,12 @@ impl Standing {
         let now = self.0.now.lock();
         let refused = now.refused.and_then(|(by, why)| {
             let why = says(why)?;
-            Some(format!("; member {by} refuses this one: {why}"))
+            Some(format!("; member {by} refuses this member: {why}"))
         });
         let turned_away = now.turned_away.as_ref().map(|address| {
             format!(
-                "; the member at {address} knows another join secret, or is of another cluster than this directory's \
-                 certificate: then start with an empty directory"
+                "; the member at {address} has a different join secret, or this directory's certificate is from \
+                 another cluster (in that case, start with an empty directory)"
             )
         });
         let more = [turned_away, refused].into_iter().flatten();
@@ -178,7 +178,8 @@ impl Standing {
             Some(other) => tracing::error!(
                 cluster = %own,
                 record = %other,
-                "the founding record names another cluster: this member is not ready until a person has decided"
+                "the founding record names another cluster: this member is not ready until an operator resolves \
+                 the conflict"
             ),
             None => tracing::info!(cluster = %own, "the founding record names this cluster again"),
         }

@@ -15,7 +15,7 @@ pub enum Lease {
     Lost,
 }
 
-/// See the module's documentation. Times given to one holder never go back.
+/// Tracks whether this run's own lease is still valid. The times passed to one holder never decrease.
 #[derive(Debug, Clone)]
 pub(super) struct Holder(Lease);
 

@@ -31,7 +31,7 @@ pub(super) enum Noted {
     Over,
 }
 
-/// See the module's documentation.
+/// The leader's record of lease renewals, from which it decides when a run may be declared dead.
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     term: u64,
@@ -78,7 +78,7 @@ impl Ledger {
     /// A run is granted nothing any more, and declared dead when what it was granted before is over.
     pub(super) fn condemn(&mut self, term: u64, incarnation: Incarnation, now: Duration) {
         if self.lead(term, now) && self.condemned.insert(incarnation) {
-            tracing::info!(%incarnation, term, "a run is to end");
+            tracing::info!(%incarnation, term, "revoking the lease of a member");
         }
     }
 
@@ -107,7 +107,7 @@ impl Ledger {
                 continue;
             }
             if self.condemned.insert(*incarnation) {
-                tracing::info!(%incarnation, term, "a run renews its lease no more");
+                tracing::info!(%incarnation, term, "a member has stopped renewing its lease");
             }
             dead.push(*incarnation);
         }

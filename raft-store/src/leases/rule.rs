@@ -11,11 +11,11 @@ use crate::link::messages::{NotServed, Renewed};
 use crate::raft::core::Leadership;
 
 /// Between two looks at who was heard.
-const LOOK: Duration = Duration::from_millis(250);
+const EXPIRY_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Between two entries that remove keys of the dead: what callers write goes in between, and along with them.
 const CLEAN_UP: Duration = Duration::from_millis(20);
 /// Whether a quorum has answered is looked at so often.
-const GRANT_LOOK: Duration = Duration::from_millis(20);
+const GRANT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// A renewal is not granted later than this: whoever asked has asked again.
 const GRANT_LIMIT: Duration = Duration::from_millis(1500);
 
@@ -45,7 +45,7 @@ impl Leases {
             if core.clock().now().saturating_sub(received) >= GRANT_LIMIT {
                 return Renewed::Not(NotServed::NoQuorum);
             }
-            tokio::time::sleep(core.clock().wait(GRANT_LOOK)).await;
+            tokio::time::sleep(core.clock().wait(GRANT_POLL_INTERVAL)).await;
         }
         not_leader()
     }
@@ -121,7 +121,7 @@ impl Leases {
         loop {
             let pause = match self.look() {
                 true => CLEAN_UP,
-                false => LOOK,
+                false => EXPIRY_POLL_INTERVAL,
             };
             tokio::time::sleep(clock.wait(pause)).await;
         }

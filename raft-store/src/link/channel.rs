@@ -28,7 +28,7 @@ const PIECE_BYTES: usize = 32 * 1024;
 
 /// The run of the peer at the other end is out of reach: its connection has ended, or another run has taken its place.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the peer's run is gone")]
+#[error("the peer's process has exited")]
 pub struct Gone {
     /// Which run it was, if it ever said so on this connection.
     pub incarnation: Option<Incarnation>,
@@ -37,14 +37,14 @@ pub struct Gone {
 /// Why there is no channel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ChannelError {
-    #[error("the peer was not reached in time")]
+    #[error("timed out connecting to the peer")]
     Unreachable,
     #[error("the channel is open already")]
     Taken,
     #[error("a peer has {CHANNELS} channels at most, with names of 1 to 64 bytes")]
     TooMany,
     /// This run is not registered, or not any more.
-    #[error("this run has no incarnation")]
+    #[error("this process is not registered in the cluster")]
     NotRegistered,
 }
 

@@ -63,7 +63,7 @@ pub(super) trait Told: Send + Sync {
     fn dropped(&self, frames: u64);
 }
 
-/// See the module's documentation.
+/// One connection to a peer, with the requests in progress in both directions.
 pub(super) struct Connection {
     pub(super) peer: MemberId,
     pub(super) nonce: BootNonce,

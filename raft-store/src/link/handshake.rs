@@ -34,13 +34,13 @@ pub(super) enum Failed {
     Io(#[from] io::Error),
     #[error("{0}")]
     Codec(#[from] codec::Error),
-    #[error("no hello came in time")]
+    #[error("timed out waiting for the peer's hello")]
     Late,
-    #[error("something else came first")]
+    #[error("the peer's first message was not a hello")]
     NoHello,
-    #[error("another member is there")]
+    #[error("a different member answered at this address")]
     Another,
-    #[error("the other side's connection stays")]
+    #[error("both sides connected at once, and the peer's connection is kept")]
     Crossed,
     /// By whom matters to nobody.
     #[error("refused: {0:?}")]
@@ -196,7 +196,7 @@ impl Shared {
     async fn turn_away(&self, peer: &Peer, mut stream: Box<dyn Stream>, reason: u8) {
         if reason != CROSSED && peer.said.may(self.clock().now()) {
             let reason = wire::reason(reason);
-            tracing::warn!(peer = %peer.id, ?reason, "a peer is refused");
+            tracing::warn!(peer = %peer.id, ?reason, "refused a connection from a peer");
         }
         let telling = async {
             stream.write_all(&Control::Refused(reason).frame()).await?;

@@ -152,7 +152,7 @@ impl Shared {
                 Ok(connected) => self.let_in(connected),
                 Err(error) => {
                     // Peers that are connected stay so, and this member still dials.
-                    tracing::error!(%error, "no connections are accepted any more");
+                    tracing::error!(%error, "the cluster port has stopped accepting connections");
                     return;
                 }
             }

@@ -10,7 +10,7 @@ use crate::limits::{OUTBOX_BYTES, OUTBOX_CEILING_BYTES, OUTBOX_CHANNELS_BYTES};
 /// The buffer that a writer gives back is kept up to this size.
 const KEPT_BYTES: usize = 512 * 1024;
 
-/// See the module's documentation.
+/// Buffers the outgoing frames of one connection, so that they are written together.
 #[derive(Default)]
 pub(super) struct Outbox {
     waiting: Mutex<Waiting>,

@@ -22,7 +22,7 @@ const RUN_IS_GONE: Duration = Duration::from_secs(5);
 
 const LANES: [Lane; 3] = [Lane::Raft, Lane::Calls, Lane::Snapshot];
 
-/// See the module's documentation.
+/// The state of one peer: its connections, the attempts to connect to it, and its known runs.
 pub(super) struct Peer {
     pub(super) id: MemberId,
     state: Mutex<State>,

@@ -15,12 +15,12 @@ pub enum Error {
     },
     #[error("{}: {source}", path.display())]
     Io { path: PathBuf, source: io::Error },
-    #[error("{}: the log of member {member:016x}", file.display())]
+    #[error("{}: this log belongs to another member, {member:016x}", file.display())]
     Foreign { file: PathBuf, member: u64 },
-    #[error("{}: no log here, though this member has had one", .0.display())]
+    #[error("{}: this member's log is missing", .0.display())]
     Missing(PathBuf),
     /// Entries between the snapshot and the log are gone.
-    #[error("the log begins behind {begin:?}, the snapshot ends at {snapshot:?}")]
+    #[error("entries are missing: the log starts after {begin:?}, but the snapshot ends at {snapshot:?}")]
     Gap {
         begin: LogId,
         snapshot: Option<LogId>,
@@ -31,7 +31,7 @@ pub enum Error {
         frame_bytes: usize,
     },
     /// An entry that does not follow the last one.
-    #[error("index {got} where {expected} is next")]
+    #[error("expected index {expected}, got {got}")]
     Order { expected: u64, got: u64 },
     /// A change of what is purged.
     #[error("entries up to {purged} are purged, {got} cannot be truncated")]

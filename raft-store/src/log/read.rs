@@ -170,7 +170,7 @@ fn scan(
             what,
         };
         let frame = frame::decode(bytes, nonce)
-            .ok_or_else(|| corrupt("a frame that was good has gone bad"))?;
+            .ok_or_else(|| corrupt("a previously valid frame is damaged"))?;
         for record in frame::records(frame.body).map_err(|_| corrupt("bad record"))? {
             let Record::Entries(entries) = record else {
                 continue;

@@ -144,13 +144,13 @@ impl Replay {
             }
             let offset = scanned.end;
             let records = frame::records(frame.body)
-                .map_err(|_| scanned.corrupt(offset, "a good frame with a bad record"))?;
+                .map_err(|_| scanned.corrupt(offset, "a valid frame contains an invalid record"))?;
             (self.sequence, self.chain) = (frame.sequence + 1, frame.chain);
             let next = offset + frame.bytes as u64;
             for (number, record) in records.into_iter().enumerate() {
                 let first = number == 0 && scanned.frames == 0;
                 if first != matches!(record, Record::Begin { .. }) {
-                    return Err(scanned.corrupt(offset, "a segment begins otherwise"));
+                    return Err(scanned.corrupt(offset, "a segment starts with an unexpected record"));
                 }
                 let mark = Mark {
                     index: 0,
@@ -183,7 +183,7 @@ impl Replay {
                     (self.purged, self.last) = (last, last);
                     self.tail.restart(last.map_or(0, |id| id.index + 1));
                 } else if last != self.last {
-                    return Err("a segment goes on from another entry");
+                    return Err("a segment does not continue the previous one");
                 }
                 (self.vote, self.committed) = (vote, committed);
             }
@@ -283,7 +283,7 @@ fn scan(
     let mut current = Scanned::open(disk, settings, ids[0])?;
     replay.read(&mut current)?;
     if current.frames == 0 && ids[0] != FIRST_ID {
-        return Err(current.corrupt(FRAMES_AT, "the oldest segment has no good frame"));
+        return Err(current.corrupt(FRAMES_AT, "the oldest segment has no valid frame"));
     }
     let mut rest = ids[1..].iter();
     let mut spares = Vec::new();
@@ -319,7 +319,7 @@ fn hold(scanned: &Scanned) -> Held {
 
 /// A good frame at or behind the first bad one proves that the bad one was durable; only a seal may stand there.
 fn refuse_damage(current: &Scanned, spares: &[Scanned], replay: &Replay) -> Result<(), Error> {
-    const WHAT: &str = "a bad frame before a good one";
+    const WHAT: &str = "a damaged frame precedes a valid one";
     let sequence = replay.sequence;
     let seals = |frame: &Frame<'_>| {
         frame.kind == Kind::Seal && frame.sequence == sequence && frame.previous == replay.chain

@@ -117,7 +117,7 @@ impl Header {
             return Err(corrupt("the header of another segment", 0));
         }
         if length != header.length {
-            return Err(corrupt("the file has another length", length));
+            return Err(corrupt("the file has the wrong length", length));
         }
         if header.member != settings.member {
             return Err(Error::Foreign {

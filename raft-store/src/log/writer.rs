@@ -330,7 +330,7 @@ impl Drop for Writer {
         if self.shared.lock().ended {
             return;
         }
-        let gone = io::Error::other("nobody writes the log any more");
+        let gone = io::Error::other("the log writer has stopped");
         let batch = self
             .held
             .take()

@@ -83,12 +83,12 @@ async fn compare(core: &Core) -> Option<String> {
                 agrees: Some(false)
             }
         ) {
-            tracing::error!(%voter, index, "the state of another member differs");
+            tracing::error!(%voter, index, "the Raft state of another member differs from this member's");
             differ.insert(voter);
         }
     }
     let wrong = membership.is_quorum(|voter| differ.contains(&voter));
-    wrong.then(|| format!("the state behind entry {index} differs from that of a majority"))
+    wrong.then(|| format!("this member's state after entry {index} differs from that of a majority"))
 }
 
 #[cfg(test)]

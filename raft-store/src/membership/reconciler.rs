@@ -29,7 +29,7 @@ use crate::raft::core::Core;
 use crate::waiters::Waiters;
 
 /// Between two looks.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Behind a change that failed.
 const AFTER_FAILURE: Duration = Duration::from_secs(1);
 /// A removal is given up when nobody has asked for it for so long.
@@ -184,7 +184,7 @@ impl Reconciler {
     }
 
     async fn sleep(&self) {
-        tokio::time::sleep(self.0.core.clock().wait(LOOK)).await;
+        tokio::time::sleep(self.0.core.clock().wait(POLL_INTERVAL)).await;
     }
 
     /// One look, and perhaps the beginning of one step.
@@ -209,7 +209,7 @@ impl Reconciler {
         if self.look() != Some((term, Next::Do(step.clone(), reason))) || self.is_busy(term) {
             return;
         }
-        tracing::info!(%step, reason, "the membership changes");
+        tracing::info!(%step, reason, "changing the membership");
         let (done, end) = oneshot::channel();
         self.0.board.lock().running = Some((term, end));
         let this = self.clone();
@@ -256,7 +256,7 @@ impl Reconciler {
         match taken {
             Ok(()) => tracing::info!(%step, "the membership has changed"),
             Err(error) => {
-                tracing::warn!(%step, error, "the membership has not changed");
+                tracing::warn!(%step, error, "the membership change failed");
                 self.0.board.lock().pause = core.clock().now() + AFTER_FAILURE;
             }
         }

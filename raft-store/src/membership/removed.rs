@@ -20,7 +20,7 @@ impl Removed {
         if !self.0.swap(true, Ordering::AcqRel) {
             let member = core.member();
             core.fail(format!(
-                "member {member} was removed from the cluster: its directory is of no use any more"
+                "member {member} was removed from the cluster: its directory cannot be used again"
             ))
             .await;
         }

@@ -63,10 +63,10 @@ impl fmt::Display for Step {
                 f.write_str("change to the voters")?;
                 list(f, voters)
             }
-            Self::HandOver(to) => write!(f, "hand the leadership over to {to}"),
+            Self::HandOver(to) => write!(f, "transfer leadership to {to}"),
             Self::AddLearner(id) => write!(f, "add the learner {id}"),
-            Self::RemoveLearner(id) => write!(f, "take the learner {id} out"),
-            Self::Remove(id) => write!(f, "remove the member {id} for ever"),
+            Self::RemoveLearner(id) => write!(f, "remove the learner {id}"),
+            Self::Remove(id) => write!(f, "remove the member {id} permanently"),
             Self::Format(to) => write!(f, "raise the cluster's format to {to}"),
         }
     }
@@ -86,19 +86,19 @@ pub(crate) fn majority(of: usize) -> usize {
     of / 2 + 1
 }
 
-/// See the module's documentation.
+/// Decides the next membership change from the leader's view. It has no side effects.
 pub(crate) fn next_step(view: &View, rules: &Rules) -> Next {
     if let [_, .., last] = view.voters.as_slice() {
         return match view.committed {
             true => Next::Do(
                 Step::Finish(last.clone()),
-                "a change was left in its middle",
+                "an earlier change was interrupted",
             ),
-            false => Next::Waits("a membership is not committed yet"),
+            false => Next::Waits("a membership change is not committed yet"),
         };
     }
     if !view.committed {
-        return Next::Waits("a membership is not committed yet");
+        return Next::Waits("a membership change is not committed yet");
     }
     if let Some((step, reason)) = of_the_barred(view) {
         return Next::Do(step, reason);
@@ -113,7 +113,7 @@ pub(crate) fn next_step(view: &View, rules: &Rules) -> Next {
         return Next::Do(step, reason);
     }
     match (voters, view.ending(rules).next()) {
-        (Next::Rests, Some(_)) => Next::Waits("the run of a member that is removed has to end"),
+        (Next::Rests, Some(_)) => Next::Waits("the process of a removed member must stop first"),
         (voters, _) => voters,
     }
 }
@@ -173,16 +173,16 @@ fn wanted(view: &View, rules: &Rules) -> (usize, &'static str) {
     let soon = view.learners.iter().filter(is_soon).count();
     let goes = voters.iter().any(|id| view.is_going(*id, rules));
     match voters.len() {
-        0..=2 if answering >= 3 => (3, "three members are fit to vote"),
-        2 => (1, "the vote is passed on"),
-        4 if answering < 5 => (3, "the number of voters is odd"),
+        0..=2 if answering >= 3 => (3, "three members are eligible to vote"),
+        2 => (1, "the vote is being transferred"),
+        4 if answering < 5 => (3, "the number of voters must be odd"),
         3..=4 if answering >= 5 && view.present(rules.steady, rules) >= FIVE_FROM => {
-            (5, "there are eight members and more")
+            (5, "there are eight or more members")
         }
         5.. if view.few >= rules.few => (3, "there are fewer than six members"),
-        5.. if goes && fit + soon < 5 => (3, "a voter leaves and nobody can take its place"),
+        5.. if goes && fit + soon < 5 => (3, "a voter is leaving and no member can replace it"),
         now if now <= 5 => (now, "a voter is replaced"),
-        _ => (5, "more voters than five serve nobody"),
+        _ => (5, "at most five voters are needed"),
     }
 }
 
@@ -228,7 +228,7 @@ fn of_voters(view: &View, rules: &Rules) -> Next {
     }
     if next == *now {
         return match now.iter().find(is_unfit) {
-            Some(_) => Next::Waits("nobody can take the place of a voter that is lost or leaves"),
+            Some(_) => Next::Waits("no member can replace a lost or leaving voter"),
             None => Next::Rests,
         };
     }
@@ -241,11 +241,11 @@ fn of_voters(view: &View, rules: &Rules) -> Next {
         voters => alive >= majority(voters),
     };
     if next.len().is_multiple_of(2) || !keeps_majority || alive < majority(next.len()) {
-        return Next::Waits("a change of voters would leave too few that answer");
+        return Next::Waits("changing the voters would leave too few that respond");
     }
     match heir {
         Some(heir) if !next.contains(&view.leader) => {
-            Next::Do(Step::HandOver(heir), "the leader leaves")
+            Next::Do(Step::HandOver(heir), "the leader is leaving")
         }
         _ => Next::Do(Step::Voters(next), reason),
     }
@@ -260,7 +260,7 @@ fn of_the_barred(view: &View) -> Option<(Step, &'static str)> {
     Some((Step::Remove(*id), LOST))
 }
 
-const LOST: &str = "its disk lost what it had acknowledged";
+const LOST: &str = "its disk lost acknowledged data";
 
 fn of_those_who_go(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
     let goes = |id: &&MemberId| !view.is_voter(**id) && view.is_going(**id, rules);
@@ -268,9 +268,9 @@ fn of_those_who_go(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
         let seen = &view.members[id];
         let reason = match () {
             () if seen.removed => "it was removed",
-            () if seen.leaving => "its removal was asked for",
+            () if seen.leaving => "its removal was requested",
             () if seen.barred => LOST,
-            () => "it has been dead for long",
+            () => "it has been dead for too long",
         };
         if view.learners.contains(id) {
             return Some((Step::RemoveLearner(*id), reason));
@@ -294,6 +294,6 @@ fn of_joiners(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
 
 fn of_format(view: &View) -> Option<(Step, &'static str)> {
     let (now, common) = view.formats;
-    let raise = (Step::Format(common), "every member reads it");
+    let raise = (Step::Format(common), "every member supports it");
     (common > now).then_some(raise)
 }

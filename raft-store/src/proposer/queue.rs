@@ -16,7 +16,7 @@ use crate::waiters::Waiters;
 /// What a proposal's numbers may add when `lowest_unanswered` is filled in.
 const NUMBERS_BYTES: usize = 10;
 
-/// See the module's documentation. Clones are handles to the same.
+/// The queue of calls and commands that wait to be proposed. A clone is another handle to the same queue.
 #[derive(Clone, Default)]
 pub(crate) struct Queue(Arc<Shared>);
 

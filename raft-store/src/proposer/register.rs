@@ -37,7 +37,7 @@ const ASKED_AT_ONCE: usize = 16;
 /// For its being applied here; then it is asked again.
 const APPLY_LIMIT: Duration = Duration::from_secs(2);
 
-/// See the module's documentation.
+/// Registers this run with the leader to obtain its incarnation number.
 pub(crate) struct Registrar {
     pub(crate) core: Core,
     pub(crate) waiters: Waiters,
@@ -65,13 +65,13 @@ impl Registrar {
                 }
             }
         }
-        tracing::error!("another run of this member registers at the same time");
+        tracing::error!("another process is registering with this member's id");
     }
 
     /// The dead are removed some day.
     async fn wait_for_room(&self) {
         tracing::warn!(
-            "there are as many members as may be: this one waits until another is removed"
+            "the cluster has the maximum number of members: waiting until one is removed"
         );
         tokio::time::sleep(FULL_PAUSE).await;
     }

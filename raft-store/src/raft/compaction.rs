@@ -91,7 +91,7 @@ impl Compaction {
                 match self.build().await {
                     Ok(()) => (self.before, self.at) = (progress, Instant::now()),
                     Err(error) => {
-                        tracing::error!(%error, "no snapshot was built");
+                        tracing::error!(%error, "cannot build a snapshot");
                         self.rests_until =
                             Instant::now() + REST_CHECKS * self.settings.snapshot_check;
                     }
@@ -138,7 +138,7 @@ impl Compaction {
             .build(&*self.spawner, state, meta, built)?;
         let built = told.await;
         drop(job);
-        built.map_err(|_| Error::Content("the job that builds has ended"))??;
+        built.map_err(|_| Error::Content("the task that builds the snapshot has stopped"))??;
         Ok(())
     }
 }

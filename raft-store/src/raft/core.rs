@@ -282,7 +282,7 @@ impl Core {
         }
         let state = self.0.raft.metrics().borrow().running_state.clone();
         let reason = match state {
-            Ok(()) => "the core of consensus panicked".to_owned(),
+            Ok(()) => "the Raft core panicked".to_owned(),
             Err(error) => error.to_string(),
         };
         Some(Fatal { reason })
@@ -428,7 +428,7 @@ impl Core {
 
     /// Ends the core as one that has failed: whoever waits for its end is told the reason.
     pub(crate) async fn fail(&self, reason: String) {
-        tracing::error!(reason, "this member ends");
+        tracing::error!(reason, "this member is stopping after a fatal error");
         self.0.failure.lock().get_or_insert(reason);
         // An error: it had ended by itself.
         let _ = self.0.raft.shutdown().await;

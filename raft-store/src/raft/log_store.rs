@@ -39,7 +39,7 @@ use crate::observe::{Observer, Seen};
 const READ_BYTES: usize = 512 << 10;
 /// A stream that waits longer for the disk sends a heartbeat before it asks again: else its peer hears no leader, and
 /// the leader takes it for stuck.
-const PATIENCE: Duration = Duration::from_millis(200);
+const READ_TIMEOUT: Duration = Duration::from_millis(200);
 /// So many of these in a row, and then it waits: a disk that hangs holds up the core as well, and heartbeats without a
 /// core would keep the peer from looking for a leader that can write.
 const PATIENT: u32 = 5;
@@ -79,7 +79,7 @@ pub(super) struct LogStore {
     /// end of a stream whose reign is over (`core/raft_core.rs:860`): behind what the peer has of this leader it would
     /// send, in this leader's name, what a later one has written there.
     voided: Option<u64>,
-    /// Reads in a row that took longer than [`PATIENCE`].
+    /// Reads in a row that took longer than [`READ_TIMEOUT`].
     waited: u32,
 }
 
@@ -116,7 +116,7 @@ fn error(error: impl std::error::Error + 'static) -> AnyError {
 }
 
 fn ended() -> io::Error {
-    io::Error::other("the log has ended")
+    io::Error::other("the log has stopped")
 }
 
 /// Calls `ask` and waits until what it asked for is durable.
@@ -188,7 +188,7 @@ impl RaftLogReader<Types> for LogStore {
         }
         let read = self.read(start..end, READ_BYTES);
         let read = if self.waited < PATIENT {
-            timeout(PATIENCE, read).await.ok()
+            timeout(READ_TIMEOUT, read).await.ok()
         } else {
             Some(read.await)
         };
@@ -262,7 +262,7 @@ impl RaftLogStorage<Types> for LogStore {
         let logged = logged.collect::<Result<Vec<_>, _>>();
         let logged = logged.map_err(|why| StorageIOError::write_logs(error(why)))?;
         if !self.pacing.near().await {
-            let ended = AnyError::error("the state machine has ended");
+            let ended = AnyError::error("the state machine has stopped");
             return Err(StorageIOError::write_logs(ended).into());
         }
         let sizes: Vec<_> = logged

@@ -52,17 +52,17 @@ impl Membership {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ChangeError {
     /// Not appended, or taken back by a later leader. A joint configuration may be left behind.
-    #[error("this member does not lead")]
+    #[error("this member is not the leader")]
     NotLeader,
     /// The one before is not committed yet.
-    #[error("another change is under way")]
+    #[error("another change is in progress")]
     UnderWay,
     /// A new voter must be a learner first; who is removed must not be a voter.
-    #[error("a member that is no learner")]
+    #[error("the member is not a learner")]
     NoLearner,
     #[error("no voters")]
     NoVoters,
-    #[error("the core has ended")]
+    #[error("the Raft core has stopped")]
     Ended,
 }
 

@@ -56,9 +56,9 @@ pub(super) enum Failure {
     Link(LinkError),
     #[error("an answer that does not fit: {0}")]
     Unfit(&'static str),
-    #[error("no quorum answers, so nothing is sent")]
+    #[error("nothing is sent without a quorum")]
     Mute,
-    #[error("the peer has lost what it had acknowledged")]
+    #[error("the peer has lost acknowledged entries")]
     Barred,
     #[error("an entry cannot be encoded: {0}")]
     Entry(super::types::Error),

@@ -26,7 +26,7 @@ pub(super) const BETWEEN_TRIES: Duration = Duration::from_millis(100);
 /// Heartbeats behind which a stream that asked for nothing is stuck: 3 s.
 const STUCK_BEATS: u32 = 15;
 
-/// See the module's documentation.
+/// The leader's record of each peer's last response and replication progress.
 pub(super) struct Peers {
     clock: Arc<dyn Clock>,
     member: MemberId,

@@ -19,7 +19,7 @@ use crate::ids::{BootNonce, MemberId};
 use crate::link::Hello;
 use crate::log::Vote;
 
-/// See the module's documentation.
+/// The highest vote and committed entry that each peer has acknowledged, used to detect a peer that lost data.
 #[derive(Default)]
 pub(super) struct Promises(Mutex<BTreeMap<MemberId, Promise>>);
 

@@ -21,7 +21,7 @@ use crate::snapshot::receive::{Incoming, Received};
 use crate::spawner::free;
 
 /// Whoever asks for an installation that takes longer is told to ask again: it may take seconds.
-const PATIENCE: Duration = Duration::from_millis(200);
+const INSTALL_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The one snapshot that is being received.
 #[derive(Default)]
@@ -94,7 +94,7 @@ impl Receiving {
                 Reply::SnapshotHave { offset: 0 }
             }
             Err(error) => {
-                tracing::error!(%error, "no snapshot can be received");
+                tracing::error!(%error, "cannot receive a snapshot");
                 Reply::SnapshotBad
             }
         }
@@ -142,7 +142,7 @@ impl Receiving {
             });
         }
         let outcome = transfer.ended.wait(|| transfer.outcome.get().copied());
-        match timeout(core.clock().wait(PATIENCE), outcome).await {
+        match timeout(core.clock().wait(INSTALL_TIMEOUT), outcome).await {
             Err(_) => Reply::SnapshotHave {
                 offset: transfer.incoming.bytes(),
             },

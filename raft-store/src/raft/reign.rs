@@ -192,7 +192,10 @@ impl Core {
             Verdict::Again => Err(Refused::Busy),
             Verdict::Reverted => {
                 self.peers().bar(member);
-                tracing::error!(%member, vote = ?hello.vote, last = ?hello.last, "a member has lost what it had promised: it is barred and must be replaced");
+                tracing::error!(
+                    %member, vote = ?hello.vote, last = ?hello.last,
+                    "a member has lost votes or entries that it had acknowledged: it is barred and must be replaced"
+                );
                 Err(Refused::Reverted)
             }
         }

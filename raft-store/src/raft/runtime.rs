@@ -9,7 +9,7 @@ use rand::RngCore;
 use crate::gate::Tasks;
 use crate::random::{Random as _, SystemRandom};
 
-/// See the module's documentation.
+/// The async runtime for openraft: Tokio, with the calling member's task spawner and random numbers.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Runtime;
 

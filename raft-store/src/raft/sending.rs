@@ -57,7 +57,7 @@ impl Client {
                 }
             };
             let index = outgoing.published.index;
-            tracing::info!(to = %self.to(), index, "a snapshot is sent");
+            tracing::info!(to = %self.to(), index, "sending a snapshot");
             self.peers().send(self.to(), vote, index);
             if let Some(vote) = self.send_one(&outgoing, vote).await {
                 let vote = exact_vote(vote);
@@ -97,7 +97,7 @@ impl Client {
                 }
                 Ok(Said::Installed(vote)) => return Some(vote),
                 Ok(Said::Bad) => {
-                    tracing::warn!(to = %self.to(), "a snapshot was not taken");
+                    tracing::warn!(to = %self.to(), "the peer rejected a snapshot");
                     return None;
                 }
                 Err(failure) => {

@@ -53,7 +53,7 @@ pub enum Error {
     Damaged { what: &'static str, at: u64 },
     #[error("a snapshot that cannot be read: {0}")]
     Codec(#[from] codec::Error),
-    #[error("a snapshot that does not hold together: {0}")]
+    #[error("an inconsistent snapshot: {0}")]
     Content(&'static str),
 }
 

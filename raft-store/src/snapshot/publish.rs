@@ -215,7 +215,7 @@ impl Snapshots {
                 .remove(&old.path)
                 .and_then(|()| disk.sync_dir(&self.0.dir));
             if let Err(error) = removed {
-                tracing::warn!(path = %old.path.display(), %error, "an old snapshot stays");
+                tracing::warn!(path = %old.path.display(), %error, "cannot delete an old snapshot");
             }
         }
         Ok(new)
@@ -268,7 +268,7 @@ impl Build {
 
     fn write(&mut self, mut writer: Box<PacedWriter>) -> Result<Next, Error> {
         if self.snapshots.is_closed() {
-            return Err(Error::Content("the store has ended"));
+            return Err(Error::Content("the store has stopped"));
         }
         if let Some(time) = writer.step()? {
             self.step = Step::Write(writer);

@@ -54,7 +54,7 @@ pub(crate) struct Received {
     pub(crate) published: Published,
 }
 
-const ENDED: Error = Error::Content("the job that receives has ended");
+const ENDED: Error = Error::Content("the task that receives the snapshot has stopped");
 
 impl Incoming {
     /// `id`: the hash in its last block; `bytes`: all of the file. Whether there is room for it, the first chunk is told.

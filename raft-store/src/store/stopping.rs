@@ -19,7 +19,7 @@ impl Store {
         let core = &self.0.core;
         let is_passed = || core.membership().is_quorum(|voter| voter != core.member());
         if let Some(successor) = self.0.reconciler.successor(candidates) {
-            tracing::info!(%successor, "the only voter passes its vote on");
+            tracing::info!(%successor, "this member is the only voter: transferring its vote");
             self.0.reconciler.pass_vote(successor, deadline).await;
             while !is_passed() && Instant::now() < deadline {
                 sleep(core.clock().wait(POLL_INTERVAL)).await;

@@ -158,7 +158,7 @@ impl Registry for Trust {
             }
             if self.without_rows()?.1.len() >= UNCLAIMED_IDS {
                 // The leader makes room when it looks again. Whoever knows the secret must not fill the store.
-                tracing::warn!(%member, "too many ids that never became members have a key");
+                tracing::warn!(%member, "refused a join request: too many keys are registered for ids that never became members");
                 return Err(io::ErrorKind::WouldBlock.into());
             }
             let value = Bytes::copy_from_slice(&key);

@@ -29,15 +29,15 @@ const PURPOSE: &[u8] = b"raft-store authority";
 /// Why an authority cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("the sealed authority is damaged: {0}")]
+    #[error("the encrypted cluster CA is damaged: {0}")]
     Damaged(#[from] codec::Error),
-    #[error("the sealed authority has format {0}, which this build does not read")]
+    #[error("the encrypted cluster CA has format {0}, which this build cannot read")]
     Format(u16),
-    #[error("the authority is sealed under another join secret")]
+    #[error("the cluster CA is encrypted with a different join secret")]
     OtherSecret,
     #[error("no join secret is set")]
     NoSecret,
-    #[error("the authority's certificate or key: {0}")]
+    #[error("invalid certificate or key of the cluster CA: {0}")]
     Certificate(#[from] certificate::Error),
 }
 

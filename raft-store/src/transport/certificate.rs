@@ -36,18 +36,18 @@ const NAME_PREFIX: &str = "raft-store:member:";
 /// Why a certificate is none of this cluster's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    #[error("no certificate that this build reads")]
+    #[error("the certificate cannot be parsed")]
     Unreadable,
-    #[error("a certificate of another authority")]
+    #[error("the certificate was issued by another CA")]
     Foreign,
-    #[error("a certificate without a member's name")]
+    #[error("the certificate does not name a member")]
     Name,
     /// Its dates, or the clock here or there, are wrong by 30 days or more.
-    #[error("clock or certificate: the dates are wrong by {days} days")]
+    #[error("the certificate's validity dates are off by {days} days; check the clocks of both members")]
     ClockOrCertificate { days: i64 },
-    #[error("the request is over another key, or its signature does not hold")]
+    #[error("the certificate request is for another key, or its signature is invalid")]
     Request,
-    #[error("it could not be made: {0}")]
+    #[error("cannot create the certificate: {0}")]
     Made(String),
 }
 

@@ -30,9 +30,9 @@ pub enum Error {
     Io(#[from] io::Error),
     #[error("the credentials are damaged")]
     Damaged,
-    #[error("the credentials are not of a format that this build reads")]
+    #[error("the credentials have a format that this build cannot read")]
     Format,
-    #[error("the credentials are another member's")]
+    #[error("the credentials belong to another member")]
     OtherMember,
     #[error("the credentials: {0}")]
     Codec(#[from] codec::Error),
@@ -67,7 +67,7 @@ impl Granted {
     }
 }
 
-/// See the module's documentation.
+/// A member's private key and certificates. They are stored in one file, so that they always match.
 pub(crate) struct Credentials {
     pub(crate) member: MemberId,
     pub(crate) key: KeyPair,

@@ -31,14 +31,14 @@ pub(crate) const EXPORTER: &[u8] = b"EXPORTER-raft-store-join";
 /// Why nobody got a certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    #[error("the join secret is another")]
+    #[error("the join secret does not match")]
     Secret,
     /// Believed only behind a proof: whoever says so knows the secret.
-    #[error("the asked one has no cluster yet")]
+    #[error("the contacted member has no cluster yet")]
     NoCluster,
-    #[error("the asked one cannot sign now")]
+    #[error("the contacted member cannot sign certificates at the moment")]
     NotNow,
-    #[error("this member's id has another key")]
+    #[error("this member's id is registered with another key")]
     OtherKey,
     #[error("this member was removed")]
     Removed,
@@ -75,7 +75,7 @@ pub enum Error {
     #[error("refused: {0}")]
     Refused(#[from] Refusal),
     /// The asked one does not know the secret.
-    #[error("the asked one has proven nothing")]
+    #[error("the contacted member did not prove that it knows the join secret")]
     Unproven,
     #[error("{0}")]
     Certificate(#[from] certificate::Error),
@@ -227,7 +227,7 @@ impl Office<'_> {
         let sealed = registry.authority().map_err(not_now)?;
         let (sealed, _) = sealed.ok_or(Refusal::NotNow)?;
         let opened = authority::open(&sealed, self.secrets).map_err(|error| {
-            tracing::warn!(%error, "no certificates can be signed here");
+            tracing::warn!(%error, "this member cannot sign certificates");
             Refusal::NotNow
         })?;
         let bound = registry.bind(requested.member, requested.key).await;

@@ -21,11 +21,11 @@ pub(crate) const PROOF_BYTES: usize = 32;
 /// Why a text is no join secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    #[error("a join secret has at least 128 bits: 32 hexadecimal digits")]
+    #[error("a join secret must have at least 128 bits: 32 hexadecimal digits")]
     Short,
-    #[error("a join secret has at most 512 bits: 128 hexadecimal digits")]
+    #[error("a join secret must have at most 512 bits: 128 hexadecimal digits")]
     Long,
-    #[error("a join secret is an even number of hexadecimal digits")]
+    #[error("a join secret must be an even number of hexadecimal digits")]
     NotHex,
 }
 

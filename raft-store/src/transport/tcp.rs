@@ -104,7 +104,7 @@ pub struct Counters {
     pub wrong_secret: u64,
 }
 
-/// See the module's documentation. Dropped, it closes its port; streams that were handed out stay.
+/// Connects members over TCP with mutual TLS. Dropping it closes the port, but not the streams that it has returned.
 pub struct TcpTransport {
     shared: Arc<Shared>,
     accepted: Mutex<mpsc::Receiver<Connected>>,

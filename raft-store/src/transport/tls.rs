@@ -113,14 +113,17 @@ impl Judge {
                 count(&self.seen.dates_tolerated);
                 if self.seen.said.dates_tolerated.may(self.clock.now()) {
                     let days = seconds / certificate::DAY_SECONDS;
-                    tracing::warn!(member = %facts.member, days, "clock or certificate: a member's dates are wrong");
+                    tracing::warn!(
+                        member = %facts.member, days,
+                        "a member's certificate is expired or not yet valid; check the clocks of both members"
+                    );
                 }
                 Ok(facts)
             }
             Err(error @ certificate::Error::ClockOrCertificate { .. }) => {
                 count(&self.seen.dates_refused);
                 if self.seen.said.dates_refused.may(self.clock.now()) {
-                    tracing::error!(%error, "a member is refused");
+                    tracing::error!(%error, "refused the certificate of a member");
                 }
                 Err(error)
             }
@@ -174,7 +177,7 @@ impl Verifier {
 
     fn refuse_old(&self) -> Result<HandshakeSignatureValid, rustls::Error> {
         // Only TLS 1.3 is offered: nobody comes here.
-        Err(rustls::Error::General("TLS 1.3 alone is spoken".into()))
+        Err(rustls::Error::General("only TLS 1.3 is supported".into()))
     }
 
     fn verify(

@@ -27,7 +27,7 @@ const SWEEP_AT: usize = 1_024;
 /// Addresses of members that are known, the newest: several for each member that a cluster may have.
 const MEMBERS: usize = 256;
 
-/// See the module's documentation.
+/// Limits the number and rate of connections whose peer has not authenticated yet.
 #[derive(Default)]
 pub(crate) struct Unfinished(Mutex<Table>);
 

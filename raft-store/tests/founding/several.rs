@@ -246,7 +246,7 @@ async fn an_old_backup_is_found_out() {
             .waiting
             .expect("it says what for");
         assert!(
-            waiting.what.contains("set back"),
+            waiting.what.contains("restored to an earlier state"),
             "seed {seed}: {waiting:?}"
         );
         let id = machines[at].id(seed);

@@ -10,7 +10,7 @@ use super::scale;
 use super::world::World;
 
 /// For a restart, and until all serve again.
-const PATIENCE: Duration = Duration::from_secs(60);
+const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
@@ -170,9 +170,9 @@ fn begin(world: &mut World, fault: Fault, random: &Seeded, hold: Duration) {
 
 /// As an upgrade does it: the next one only when this one serves again.
 fn restart(world: &mut World, member: usize) {
-    world.terminate(member, PATIENCE);
+    world.terminate(member, RESTART_TIMEOUT);
     world.start(member);
-    if !world.bring_up(PATIENCE).is_empty() {
+    if !world.bring_up(RESTART_TIMEOUT).is_empty() {
         world
             .surprises
             .push(format!("after a restart of {member}: {}", world.describe()));

@@ -12,7 +12,7 @@ use super::times::Times;
 use super::world::World;
 
 /// Until all of them serve.
-const PATIENCE: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Founds with `members` at once, `rounds` times. What must not be.
 pub fn run(members: usize, rounds: usize, ground: Ground, again: Again) -> Vec<String> {
@@ -25,7 +25,7 @@ pub fn run(members: usize, rounds: usize, ground: Ground, again: Again) -> Vec<S
         (1..=members).for_each(|number| world.add(number));
         let began = Instant::now();
         world.start_all();
-        let lacking = world.await_serving(PATIENCE);
+        let lacking = world.await_serving(START_TIMEOUT);
         match lacking.is_empty() {
             true => times.add(began.elapsed()),
             false => found.push(format!(

@@ -256,11 +256,11 @@ impl Script {
         let words = ["refound", text(&dir), text(&founding), &cluster];
         self.control(&words, 1, "a daemon runs in");
         world.kill(1);
-        self.control(&words, 1, "has a log");
+        self.control(&words, 1, "contains a Raft log");
         std::fs::remove_dir_all(&dir).expect("it is there");
         world.start(1);
         self.await_field(&world, 1, "waiting", |waiting| {
-            waiting.contains("take_its_place")
+            waiting.contains("must_replace_it")
         });
         world.kill(1);
         self.control(&words, 0, "is founded when");

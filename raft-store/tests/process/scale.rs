@@ -10,7 +10,7 @@ use super::run::{LIMIT, Load, Report, begin};
 use super::world::{World, zone};
 
 /// Until the voters are as they should be: a member waits ten seconds before it votes.
-const PATIENCE: Duration = Duration::from_secs(120);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The whole way there and back. What happened, and what must not be besides.
 pub fn run(seed: u64, ground: Ground, again: Again) -> (Report, Vec<String>) {
@@ -50,7 +50,7 @@ fn said(world: &World, what: &str) {
 }
 
 fn serving(world: &mut World) -> Option<String> {
-    let lacking = world.await_serving(PATIENCE);
+    let lacking = world.await_serving(SETTLE_TIMEOUT);
     said(world, "joined");
     (!lacking.is_empty()).then(|| format!("{lacking:?} do not serve: {}", world.describe()))
 }
@@ -58,13 +58,13 @@ fn serving(world: &mut World) -> Option<String> {
 /// Waits until so many vote, none of them a member that is gone.
 fn voters(world: &mut World, wanted: usize) -> Option<String> {
     let began = Instant::now();
-    if world.await_voters(wanted, PATIENCE) {
+    if world.await_voters(wanted, SETTLE_TIMEOUT) {
         let after = began.elapsed().as_secs_f64();
         said(world, &format!("{wanted} voters after {after:.1} s"));
         return None;
     }
     Some(format!(
-        "no {wanted} voters after {PATIENCE:?}: {}",
+        "no {wanted} voters after {SETTLE_TIMEOUT:?}: {}",
         world.describe()
     ))
 }
@@ -87,7 +87,7 @@ pub fn remove(world: &mut World, number: usize) -> Option<String> {
         let status = world.status(number).unwrap_or_default();
         match field(&status, "member") {
             Some(id) => break id.to_owned(),
-            None if began.elapsed() < PATIENCE => world.look_after(),
+            None if began.elapsed() < SETTLE_TIMEOUT => world.look_after(),
             None => {
                 let all = world.describe();
                 return Some(format!("{number} does not say who it is: {all}"));
@@ -96,7 +96,7 @@ pub fn remove(world: &mut World, number: usize) -> Option<String> {
         std::thread::sleep(Duration::from_millis(100));
     };
     world.leaving.insert(number);
-    while began.elapsed() < PATIENCE {
+    while began.elapsed() < SETTLE_TIMEOUT {
         world.look_after();
         let other = world
             .members

@@ -15,7 +15,7 @@ use super::world::World;
 /// Longest time without a commit.
 const GAP: Duration = Duration::from_secs(4);
 /// Between two looks.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Between two writes that somebody is asked for, and their deadline.
 const WRITE: Duration = Duration::from_millis(250);
 const DEADLINE: Duration = Duration::from_millis(500);
@@ -30,7 +30,7 @@ fn members(group: Group) -> impl Iterator<Item = Number> {
     (0..Group::BITS as usize).filter(move |number| group & (1 << number) != 0)
 }
 
-/// See the module's documentation.
+/// Checks that commits keep happening while a majority of the voters can reach each other.
 #[derive(Default)]
 struct Gaps {
     /// Majorities that hear each other: since when, and what had been done to them by then.
@@ -46,10 +46,10 @@ impl World {
         let mut gaps = Gaps::default();
         let mut turn = 0u64;
         while self.trace.violation().is_none() {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
             gaps.look(&self);
             turn += 1;
-            if u128::from(turn) % (WRITE.as_millis() / LOOK.as_millis()) == 0 {
+            if u128::from(turn) % (WRITE.as_millis() / POLL_INTERVAL.as_millis()) == 0 {
                 gaps.write(&self, turn);
             }
         }

@@ -14,7 +14,7 @@ use super::world::World;
 /// What was granted before is over behind so much.
 const LEASE: Duration = Duration::from_secs(7);
 /// Between two looks.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Faults so far of the roads between those that run.
 type Roads = BTreeMap<(Number, Number), u64>;
@@ -41,7 +41,7 @@ impl World {
             shocks: [now; 2],
         };
         while self.trace.violation().is_none() {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
             calm.look(&self);
         }
     }

@@ -16,11 +16,11 @@ use super::world::{Running, World};
 
 const NAME: &str = "talk";
 /// Between two looks at what is known of the peer, and longest time between two frames.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const PAUSE_MS: u64 = 300;
 /// So many looks may find a channel as it was, although nothing comes, or its run is over: a peer that is silent for 2 s
 /// is gone, and what it sends may be held for as long.
-const LOOKS: u32 = 16;
+const STALE_POLLS_MAX: u32 = 16;
 /// And so many may pass between two looks at the same news.
 const KNOWN: u32 = 2;
 /// Longest frame: some bytes say who sends what, the rest is there to be carried.
@@ -132,7 +132,7 @@ impl Talker {
     async fn listen(&mut self, mut receiver: ChannelReceiver) {
         let mut of = Opening::default();
         let peer = receiver.peer();
-        let mut look_at = Instant::now() + LOOK;
+        let mut look_at = Instant::now() + POLL_INTERVAL;
         loop {
             let came = timeout(look_at - Instant::now(), receiver.receive()).await;
             match came {
@@ -148,9 +148,9 @@ impl Talker {
             }
             if Instant::now() >= look_at {
                 of.look(&self.store, peer);
-                look_at = Instant::now() + LOOK;
+                look_at = Instant::now() + POLL_INTERVAL;
             }
-            let late = of.silent > LOOKS || of.over > LOOKS;
+            let late = of.silent > STALE_POLLS_MAX || of.over > STALE_POLLS_MAX;
             // Nobody tells a run that is over anything; whoever keeps its daemon has yet to see that it ended.
             if late && !self.world.should_end(self.number) {
                 return self.violated(format!("nobody is told that {:?} is gone", of.last));

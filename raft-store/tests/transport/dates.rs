@@ -106,7 +106,7 @@ async fn a_joiner_whose_clock_is_wrong_is_told_so() {
     let error = joiner.port.connect(&cluster.founder.address()).await.err();
     let error = error.expect("refused");
     assert!(
-        error.to_string().contains("clock or certificate"),
+        error.to_string().contains("validity dates are off"),
         "{error}"
     );
     assert_eq!(error.kind(), ErrorKind::PermissionDenied);

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use world::{Change, Naming, Node, World};
 
-/// See the module. Cloning gives another handle to the same disk.
+/// An in-memory disk that injects faults for tests. A clone is another handle to the same disk.
 #[derive(Clone)]
 pub struct SimDisk {
     world: Arc<Mutex<World>>,

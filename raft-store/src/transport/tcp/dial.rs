@@ -112,7 +112,7 @@ impl Shared {
             _ => true,
         };
         if wrong && self.seen.said.no_certificate.may(self.parts.clock.now()) {
-            tracing::warn!(address, %error, "this member has no certificate, and gets none there");
+            tracing::warn!(address, %error, "this member has no certificate and cannot get one from this address");
         }
     }
 
@@ -123,7 +123,8 @@ impl Shared {
             tracing::warn!(
                 address,
                 member = %self.member,
-                "another cluster than that of this member's certificate is there; to join it, start with an empty directory"
+                "the member at this address belongs to another cluster; to join that cluster, start with an empty \
+                 directory"
             );
         }
     }
@@ -155,7 +156,7 @@ impl Shared {
         }
         self.check_granted(&granted)?;
         self.take_granted(&mut credentials, granted)?;
-        tracing::info!(member = %self.member, address, "this member has a certificate");
+        tracing::info!(member = %self.member, address, "this member has received its certificate");
         Ok(())
     }
 

@@ -34,7 +34,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
             Err(error) => {
                 // Out of sockets or memory, which passes: what proves nothing gives back what it has.
                 if shared.seen.said.no_socket.may(shared.parts.clock.now()) {
-                    tracing::warn!(%error, "no connection can be accepted");
+                    tracing::warn!(%error, "cannot accept a connection on the cluster port");
                 }
                 shared.unfinished.displace_one();
                 tokio::time::sleep(shared.limit(PAUSE_MS)).await;
@@ -96,15 +96,15 @@ impl Drop for Serving {
 enum Ended {
     #[error(transparent)]
     Io(#[from] io::Error),
-    #[error("it proved nothing in time")]
+    #[error("the peer did not authenticate in time")]
     Late,
-    #[error("it speaks another protocol, or this member has no certificate yet")]
+    #[error("the peer uses another protocol, or this member has no certificate yet")]
     Protocol,
     #[error("the certificate: {0}")]
     Certificate(#[from] certificate::Error),
     #[error("{0}")]
     Join(#[from] join::Error),
-    #[error("too many at once")]
+    #[error("too many simultaneous connections")]
     Busy,
 }
 
@@ -194,7 +194,7 @@ impl Serving {
                 .wrong_secret
                 .may(self.shared.parts.clock.now())
             {
-                tracing::warn!(address = %self.address, "somebody tried to join with another secret");
+                tracing::warn!(address = %self.address, "refused a join request with a wrong join secret");
             }
             // It keeps its place: so many tries a second has an address, and no more.
             tokio::time::sleep(self.shared.limit(WRONG_SECRET_MS)).await;
@@ -236,7 +236,7 @@ impl Serving {
             Err(_) => Err(join::Refusal::NotNow),
         };
         join::answer(stream, granted).await?;
-        tracing::info!(member = %shown.member, address = %self.address, "a certificate was granted");
+        tracing::info!(member = %shown.member, address = %self.address, "issued a certificate to a member");
         // So that the end of the stream does not overtake the answer.
         use tokio::io::AsyncWriteExt;
         Ok(stream.shutdown().await?)
@@ -272,7 +272,7 @@ impl AsyncRead for Metered {
             return Pin::new(&mut self.stream).poll_read(context, buffer);
         }
         if self.left == 0 {
-            return Poll::Ready(Err(io::Error::other("too much before any proof")));
+            return Poll::Ready(Err(io::Error::other("too much data before authentication")));
         }
         let room = buffer.remaining().min(self.left);
         let mut part = ReadBuf::new(buffer.initialize_unfilled_to(room));

@@ -16,8 +16,8 @@ use crate::transport::join::Office;
 use crate::transport::registry::{Bound, Registry};
 use crate::transport::{authority, certificate};
 
-/// How often is looked.
-const LOOK: Duration = Duration::from_secs(3_600);
+/// How often the certificates are checked.
+const CHECK_INTERVAL: Duration = Duration::from_secs(3_600);
 /// When something was not possible, it is tried again after this time, later after twice as long, up to the longest.
 const AGAIN: Duration = Duration::from_millis(200);
 const AGAIN_LONGEST: Duration = Duration::from_secs(300);
@@ -29,7 +29,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
         let wait = match shared.look_after().await {
             Ok(()) => {
                 again = AGAIN;
-                LOOK
+                CHECK_INTERVAL
             }
             Err(error) => {
                 tracing::debug!(%error, "the certificates are to be looked after once more");
@@ -74,11 +74,11 @@ impl Shared {
         }
         let bound = registry.bind(self.member, credentials.public_key()).await?;
         if bound != Bound::Yes {
-            return Err(not_now("the founder's id has another key"));
+            return Err(not_now("the founder's id is registered with another key"));
         }
         // Only what is seen in the store is forgotten here.
         if registry.authority()?.is_none() {
-            return Err(not_now("the authority is not in the store yet"));
+            return Err(not_now("the cluster CA is not in the store yet"));
         }
         credentials.sealed = None;
         let written = self.take(&credentials);
@@ -109,9 +109,9 @@ impl Shared {
             Ok(opened) if !opened.by_first && are_new => {
                 let sealed = opened.signer.seal(first, &*self.parts.random)?;
                 if !registry.put_authority(sealed, Some(revision)).await? {
-                    return Err(not_now("another member has sealed the authority"));
+                    return Err(not_now("another member has re-encrypted the cluster CA"));
                 }
-                tracing::info!("the authority is sealed under the new join secret");
+                tracing::info!("the cluster CA is now encrypted with the new join secret");
                 Ok(())
             }
             Ok(_) => Ok(()),
@@ -142,9 +142,9 @@ impl Shared {
                     return Ok(());
                 }
                 Ok(Err(error)) => {
-                    tracing::info!(address, %error, "the certificate was not renewed there");
+                    tracing::info!(address, %error, "the member at this address did not renew the certificate");
                 }
-                Err(_) => tracing::info!(address, "nobody renewed the certificate in time"),
+                Err(_) => tracing::info!(address, "the certificate renewal timed out"),
             }
         }
         Err(not_now("no member has renewed the certificate"))

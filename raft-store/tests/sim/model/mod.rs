@@ -66,7 +66,7 @@ impl Member {
     }
 }
 
-/// See the module's documentation.
+/// The reference model of logs and committed state, against which every member is checked.
 pub struct Model {
     members: Vec<Member>,
     /// Whose disks are gone for good: what they had said stands.
