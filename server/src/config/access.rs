@@ -1,33 +1,31 @@
-//! Access rules: who, and from where, may do what.
+//! The `[access]` section: rules that allow or deny actions by account, host and network.
 
 use ipnet::IpNet;
 
 use super::schema::{choice, section};
 
 section! {
-    /// Access rules. For an action the first rule that names it and fits decides. Where none fits:
-    /// connecting, logging in, registering (on hosts with `registration = true`) and sending outside
-    /// are allowed; administering is for the `admins` of the host.
+    /// Access rules. For each action, the first matching rule decides.
     pub struct Access {
-        /// The rules in order.
+        /// The rules, in order. A rule matches if each selector that it sets (`accounts`, `hosts`, `networks`) has a matching
+        /// entry. A rule without selectors matches everyone.
         pub rules: Vec<AccessRule> = Vec::new(),
     }
 }
 
 section! {
-    /// One rule. It fits where every kind of selector that is given fits; within one kind, any.
-    /// Without selectors it fits everyone.
+    /// One access rule. It matches if each selector that is set has a matching entry.
     pub struct AccessRule {
-        /// What the rule is about.
+        /// The actions to which the rule applies.
         pub actions: Vec<Action> = Vec::new(),
-        /// Whether that is allowed or refused.
+        /// Whether the rule allows or denies the actions.
         pub allow: bool = true,
-        /// Bare JIDs.
+        /// Matches these accounts (bare JIDs).
         pub accounts: Vec<String> = Vec::new(),
-        /// Hosts: their accounts; at accept, where no account is known yet, a rule with accounts or
-        /// hosts does not fit.
+        /// Matches the accounts of these hosts. A rule with `accounts` or `hosts` never matches `connect`, because the
+        /// account is not known yet.
         pub hosts: Vec<String> = Vec::new(),
-        /// Networks the client comes from.
+        /// Matches clients that connect from these networks.
         pub networks: Vec<IpNet> = Vec::new(),
     }
 }
@@ -35,15 +33,15 @@ section! {
 choice! {
     /// What can be allowed or refused.
     pub enum Action {
-        /// Connect: decided at accept.
+        /// Open a connection.
         Connect = "connect",
         /// Log in.
         Login = "login",
-        /// Make an account from a client (XEP-0077).
+        /// Create an account from a client (XEP-0077).
         Register = "register",
-        /// Use commands for administrators (XEP-0133).
+        /// Use the administration commands (XEP-0133).
         Administer = "administer",
-        /// Send to domains that are not served here.
+        /// Send to domains that this server does not serve.
         SendOutside = "send-outside",
     }
 }

@@ -1,4 +1,4 @@
-//! Certificates of a public authority.
+//! The `[acme]` section: automatic certificates from a CA such as Let's Encrypt.
 
 use std::path::PathBuf;
 
@@ -7,53 +7,54 @@ use super::schema::{choice, section};
 use super::secret::Secret;
 
 section! {
-    /// Certificates of a public authority (RFC 8555), ordered and renewed by the server itself for every host. A valid one
-    /// in the certificate directory comes first. In a cluster one member orders for all.
+    /// Automatic certificates from a CA, using ACME (RFC 8555).
     pub struct Acme {
-        /// Whether you agree to the terms of service of the authority: `true` switches it on.
+        /// Set this to `true` to accept the CA's terms of service and enable automatic certificates.
         pub agree_terms: bool = false,
-        /// The address of the authority's directory.
+        /// The URL of the CA's ACME directory. The default is Let's Encrypt.
         pub authority: String = "https://acme-v02.api.letsencrypt.org/directory".to_owned(),
-        /// The kind of certificate, where the authority offers several: `shortlived` ends after 6 days at Let's Encrypt.
+        /// The certificate profile, if the CA offers several. For example, `shortlived` gets 6-day certificates from Let's
+        /// Encrypt.
         pub profile: Option<String> = None,
-        /// Where the authority reaches you, as `mailto:you@example.org`.
+        /// Contact addresses for the CA, for example `mailto:you@example.org`.
         pub contact: Vec<String> = Vec::new(),
-        /// The account that you have with the authority already, where it asks for one (external account binding).
+        /// The key ID for external account binding (EAB), if the CA requires an existing account.
         pub external_account: Option<String> = None,
-        /// The key that it gave you for that, in base64url.
+        /// The HMAC key for external account binding, in base64url.
         pub external_account_key: Option<Secret> = None,
-        /// File with the authorities (PEM) that vouch for the address of `authority`, instead of the public ones.
+        /// A PEM file of CA certificates for verifying the HTTPS connection to `directory_url`, instead of the public CAs.
         pub trusted_authorities: Option<PathBuf> = None,
-        /// How the authority finds out that a name is yours. Unset: `dns-01` with `dns_command` or `dns`, else `http-01`.
+        /// The challenge with which the CA validates your domains. If unset, it is `dns-01` when `dns_command` or `dns` is
+        /// set, and otherwise `http-01`.
         pub proof: Option<Proof> = None,
-        /// A command that puts a TXT record into the DNS and takes it out: the program, then its arguments. Behind them it
-        /// gets `set` or `remove`, the record's name and its text. It should end once all name servers have the record; after
-        /// 5 minutes it is ended.
+        /// A command that creates and deletes the TXT record for `dns-01`: the program, then its arguments. Three arguments
+        /// are appended: `set` or `remove`, the record's name and its value. The command should exit once all name servers
+        /// have the record. It is killed after 5 minutes.
         pub dns_command: Vec<String> = Vec::new(),
-        /// A service that keeps your DNS, and where the server sets that record by itself, instead of `dns_command`.
+        /// A DNS provider at which the server creates the TXT record itself, instead of running `dns_command`.
         pub dns: Option<DnsService> = None,
-        /// The id of your zone there.
+        /// The ID of your zone at the `dns` provider.
         pub dns_zone: Option<String> = None,
     }
 }
 
 choice! {
-    /// How the authority finds out that a name is yours.
+    /// The ACME challenge type.
     pub enum Proof {
-        /// It connects to port 443 of the name, which a listener with direct TLS has to have.
+        /// The CA connects to port 443, which must reach a listener with direct TLS.
         TlsAlpn01 = "tls-alpn-01",
-        /// It connects to port 80 of the name, which `listeners.plain` has to have, or a proxy that passes
+        /// The CA connects to port 80, which must reach `listeners.plain`, or a proxy that forwards
         /// `/.well-known/acme-challenge/` to `listeners.web`.
         Http01 = "http-01",
-        /// It looks for a record in the DNS, which `dns_command` or `dns` puts there.
+        /// The CA looks up a TXT record, which `dns_command` or `dns` creates.
         Dns01 = "dns-01",
     }
 }
 
 choice! {
-    /// A service that keeps a DNS.
+    /// A DNS provider.
     pub enum DnsService {
-        /// That of Amazon's cloud, with the keys that this machine has there.
+        /// Amazon Route 53, using this machine's AWS credentials.
         Route53 = "route53",
     }
 }
@@ -86,16 +87,16 @@ pub(super) fn faults(config: &Config) -> Vec<(&'static str, String, &'static str
     let acme = &config.acme;
     let mut found = Vec::new();
     if !acme.authority.starts_with("https://") {
-        let what = "must be the address of a directory, and begin with https://";
+        let what = "must be the URL of an ACME directory, and begin with https://";
         found.push(("acme.authority", acme.authority.clone(), what));
     }
     for contact in acme.contact.iter().filter(|contact| !contact.contains(':')) {
-        let what = "must begin with its kind: mailto:you@example.org";
+        let what = "must be a URI, for example mailto:you@example.org";
         found.push(("acme.contact", contact.clone(), what));
     }
     if acme.external_account.is_some() != acme.external_account_key.is_some() {
         let id = acme.external_account.clone().unwrap_or_default();
-        let what = "and acme.external_account_key belong together: set both or none";
+        let what = "must be set together with acme.external_account_key: set both or neither";
         found.push(("acme.external_account", id, what));
     }
     if acme.dns.is_some() != acme.dns_zone.is_some() {
@@ -103,14 +104,14 @@ pub(super) fn faults(config: &Config) -> Vec<(&'static str, String, &'static str
         found.push((
             "acme.dns_zone",
             zone,
-            "and acme.dns belong together: set both or none",
+            "must be set together with acme.dns: set both or neither",
         ));
     }
     let mut web = config.listeners.web.iter();
     let is_reachable = config.listens_plain() || web.any(|one| !one.http_proxy_networks.is_empty());
     let missing = match acme.proof {
         Some(Proof::Dns01) if !acme.has_dns() => {
-            "needs acme.dns_command or acme.dns, which puts records into the DNS"
+            "needs acme.dns_command or acme.dns to create the DNS record: set one of them"
         }
         _ if acme.agree_terms && acme.proof() == Proof::Http01 && !is_reachable => {
             "is http-01, which needs listeners.plain or a web listener behind a proxy: enable one, or choose another challenge"

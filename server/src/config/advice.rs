@@ -1,4 +1,5 @@
-//! Advice for who writes a configuration: how it is written where they write it, and what they mean
+//! Hints for configuration errors: the key that was probably meant, and the right syntax for the file, the environment or the
+//! command line.
 
 use figment::value::Value;
 
@@ -58,12 +59,12 @@ impl Writing {
                 let first = fields.first().map_or("", |field| field.name);
                 let example = self.assignment(&join(key, first), "…");
                 Some(format!(
-                    "is a section: write its keys one by one, as {example}"
+                    "is a section: set its keys one by one, for example {example}"
                 ))
             }
             Shape::Map(_) => {
                 let example = self.assignment(key, "'{NAME = …}'");
-                Some(format!("is a section of names: write {example}"))
+                Some(format!("is a table of names and values: write {example}"))
             }
             _ => None,
         }
@@ -87,8 +88,8 @@ impl Writing {
         }
         match section_of(name, "", root) {
             Some((_, header)) if self == Self::Toml => format!("; it belongs under {header}"),
-            Some((section, _)) => format!("; it belongs to {section}"),
-            None => "; `eider config example` shows all".to_owned(),
+            Some((section, _)) => format!("; it belongs in the section {section}"),
+            None => "; `eider config example` lists all options".to_owned(),
         }
     }
 }

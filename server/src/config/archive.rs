@@ -1,26 +1,26 @@
-//! The archive of messages (XEP-0313): how long, how much, how it is asked.
+//! The `[archive]` section: retention, quotas and query limits of the message archive (XEP-0313).
 
 use super::schema::section;
 
 section! {
-    /// The archive. Whether a host archives at all stands with the host.
+    /// The message archive. Each host decides which messages are archived.
     pub struct Archive {
-        /// Days after which archived messages go, oldest first; 0 keeps them for ever. What no client of the account has
-        /// received yet stays until one has.
+        /// Days after which archived messages are deleted. 0 keeps them forever. A message is kept until at least one of the
+        /// account's clients has received it.
         pub retention_days: u32 = 0,
-        /// Messages kept per account and per room, the oldest go first; 0 means no limit. What no client of the account has
-        /// received yet is not deleted: while the account is away and has so many of these, further ones are refused.
+        /// Maximum archived messages per account and per room; the oldest are deleted first. 0 means no limit. Undelivered
+        /// messages are not deleted: if an offline account has this many, new messages to it are refused.
         pub quota_messages: u32 = 0,
-        /// Messages on a page where the client names no number.
+        /// Messages per page of results, if the client does not ask for a page size.
         pub page_messages: u32 = 50,
-        /// The largest page a client gets.
+        /// Maximum messages per page of results.
         pub page_max_messages: u32 = 250,
-        /// Whether the archive can be searched by words (XEP-0431).
+        /// Whether the archive supports full-text search (XEP-0431).
         pub full_text: bool = true,
-        /// Queries of one account that may run at once; further ones wait.
+        /// Maximum concurrent archive queries per account. Additional queries wait.
         pub queries_per_account: u32 = 2,
-        /// Hours between two runs that remove what is past retention or quota. Nothing goes for its age within an hour
-        /// of a start, or of the clock being set.
+        /// Hours between the cleanups that enforce retention and quotas. Nothing is deleted because of its age within an hour
+        /// after the server starts or the clock is set.
         pub cleaning_interval_hours: u32 = 6,
     }
 }

@@ -1,4 +1,4 @@
-//! Cluster: several servers that share one PostgreSQL and serve as one.
+//! The `[cluster]` section: several servers that share one PostgreSQL database and act as one service.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -7,57 +7,59 @@ use super::schema::{choice, section};
 use super::secret::Secret;
 
 section! {
-    /// Several servers that share one PostgreSQL and serve as one. The same section on every machine.
+    /// Several servers that share one PostgreSQL database and act as one service. All members can use the same section.
     pub struct Cluster {
-        /// Makes this server a member: whoever knows this secret may join. At least 32 hexadecimal digits, as
-        /// `eider cluster secret` prints them.
+        /// The cluster's shared secret. Setting it makes this server a member, and anyone who knows it can join. It needs at
+        /// least 32 hexadecimal digits; generate one with `eider cluster secret`.
         pub join_secret: Option<Secret> = None,
-        /// Address by which the other members reach this one. Unset: `listen_address`, or else the address from which
-        /// this machine reaches the database.
+        /// The IP address at which other members reach this one. If unset, it is `listen_address`, or else the address from
+        /// which this machine connects to the database.
         pub address: Option<String> = None,
-        /// The local address on which this member listens for the others, for example that of a private network. It is also the
-        /// default of `address`. Unset: all addresses, or only `address` if that is a loopback address.
+        /// The local IP address on which this member listens for other members, for example on a private network. It is also
+        /// the default for `address`. If unset, the member listens on all addresses, or only on `address` if that is a
+        /// loopback address.
         pub listen_address: Option<String> = None,
-        /// The port for it, on every member the same.
+        /// The TCP port for traffic between members. It must be the same on all members.
         pub port: u16 = 5285,
-        /// Where the machine stands, as `eu-west-1a`: those that decide are spread over zones.
+        /// This machine's availability zone, for example `eu-west-1a`. Voting members are spread across zones.
         pub zone: String = String::new(),
-        /// Addresses (`host:port`) of members, beside those that the database knows.
+        /// Addresses (`host:port`) of members, in addition to those recorded in the database.
         pub members: Vec<String> = Vec::new(),
-        /// A DNS name whose addresses are those of members.
+        /// A DNS name that resolves to the members' addresses.
         pub dns: Option<String> = None,
-        /// A file with an address of a member in each line. It is read again when it changes.
+        /// A file with one member address per line. It is read again when it changes.
         pub members_file: Option<PathBuf> = None,
-        /// A command that prints an address of a member in each line: the program, then its arguments.
+        /// A command that prints one member address per line: the program, then its arguments.
         pub members_command: Vec<String> = Vec::new(),
-        /// Spreads accounts and rooms over all members, once all of them are of a version that can. Else one member serves them
-        /// all, and the others hold sockets.
+        /// Whether accounts and rooms are distributed over all members, once every member runs a version that supports it. If
+        /// `false`, one member is the home of all slots, and the others only forward connections.
         pub spread: bool = true,
-        /// Seconds that a member has to be ready before it takes its share: one that keeps ending should move nobody.
-        /// A value below 10 also shortens the 10 seconds that a new member waits for its vote, down to 1 second.
+        /// Seconds that a member must have been ready before slots move to it, so that a member in a crash loop does not
+        /// disturb users. A value below 10 also shortens the 10 seconds that a new member waits for its vote, down to 1
+        /// second.
         pub settle_seconds: u32 = 60,
-        /// Keeps each session that may be resumed also at the member that takes it over, so that its client goes on where it
-        /// was after its home has died. It costs memory, and a way there and back before each write to a client.
+        /// Whether each resumable session is copied to the member that would take it over, so that the client can resume
+        /// after its home fails. This costs memory, and a round trip between members before each write to a client.
         pub mirrors: bool = true,
-        /// Address (`host:port`) at which clients reach this very member. Clients whose home it is are told to resume there
-        /// (XEP-0198), which saves the way through another member.
+        /// The address (`host:port`) at which clients reach this member directly. Clients whose home is this member are told
+        /// to resume there (XEP-0198), which avoids a hop through another member.
         pub client_address: Option<String> = None,
-        /// Sends a client that logs in here on to the `client_address` of its home (`see-other-host`), once.
+        /// Whether a client that logs in here is redirected, once, to the `client_address` of its home (`see-other-host`).
         pub redirect: bool = false,
-        /// Whose the machine is, where a cloud begins and ends machines by itself. The member tells the cloud when it serves, and
-        /// gives its part to others before the machine ends.
+        /// The cloud provider whose autoscaling group manages this instance. The member reports when it is ready, and hands
+        /// its slots to other members before the instance is terminated.
         pub machine: Option<Cloud> = None,
-        /// The group of machines that this one belongs to. Its hooks have to be called `begins` and `ends`.
+        /// The name of this instance's autoscaling group. Its lifecycle hooks must be named `begins` and `ends`.
         pub machine_group: Option<String> = None,
-        /// Seconds that the machine may take to give its part to others; then it ends all the same.
+        /// Seconds allowed for handing slots to other members. After that, the instance is terminated anyway.
         pub leave_seconds: u32 = 600,
     }
 }
 
 choice! {
-    /// Whose machines a cluster may run on.
+    /// A cloud provider with autoscaling.
     pub enum Cloud {
-        /// Amazon's: machines of an autoscaling group.
+        /// An AWS EC2 Auto Scaling group.
         Aws = "aws",
     }
 }

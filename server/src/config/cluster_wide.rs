@@ -1,4 +1,4 @@
-//! What all members of a cluster should have alike: a digest of each section.
+//! Computes a digest of each section that should be the same on all members, so that `eider check` can report differences.
 
 use std::collections::BTreeMap;
 

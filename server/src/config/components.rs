@@ -1,4 +1,4 @@
-//! External components: gateways and other services at domains of their own, which connect by XEP-0114.
+//! The `[[components]]` sections: gateways and other external services that have their own domain and connect with XEP-0114.
 
 use std::path::Path;
 
@@ -16,39 +16,41 @@ use super::{Config, Host, Secret, is_within};
 const INSTANCES_MAX: u32 = 64;
 
 section! {
-    /// One external component (XEP-0114), as a gateway to IRC. Others are made and removed while the server runs:
-    /// `eider component add`.
+    /// One external component (XEP-0114), for example an IRC gateway.
     pub struct ExternalComponent {
-        /// Its domain, as irc.example.org.
+        /// The component's domain, for example `irc.example.org`.
         pub name: String = String::new(),
-        /// What it has to know to speak for its domain, and nobody else. Components mostly call it password. A credential is
-        /// named by the domain: `components.irc.example.org.secret`.
+        /// The shared secret with which the component authenticates; most components call it a password. As a credential, it
+        /// is named after the domain: `components.irc.example.org.secret`.
         pub secret: Option<Secret> = None,
-        /// More domains that its connections speak for.
+        /// Additional domains that the component serves over the same connections.
         pub further_names: Vec<String> = Vec::new(),
-        /// Hosts that show it among their services, and to whose accounts `privileges` and `delegations` apply. Unset: the
-        /// nearest above its name.
+        /// The hosts that list the component in service discovery, and to whose accounts `privileges` and `delegations`
+        /// apply. If unset, it is the closest host of which the component's domain is a subdomain.
         pub hosts: Option<Vec<String>> = None,
-        /// Where it listens, as 127.0.0.1:5348, if this server is to connect to it: there is a connection to each address. In a
-        /// cluster the member that has the accounts does.
+        /// Addresses at which the component listens, for example `127.0.0.1:5348`, if the server should connect to it. The
+        /// server opens one connection to each address. In a cluster, only one member (the keeper) connects.
         pub connect: Vec<String> = Vec::new(),
-        /// How many connections of it serve at once, each its share. A further one takes the place of the one that has been
-        /// silent for longest, which is often dead and does not know it; what is for a missing one waits for it. 0 means any
-        /// number: then the others take over what was for one that ends. Unset: 1; with `balancing`, or several addresses to
-        /// connect to, 0.
+        /// The number of connections that share the component's traffic. An extra connection replaces the one that has been
+        /// silent longest, which is often dead. Stanzas for a missing connection wait until it returns. 0 allows any number,
+        /// and the remaining connections then take over from one that closes. If unset, it is 1, or 0 with `balancing` or
+        /// with several `connect` addresses.
         pub instances: Option<u32> = None,
-        /// By what each of them gets its share, where there are more than one. Unset: "local".
+        /// How stanzas are distributed if the component has several connections. If unset, it is "local".
         pub balancing: Option<Balancing> = None,
-        /// The traffic class of its connections. Unset: "component".
+        /// The traffic class of the component's connections. If unset, it is "component".
         pub class: Option<String> = None,
-        /// Lets it upload files in its own name, as slidge does for login QR codes. The value is an existing account, for example
-        /// `gateway@example.org`: the files belong to that account and count against its upload limits. Unset: it cannot.
+        /// Lets the component upload files in its own name, as slidge does for login QR codes. The value is an existing
+        /// account, for example `gateway@example.org`: the files belong to that account and count against its upload limits.
+        /// If unset, the component cannot upload in its own name.
         pub upload_account: Option<String> = None,
-        /// Whether its addresses may create rooms on its `hosts`.
+        /// Whether the component's addresses may create rooms on its `hosts`.
         pub create_rooms: bool = false,
-        /// What it may do for accounts (XEP-0356). Only for whom you trust as you do this server.
+        /// What the component may do on behalf of accounts (XEP-0356). Grant privileges only to a component that you trust as
+        /// much as the server.
         pub privileges: Privileges = Privileges::default(),
-        /// Requests of accounts that it answers in the place of this server (XEP-0355).
+        /// IQ requests to the hosts or to their accounts' bare JIDs that the component answers instead of the server
+        /// (XEP-0355).
         pub delegations: Vec<Delegation> = Vec::new(),
     }
 }
@@ -56,15 +58,16 @@ section! {
 section! {
     /// What a component may do for accounts of its hosts. It is told when it connects.
     pub struct Privileges {
-        /// Whether it reads and changes their rosters.
+        /// The component's access to rosters.
         pub roster: Permission = Permission::None,
-        /// Whether it is told of changes of the rosters that it may read.
+        /// Whether the component is notified of changes to the rosters that it may read.
         pub roster_push: bool = true,
-        /// Whether it sends messages in their names. They are archived and copied as if the accounts had sent them.
+        /// Whether the component may send messages on behalf of accounts. They are archived and carbon-copied as if the
+        /// account had sent them.
         pub messages: bool = false,
-        /// Whether it is told when their clients come and go.
+        /// Whether the component is notified when the accounts' clients go online or offline.
         pub presence: bool = false,
-        /// Requests that it makes in their names.
+        /// IQ requests that the component may send on behalf of accounts.
         pub requests: Vec<RequestPrivilege> = Vec::new(),
     }
 }
@@ -72,9 +75,9 @@ section! {
 section! {
     /// Requests that a component makes in the names of accounts.
     pub struct RequestPrivilege {
-        /// The namespace of their payload, as `http://jabber.org/protocol/pubsub`.
+        /// The namespace of the request's payload, for example `http://jabber.org/protocol/pubsub`.
         pub namespace: String = String::new(),
-        /// Which of them.
+        /// The types of request that are allowed.
         pub allow: Permission = Permission::Both,
     }
 }
@@ -83,9 +86,9 @@ section! {
     /// Requests that a component answers in the place of this server: those to its hosts, and to the bare JIDs of their
     /// accounts.
     pub struct Delegation {
-        /// The namespace of their payload.
+        /// The namespace of the request's payload.
         pub namespace: String = String::new(),
-        /// Attributes that the payload must have; this server answers where one is missing.
+        /// Attributes that the payload must have. If one is missing, the server answers the request itself.
         pub attributes: Vec<String> = Vec::new(),
     }
 }
@@ -93,13 +96,13 @@ section! {
 choice! {
     /// Which requests are allowed.
     pub enum Permission {
-        /// None.
+        /// No access.
         None = "none",
-        /// Those that read.
+        /// Read only.
         Get = "get",
-        /// Those that change something.
+        /// Write only.
         Set = "set",
-        /// All.
+        /// Read and write.
         Both = "both",
     }
 }
@@ -117,19 +120,19 @@ impl Permission {
 }
 
 choice! {
-    /// By what stanzas are divided among the connections of a component. What has an order among itself stays together.
+    /// How stanzas are distributed over a component's connections. Stanzas that must stay in order use the same connection.
     pub enum Balancing {
-        /// By the accounts at both ends, among the connections to the server that has the accounts; without any, as "random".
+        /// Like "random", but in a cluster it prefers connections made directly to the keeper.
         Local = "local",
-        /// By the accounts at both ends.
+        /// By the bare JIDs of both parties.
         Random = "random",
-        /// By the client here.
+        /// By the user's full JID.
         Source = "source",
-        /// By the full address there.
+        /// By the full JID at the component.
         Destination = "destination",
-        /// By the account here.
+        /// By the user's bare JID.
         BareSource = "bare-source",
-        /// By the account there.
+        /// By the bare JID at the component.
         BareDestination = "bare-destination",
     }
 }
@@ -215,7 +218,7 @@ pub(super) fn faults(config: &Config) -> Vec<Fault> {
             }
         }
         if component.secret.as_ref().is_none_or(Secret::is_empty) {
-            let what = "is missing: the component shows by it who it is (or secret_file, or a credential components.NAME.secret)";
+            let what = "is missing: set the component's password as secret, secret_file or the credential components.NAME.secret";
             fault("secret", Value::Null, what.to_owned());
         }
         let has_port = |address: &&String| {
@@ -225,16 +228,15 @@ pub(super) fn faults(config: &Config) -> Vec<Fault> {
             matches!(port, Some(Ok(1..)))
         };
         if let Some(address) = component.connect.iter().find(|address| !has_port(address)) {
-            let what = "must be an address or a name with a port, as 127.0.0.1:5348";
+            let what = "must be an IP address or host name with a port, for example 127.0.0.1:5348";
             fault("connect", address.as_str().into(), what.to_owned());
         }
         let instances = component.instances();
         if instances > INSTANCES_MAX {
-            let what = format!("must be {INSTANCES_MAX} at most");
+            let what = format!("must be at most {INSTANCES_MAX}");
             fault("instances", instances.into(), what);
         } else if instances > 0 && (instances as usize) < component.connect.len() {
-            let what =
-                "must be 0, or one for each address in connect: they would take each other's place";
+            let what = "must be 0 or at least the number of addresses in connect, or the connections would replace each other";
             fault("instances", instances.into(), what.to_owned());
         }
         let delegations = component.delegations.iter().map(|one| &one.namespace);
@@ -246,7 +248,7 @@ pub(super) fn faults(config: &Config) -> Vec<Fault> {
         {
             // XEP-0355 §8: else nobody would answer what it is about itself.
             if namespace.is_empty() || namespace == ns::DELEGATION {
-                let what = "needs a namespace of requests, as http://jabber.org/protocol/pubsub";
+                let what = "needs the namespace of a request, for example http://jabber.org/protocol/pubsub";
                 fault(key, namespace.as_str().into(), what.to_owned());
             }
         }
@@ -258,7 +260,7 @@ pub(super) fn faults(config: &Config) -> Vec<Fault> {
         let known = |name: &String| classes.iter().any(|class| class.name == *name);
         if let Some(class) = component.class.as_ref().filter(|name| !known(name)) {
             let names: Vec<_> = classes.iter().map(|one| one.name.as_str()).collect();
-            let what = format!("must be one of the classes: {}", names.join(", "));
+            let what = format!("must be one of the traffic classes: {}", names.join(", "));
             fault("class", class.as_str().into(), what);
         }
     }
@@ -280,13 +282,15 @@ pub fn name_fault(config: &Config, at: usize, name: &str) -> Option<String> {
     }
     let mut hosts = config.hosts.iter();
     if hosts.any(|host| is_service(config, host, name)) {
-        return Some("is a service of this server: rooms.label and pubsub.label of a host name them, features_off switches them off".to_owned());
+        let what = "is a service of this server: choose another domain, or change the host's rooms.label, pubsub.label or \
+                    features_off";
+        return Some(what.to_owned());
     }
     let others = config.components.iter().take(at);
     let is_taken = others
         .flat_map(ExternalComponent::names)
         .any(|other| other == name);
-    is_taken.then(|| "is that of another component".to_owned())
+    is_taken.then(|| "is already used by another component".to_owned())
 }
 
 fn is_service(config: &Config, host: &Host, name: &str) -> bool {
@@ -325,8 +329,8 @@ mod tests {
             "components.1.class",
             "components.1.name",
             "components.1.upload_account",
-            "components.2.further_names",
-            "components.2.further_names",
+            "components.2.additional_names",
+            "components.2.additional_names",
             "components.2.hosts",
             "components.2.name",
         ];

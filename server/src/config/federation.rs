@@ -1,4 +1,5 @@
-//! Federation: how other XMPP servers are found, believed and waited for, and who may talk to whom.
+//! The `[federation]` section: how remote servers are found and authenticated, their timeouts and queues, and the rules that
+//! allow or deny them.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -13,58 +14,62 @@ use super::{Config, TlsMode, TlsVersion, ban_list};
 
 /// What is wrong with the name of a list.
 pub(super) const BAN_LIST: &str =
-    "must be a service and its pubsub node, as pubsub.example.org/muc_bans_sha256";
+    "must be a pubsub service and a node, for example pubsub.example.org/muc_bans_sha256";
 
 section! {
-    /// Other XMPP servers, which speak for the domains that are not served here.
+    /// Connections with remote XMPP servers.
     pub struct Federation {
-        /// Whether there are any. Without them `listeners.s2s` stay closed, and what is sent to other domains comes back as
-        /// an error.
+        /// Whether the server federates. If `false`, `listeners.s2s` are not opened at startup, and stanzas to remote domains
+        /// are returned with an error.
         pub enabled: bool = true,
-        /// Seconds that an attempt to reach another server may take, from the DNS until both know who the other is; its
-        /// attempts to reach this one have as long.
+        /// Timeout for connecting to a remote server, in seconds, from the DNS lookup until both sides are authenticated. It
+        /// also applies to incoming connections.
         pub attempt_seconds: u32 = 60,
-        /// How long a message is tried before its sender gets it back as an error. Requests and presence wait for one
-        /// attempt only.
+        /// Seconds for which delivery of a message is retried before it is returned to its sender with an error. IQ requests
+        /// and presence wait for only one connection attempt.
         pub message_seconds: u32 = 3_600,
-        /// The first pause after an attempt that failed. Each further one is about twice as long.
+        /// Seconds before the first retry after a failed connection attempt. The delay roughly doubles with each failure.
         pub pause_seconds: u32 = 5,
-        /// The longest pause.
+        /// Maximum seconds between connection attempts.
         pub pause_max_seconds: u32 = 300,
-        /// Seconds of silence after which another server is asked whether it is still there.
+        /// Seconds without data from a remote server or a component before it is pinged.
         pub ping_seconds: u32 = 120,
-        /// Seconds in which it must answer; else the stream counts as broken, and what it has not confirmed is sent again.
+        /// Seconds to wait for the response to a ping. After that, the stream is treated as broken, and unconfirmed stanzas
+        /// are sent again.
         pub answer_seconds: u32 = 60,
-        /// Seconds after which a stream that nobody uses is closed.
+        /// Seconds after which an unused stream is closed.
         pub idle_seconds: u32 = 600,
-        /// Seconds that clients have to come back after this server, or a member of its cluster, has crashed. Then their contacts, and
-        /// rooms on other servers, are told that they are gone.
+        /// Seconds that clients have to reconnect after this server or a cluster member crashes. After that, their contacts
+        /// and rooms on remote servers are told that they are offline.
         pub return_seconds: u32 = 20,
-        /// Bytes that may wait for one domain in memory. Beyond them messages wait in the database, and all else is returned to its
-        /// sender.
+        /// Maximum bytes queued in memory for one remote domain. Above the limit, messages wait in the database, and other
+        /// stanzas are returned to their senders.
         pub domain_queue_bytes: u64 = 4 * 1024 * 1024,
-        /// Stanzas that may wait for one domain.
+        /// Maximum stanzas queued in memory for one remote domain.
         pub domain_queue_stanzas: u32 = 10_000,
-        /// Bytes that may wait for all domains together.
+        /// Maximum bytes queued in memory for all remote domains together.
         pub queue_bytes: u64 = 256 * 1024 * 1024,
-        /// Messages and subscription requests that people of one domain may send within a minute to accounts in whose roster they
-        /// are not. What comes to rooms does not count.
+        /// Maximum messages and subscription requests per minute from one remote domain to accounts that do not have the
+        /// sender in their roster. Stanzas to rooms do not count.
         pub strangers_per_domain: u32 = 300,
-        /// The same that one account gets of all domains.
+        /// Maximum messages and subscription requests per minute to one account from remote users who are not in its roster.
         pub strangers_per_account: u32 = 60,
-        /// Networks where other servers may be, beside public addresses. The DNS of a stranger leads to no others: it could
-        /// point at what only this machine is meant to reach.
+        /// Private networks in which remote servers may be. Other non-public addresses from DNS are refused, so that a remote
+        /// domain cannot direct this server to internal services.
         pub networks: Vec<IpNet> = Vec::new(),
-        /// The name server that is asked for other servers, as 192.0.2.53:53. Unset: those of the system.
+        /// The DNS resolver for looking up remote servers, for example `192.0.2.53:53`. If unset, the system's resolvers are
+        /// used.
         pub name_server: Option<String> = None,
-        /// File with authorities (PEM) that certificates of other servers may be from, beside those that the system trusts.
-        /// It may also contain the self-signed certificate of a remote server. Each entry is trusted to certify any domain.
+        /// A PEM file of CA certificates to trust for remote servers, in addition to the system's. It may also contain a
+        /// remote server's self-signed certificate. Each entry is trusted to certify any domain.
         pub authorities: Option<PathBuf> = None,
-        /// Where servers are that the DNS does not tell, or tells wrongly.
+        /// Fixed addresses for remote domains whose DNS records are missing or wrong. An entry also applies to subdomains
+        /// that have no entry of their own.
         pub domains: Vec<FederationDomain> = Vec::new(),
-        /// Entries of one list that rules go by; those beyond are left out.
+        /// Maximum entries per ban list in `rules`. Additional entries are ignored.
         pub ban_list_entries: u32 = 100_000,
-        /// Who may talk to whom, and what is asked of them: the first rule that fits decides. Where none fits, all may.
+        /// Rules that allow or deny federation, and set requirements for remote servers. The first matching rule decides; if
+        /// none matches, federation is allowed. A rule matches if each selector that it sets has a matching entry.
         pub rules: Vec<FederationRule> = Vec::new(),
     }
 }
@@ -72,13 +77,13 @@ section! {
 section! {
     /// The server of one domain, and of those below it that are not named themselves.
     pub struct FederationDomain {
-        /// The domain.
+        /// The remote domain.
         pub name: String = String::new(),
-        /// Its server: an address or a name; it may be in any network. Unset: the domain's own name.
+        /// The IP address or host name of its server, which may be in any network. If unset, the domain itself is used.
         pub address: Option<String> = None,
-        /// The TCP port. Unset: 5269, with direct TLS 5270.
+        /// The TCP port. If unset, it is 5269, or 5270 with direct TLS.
         pub port: Option<u16> = None,
-        /// How TLS begins.
+        /// Whether to connect with STARTTLS or direct TLS.
         pub tls: TlsMode = TlsMode::Starttls,
     }
 }
@@ -94,29 +99,29 @@ impl FederationDomain {
 }
 
 section! {
-    /// One rule. It fits where every kind of selector that is given fits; within one kind, any. Without selectors it fits
-    /// everyone.
+    /// One federation rule. It matches if each selector that is set has a matching entry.
     pub struct FederationRule {
-        /// Hosts of this server, with their rooms and services.
+        /// Matches these local hosts, including their rooms and services.
         pub hosts: Vec<String> = Vec::new(),
-        /// Bare JIDs of accounts here. Such a rule decides about what they send and get; proof, version and class belong to
-        /// rules without accounts.
+        /// Matches stanzas to and from these local accounts (bare JIDs). It cannot be combined with `authentication`,
+        /// `min_version` or `class`.
         pub accounts: Vec<String> = Vec::new(),
-        /// Domains of other servers, and all below them.
+        /// Matches these remote domains and their subdomains.
         pub domains: Vec<String> = Vec::new(),
-        /// Pubsub nodes that name accounts and domains elsewhere, as `pubsub.example.org/muc_bans_sha256`: an item's id is the
-        /// SHA-256 of an address, in hexadecimal digits, that of a domain standing for all below it too. What a list said last
-        /// holds while it cannot be reached. It is the first host that subscribes.
+        /// Matches the remote accounts and domains listed in these pubsub nodes, for example
+        /// `pubsub.example.org/muc_bans_sha256`. Each item's ID is the hexadecimal SHA-256 of a bare JID or a domain, and a
+        /// domain includes its subdomains. The first host subscribes to the lists. While a list is unreachable, its last
+        /// known content applies.
         pub ban_lists: Vec<String> = Vec::new(),
-        /// Which way it goes. Unset: both.
+        /// Matches only this direction. If unset, the rule applies to both.
         pub direction: Option<Direction> = None,
-        /// Whether they may talk to each other.
+        /// Whether the rule allows or denies the traffic.
         pub allow: bool = true,
-        /// How the other server has to show who it is. Unset: "dialback".
+        /// The minimum authentication required of the remote server. If unset, it is "dialback".
         pub proof: Option<ServerProof> = None,
-        /// The oldest version of TLS spoken with it. Unset: `tls.min_version`.
+        /// The minimum TLS version for the remote server. If unset, `tls.min_version` applies.
         pub min_version: Option<TlsVersion> = None,
-        /// The traffic class of its streams. Unset: "server".
+        /// The traffic class of the remote server's streams. If unset, it is "server".
         pub class: Option<String> = None,
     }
 }
@@ -124,21 +129,22 @@ section! {
 choice! {
     /// Which way stanzas go.
     pub enum Direction {
-        /// From other servers to this one.
+        /// From remote servers to this server.
         Incoming = "incoming",
-        /// From this server to others.
+        /// From this server to remote servers.
         Outgoing = "outgoing",
     }
 }
 
 choice! {
-    /// How another server shows that it speaks for a domain.
+    /// How a remote server must authenticate for its domain.
     pub enum ServerProof {
-        /// By a certificate for the domain, from an authority that is trusted.
+        /// A certificate for the domain from a trusted CA.
         Certificate = "certificate",
-        /// By that, or by dialback (XEP-0220) where the server that is asked shows such a certificate.
+        /// A trusted certificate, or dialback (XEP-0220) if the server that is called back presents one.
         Dialback = "dialback",
-        /// By dialback alone too: whoever controls the network or the DNS between the servers can pretend to be it.
+        /// Dialback is also accepted without a trusted certificate. Anyone who controls DNS or the network between the
+        /// servers can then impersonate the domain.
         UnprovenDialback = "unproven-dialback",
     }
 }
@@ -200,7 +206,7 @@ pub(super) fn faults(config: &Config) -> Vec<Fault> {
         }
     }
     if federation.pause_seconds > federation.pause_max_seconds {
-        let what = "must not be over federation.pause_max_seconds";
+        let what = "must not exceed federation.retry_max_seconds";
         fault(
             "pause_seconds",
             federation.pause_seconds.into(),
@@ -209,15 +215,16 @@ pub(super) fn faults(config: &Config) -> Vec<Fault> {
     }
     let (one, all) = (federation.domain_queue_bytes, federation.queue_bytes);
     if one < u64::from(config.limits.stanza_bytes) {
-        let what = "must hold one stanza: limits.stanza_bytes at least";
+        let what = "must be at least limits.stanza_bytes, so that one stanza fits";
         fault("domain_queue_bytes", one, what.to_owned());
     }
     if all < one {
-        let what = "must hold what may wait for one domain: federation.domain_queue_bytes at least";
+        let what =
+            "must be at least federation.domain_queue_bytes, so that one domain's queue fits";
         fault("queue_bytes", all, what.to_owned());
     }
     if let (Some(text), None) = (&federation.name_server, federation.name_server()) {
-        let what = "must be an address with a port, as 192.0.2.53:53".to_owned();
+        let what = "must be an IP address with a port, for example 192.0.2.53:53".to_owned();
         faults.push((
             "federation.name_server".to_owned(),
             text.as_str().into(),
@@ -244,17 +251,21 @@ fn domain_faults(domains: &[FederationDomain], faults: &mut Vec<Fault>) {
     if prepare_domain(name).is_err() {
         fault("name", name.into(), &domain_fault(name));
     } else if others.iter().any(|other| other.name == name) {
-        fault("name", name.into(), "is there twice");
+        fault("name", name.into(), "is listed twice: remove one entry");
     }
     if let Some(address) = &domain.address
         && prepare_domain(address).is_err()
         && address.parse::<IpAddr>().is_err()
     {
-        let what = "must be an address or a name, as 192.0.2.7 or xmpp.example.org; its port is the key port";
+        let what = "must be an IP address or host name without a port, for example xmpp.example.org; set port separately";
         fault("address", address.as_str().into(), what);
     }
     if domain.port == Some(0) {
-        fault("port", 0.into(), "must be the port of that server");
+        fault(
+            "port",
+            0.into(),
+            "must be the remote server's port, between 1 and 65535",
+        );
     }
 }
 
@@ -277,14 +288,14 @@ fn rule_faults(config: &Config, faults: &mut Vec<Fault>) {
         let asks = rule.proof.is_some() || rule.min_version.is_some() || rule.class.is_some();
         for (key, selects) in [("accounts", &rule.accounts), ("ban_lists", &rule.ban_lists)] {
             if asks && !selects.is_empty() {
-                let what = "cannot stand beside proof, min_version or class: a stream belongs to no account";
+                let what = "cannot be combined with authentication, min_version or class, which apply to streams: use two rules";
                 fault(key, selects.clone().into(), what.to_owned());
             }
         }
         let known = |name: &String| classes.iter().any(|class| class.name == *name);
         if let Some(class) = rule.class.as_ref().filter(|name| !known(name)) {
             let names: Vec<_> = classes.iter().map(|one| one.name.as_str()).collect();
-            let what = format!("must be one of the classes: {}", names.join(", "));
+            let what = format!("must be one of the traffic classes: {}", names.join(", "));
             fault("class", class.as_str().into(), what);
         }
     }

@@ -1,4 +1,4 @@
-//! The account with which a new service begins.
+//! The `[first_account]` section: an account that is created at the first start, for unattended installations.
 
 use eider_xmpp::jid::{BareJid, prepare_localpart};
 
@@ -7,12 +7,11 @@ use super::schema::section;
 use super::secret::Secret;
 
 section! {
-    /// An account that the server makes at its very first start, for whoever administers a service that no person has set up.
-    /// Once made it is as any other: whoever removes it has removed it.
+    /// An account that is created at the very first start. It is not created again if it is removed.
     pub struct FirstAccount {
-        /// Its address, on one of the hosts.
+        /// The account's JID, which must be on one of the hosts.
         pub address: Option<String> = None,
-        /// Its password, which may be changed like any.
+        /// The account's initial password. It can be changed later like any other.
         pub password: Option<Secret> = None,
     }
 }
@@ -28,10 +27,12 @@ pub(super) fn faults(config: &Config) -> Option<(&'static str, String, &'static 
         .filter(|jid| jid.localpart().is_some_and(is_name));
     let what = match (&first.address, host) {
         _ if first.address.is_some() != first.password.is_some() => {
-            "and first_account.password belong together: set both or none"
+            "must be set together with first_account.password: set both or neither"
         }
-        (Some(_), None) => "must be an account, as you@example.org",
-        (Some(_), Some(jid)) if config.host(jid.domain()).is_none() => "is on none of the hosts",
+        (Some(_), None) => "must be an account, for example you@example.org",
+        (Some(_), Some(jid)) if config.host(jid.domain()).is_none() => {
+            "must be on one of the configured hosts"
+        }
         _ => return None,
     };
     Some(("first_account.address", address, what))

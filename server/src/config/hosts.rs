@@ -1,4 +1,4 @@
-//! Hosts: the domains that are served, each with its own settings.
+//! The `[[hosts]]` sections: the domains that this server serves (virtual hosts), each with its own settings and services.
 
 use eider_xmpp::jid::BareJid;
 
@@ -7,21 +7,20 @@ use super::schema::{choice, section};
 section! {
     /// One domain that is served.
     pub struct Host {
-        /// The domain: what stands after the @ of its accounts.
+        /// The domain, which is the part after the @ in its accounts' addresses.
         pub name: String = String::new(),
-        /// Bare JIDs that may administer this host (ad-hoc commands, XEP-0133).
+        /// Accounts (bare JIDs) that may administer this host with ad-hoc commands (XEP-0133).
         pub admins: Vec<String> = Vec::new(),
-        /// Features switched off: gone from service discovery, requests for them answered with
-        /// `service-unavailable`.
+        /// Features to disable. They are removed from service discovery, and requests for them get `service-unavailable`.
         pub features_off: Vec<Feature> = Vec::new(),
-        /// Whether messages are archived for an account that has not chosen for itself.
+        /// Which messages are archived for accounts that have not set their own preference.
         pub archive: ArchiveDefault = ArchiveDefault::Always,
-        /// Whether the host decides about archiving instead of each account. Owners of rooms decide about theirs, unless it
-        /// is "off".
+        /// Overrides the accounts' archiving preferences. Room owners still decide for their rooms, unless this is "off".
         pub archive_force: ArchiveForce = ArchiveForce::None,
-        /// Days after which archived messages go; 0 keeps them for ever. Unset: `archive.retention_days`.
+        /// Days after which this host's archived messages are deleted. 0 keeps them forever. If unset,
+        /// `archive.retention_days` applies.
         pub archive_retention_days: Option<u32> = None,
-        /// Whether accounts can be made from a client (XEP-0077). See also the section `registration`.
+        /// Whether users can create accounts from a client (XEP-0077). The `registration` section has the limits.
         pub registration: bool = false,
         /// Whether users may log in without an account (SASL ANONYMOUS). They reach only this host, with its rooms and its pubsub
         /// service, and the `anonymous_domains`.
@@ -29,20 +28,22 @@ section! {
         /// Additional domains of this server that anonymous users may reach: other hosts, their services (for example
         /// `conference.example.org`) and gateways. Remote servers are never reachable.
         pub anonymous_domains: Vec<String> = Vec::new(),
-        /// Whether a client certificate that names the account logs in (SASL EXTERNAL).
+        /// Whether clients can log in with a certificate that names their account (SASL EXTERNAL). It needs
+        /// `tls.client_ca_file`.
         pub external: bool = false,
-        /// Whether messages for an account without a session are kept until it returns (XEP-0160).
+        /// Whether messages for an offline account are stored until it logs in (XEP-0160).
         pub offline_messages: bool = true,
-        /// Where browsers reach files of this host, as `https://upload.example.org`: a name that leads to listeners for
-        /// browsers. Unset: `public_name`, or the host's own name. Addresses that were given before have to go on working.
+        /// The base URL of this host's uploaded files, for example `https://upload.example.org`. It must reach a web
+        /// listener. If unset, `public_name` or the host's own name is used. If you change it, keep the old URL working for
+        /// links that were already sent.
         pub upload_address: Option<String> = None,
-        /// Its group chats.
+        /// The host's group chat service (MUC, XEP-0045). Room owners cannot exceed these limits.
         pub rooms: RoomService = RoomService::default(),
-        /// Its publish-subscribe service.
+        /// The host's publish-subscribe service (XEP-0060). Node owners cannot exceed these limits.
         pub pubsub: PubsubService = PubsubService::default(),
-        /// Further names that its certificate has to stand for, as those that SRV records point to.
+        /// Additional DNS names to include in the host's certificate, for example the targets of its SRV records.
         pub further_names: Vec<String> = Vec::new(),
-        /// Where to write to when something is wrong (XEP-0157): addresses as mailto:, xmpp: or https:
+        /// The host's published contact addresses (XEP-0157). Each is a `mailto:`, `xmpp:` or `https:` URI.
         pub contact: Contact = Contact::default(),
     }
 }
@@ -87,27 +88,28 @@ impl Host {
 section! {
     /// Group chats of a host (XEP-0045), and what no owner of one can exceed.
     pub struct RoomService {
-        /// What stands before the host's name in the addresses of its rooms. Rooms belong to their address: with another
-        /// label there are others.
+        /// The subdomain of the service, as in `conference.example.org`. Rooms belong to their address, so after a change the
+        /// existing rooms are no longer reachable.
         pub label: String = "conference".to_owned(),
         /// Who may create rooms. Administrators of the host always may.
         pub creators: RoomCreators = RoomCreators::Local,
-        /// The settings with which a new room starts.
+        /// The initial settings of new rooms. Owners can change them, and existing rooms are not affected.
         pub defaults: RoomDefaults = RoomDefaults::default(),
-        /// Occupants of one room; 50 admins and owners get in beyond it.
+        /// Maximum occupants per room. Up to 50 admins and owners can join a full room.
         pub occupants: u32 = 5_000,
-        /// Old messages shown to who enters a room, at most.
+        /// Maximum earlier messages sent to a user who joins a room.
         pub history: u32 = 50,
-        /// Rooms of one account: who owns so many makes no further one.
+        /// Maximum rooms per account. An account that owns this many cannot create another.
         pub per_account: u32 = 100,
-        /// Pubsub nodes whose items ban addresses from all rooms of the host, as `pubsub.example.org/muc_bans_sha256`: an
-        /// item's id is the SHA-256 of an account's address or of a domain, in hexadecimal digits. What a list said last holds
-        /// while it cannot be reached.
+        /// Pubsub nodes whose items ban users from all rooms of the host, for example `pubsub.example.org/muc_bans_sha256`.
+        /// Each item's ID is the hexadecimal SHA-256 of a bare JID or a domain. While a list is unreachable, its last known
+        /// content applies.
         pub ban_lists: Vec<String> = Vec::new(),
-        /// Entries of one such list; those beyond are left out.
+        /// Maximum entries per ban list. Additional entries are ignored.
         pub ban_list_entries: u32 = 100_000,
-        /// How often per minute an account may join one room, register, change its nick or the subject, or invite someone,
-        /// and how many rooms it may create. A join does not count if the account sent a message during its previous visit.
+        /// How often per minute an account may join one room, register, change its nickname or the subject, or invite
+        /// someone. A join does not count if the account sent a message during its previous visit. It also limits the rooms
+        /// that an account may create per minute, which each cluster member counts separately.
         pub changes_per_minute: u32 = 60,
     }
 }
@@ -160,18 +162,18 @@ pub fn ban_list(text: &str) -> Option<(BareJid, &str)> {
 section! {
     /// Publish-subscribe at a domain of its own (XEP-0060), and what no owner of a node can exceed.
     pub struct PubsubService {
-        /// What stands before the host's name in the address of the service. Nodes belong to that address: with another
-        /// label there are others.
+        /// The subdomain of the service, as in `pubsub.example.org`. Nodes belong to that address, so after a change the
+        /// existing nodes are no longer reachable.
         pub label: String = "pubsub".to_owned(),
-        /// Who may make nodes; administrators of the host always may.
+        /// Who may create nodes. Administrators of the host always may.
         pub makers: NodeMakers = NodeMakers::Accounts,
-        /// Nodes that one account may create. Blogging clients create one for the comments on each post.
+        /// Maximum nodes that one account may create. Blogging clients create one for the comments on each post.
         pub per_account: u32 = 10_000,
-        /// Items of one node.
+        /// Maximum items per node.
         pub items: u32 = 10_000,
-        /// Bytes of all items; what comes then is refused with `resource-constraint`.
+        /// Maximum total size of all items in the service. Additional items are refused with `resource-constraint`.
         pub bytes: u64 = 4 * 1024 * 1024 * 1024,
-        /// Subscriptions to one node.
+        /// Maximum subscriptions per node.
         pub subscriptions: u32 = 1_000_000,
     }
 }
@@ -179,19 +181,19 @@ section! {
 section! {
     /// Contact addresses of a host (XEP-0157), each an address with its scheme.
     pub struct Contact {
-        /// For reports of abuse.
+        /// Addresses for abuse reports.
         pub abuse: Vec<String> = Vec::new(),
-        /// For administrators.
+        /// Addresses of the administrators.
         pub admin: Vec<String> = Vec::new(),
-        /// For feedback.
+        /// Addresses for feedback.
         pub feedback: Vec<String> = Vec::new(),
-        /// For sales.
+        /// Addresses for sales enquiries.
         pub sales: Vec<String> = Vec::new(),
-        /// For security reports.
+        /// Addresses for security reports.
         pub security: Vec<String> = Vec::new(),
-        /// For support.
+        /// Addresses for user support.
         pub support: Vec<String> = Vec::new(),
-        /// Where the state of the service is shown.
+        /// Addresses of the service's status page.
         pub status: Vec<String> = Vec::new(),
     }
 }
@@ -199,11 +201,11 @@ section! {
 choice! {
     /// The archive's default for accounts (XEP-0441).
     pub enum ArchiveDefault {
-        /// Everything is archived.
+        /// All messages.
         Always = "always",
-        /// Messages with contacts of the roster are archived.
+        /// Only messages exchanged with contacts in the roster.
         Roster = "roster",
-        /// Nothing is archived.
+        /// No messages.
         Never = "never",
     }
 }
@@ -213,9 +215,9 @@ choice! {
     pub enum ArchiveForce {
         /// Each account chooses.
         None = "none",
-        /// All messages of accounts are archived, whatever these chose.
+        /// All accounts' messages are archived, regardless of their preferences.
         On = "on",
-        /// No message is archived, whatever accounts and owners of rooms chose.
+        /// No messages are archived, regardless of account and room settings.
         Off = "off",
     }
 }
@@ -225,9 +227,9 @@ choice! {
     pub enum NodeMakers {
         /// Accounts of the host.
         Accounts = "accounts",
-        /// Administrators of the host alone.
+        /// Only administrators of the host.
         Admins = "admins",
-        /// Whoever reaches the service.
+        /// Anyone who can reach the service.
         Anyone = "anyone",
     }
 }
@@ -265,7 +267,7 @@ choice! {
         Ping = "ping",
         /// XEP-0045: Multi-User Chat.
         Rooms = "rooms",
-        /// XEP-0060: a publish-subscribe service beside that of each account.
+        /// XEP-0060: the host's publish-subscribe service, which is separate from PEP.
         Pubsub = "pubsub",
         /// XEP-0363: HTTP File Upload.
         Uploads = "uploads",
@@ -273,7 +275,7 @@ choice! {
         Time = "time",
         /// XEP-0050: Ad-Hoc Commands.
         Commands = "commands",
-        /// XEP-0077: In-Band Registration: password change and account removal too.
+        /// XEP-0077: In-Band Registration, including password changes and account removal.
         Registration = "registration",
     }
 }

@@ -4,6 +4,7 @@
 
 use std::fmt;
 
+use super::aliases::current_key;
 use super::{Changes, Config, Engine, Feature, Proof, PubsubService, RoomService};
 
 /// A setting that differs from its default and has no effect.
@@ -23,7 +24,7 @@ impl fmt::Display for Ignored {
 
 /// Keys that have an effect only under a condition.
 struct Dependency {
-    /// Separated by spaces. A key that ends with a dot stands for its whole section.
+    /// Serialised keys, separated by spaces. A key that ends with a dot stands for its whole section.
     keys: &'static str,
     is_met: fn(&Config) -> bool,
     reason: &'static str,
@@ -53,7 +54,7 @@ const DEPENDENCIES: &[Dependency] = &[
     Dependency {
         keys: "cluster.machine_group cluster.leave_seconds",
         is_met: |config| config.cluster.machine.is_some(),
-        reason: "cluster.machine is not set",
+        reason: "cluster.cloud_provider is not set",
     },
     Dependency {
         keys: "acme.",
@@ -63,7 +64,7 @@ const DEPENDENCIES: &[Dependency] = &[
     Dependency {
         keys: "acme.dns acme.dns_zone acme.dns_command",
         is_met: |config| config.acme.proof() == Proof::Dns01,
-        reason: "acme.proof is not \"dns-01\"",
+        reason: "acme.challenge is not \"dns-01\"",
     },
     Dependency {
         keys: "acme.dns_command",
@@ -135,6 +136,7 @@ impl Config {
             let reason = all
                 .find(|one| one.covers(&key) && !(one.is_met)(self))?
                 .reason;
+            let key = current_key(&key);
             Some(Ignored { key, reason })
         });
         unmet.chain(self.ignored_in_lists()).collect()
@@ -173,7 +175,7 @@ impl Config {
                 "the host does not have anonymous = true",
             );
             let no_ca = host.external && self.tls.client_authorities.is_none();
-            note(no_ca, "external", "tls.client_authorities is not set");
+            note(no_ca, "external", "tls.client_ca_file is not set");
         }
         for (i, listener) in self.listeners.web.iter().enumerate() {
             if listener.http_proxy_header.is_some() && listener.http_proxy_networks.is_empty() {

@@ -1,15 +1,15 @@
-//! Keepalive: finding out that a silent client is gone.
+//! The `[keepalive]` section: probes that detect dead client connections.
 
 use super::schema::{choice, section};
 
 section! {
     /// Probes of silent clients.
     pub struct Keepalive {
-        /// Seconds of silence after which the client is probed. 0 never probes.
+        /// Seconds without data from a client before it is probed. 0 disables probes.
         pub interval_seconds: u32 = 300,
-        /// What is sent as a probe.
+        /// The kind of probe.
         pub kind: ProbeKind = ProbeKind::Ping,
-        /// Seconds in which something must come back after a ping; else the connection counts as lost.
+        /// Seconds to wait for any data after a ping. After that, the connection is treated as lost.
         pub timeout_seconds: u32 = 60,
     }
 }
@@ -17,10 +17,9 @@ section! {
 choice! {
     /// What is sent to a silent client.
     pub enum ProbeKind {
-        /// A ping that the client must answer (XEP-0199); a request for an acknowledgement where stream
-        /// management is on.
+        /// A ping that the client must answer (XEP-0199), or an acknowledgement request if stream management is enabled.
         Ping = "ping",
-        /// A space (RFC 6120 §4.6.1): finds only connections that are already broken.
+        /// A space character (RFC 6120 §4.6.1). It detects only connections that are already broken.
         Whitespace = "whitespace",
     }
 }

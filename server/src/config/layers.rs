@@ -1,22 +1,25 @@
-//! Layers of the configuration: file, environment, credentials, command line. Each becomes a tree of
-//! values in which every key is known; secrets are read from their files, paths made absolute.
+//! The sources of the configuration, called layers: credentials, file, environment and command line.
+//!
+//! Each layer is checked against the schema on its own, so that an error can name its source. The result is a tree that has
+//! only known keys, with secrets read from their files and relative paths resolved.
 
 use std::path::{Path, PathBuf};
 
 use figment::value::{Dict, Tag, Value};
 
 use super::advice::{Writing, holds_secret};
+use super::aliases::{current_key, fields};
 use super::load::{Problem, shown};
-use super::schema::{Describe, Field, Shape};
+use super::schema::{Field, Shape};
 use super::secret::HIDDEN;
-use super::{Config, syntax, values};
+use super::{syntax, values};
 use crate::{aws, text};
 
 /// One layer: values and what is wrong with them.
 pub(super) struct Layer {
     /// What it is called in messages.
     pub name: String,
-    /// The values, all keys known.
+    /// The checked values. A renamed option is stored under its serialised (old) name, so that layers merge correctly.
     pub values: Dict,
     /// Everything wrong with it.
     pub problems: Vec<Problem>,
@@ -44,9 +47,10 @@ impl Layer {
         find(&self.values, key)
     }
 
-    /// Where in the layer the key stands.
+    /// The layer's name and, in a file, the line of the key under either of its names.
     pub fn place(&self, key: &str) -> String {
-        match line_of(&self.text, key) {
+        let line = line_of(&self.text, key).or_else(|| line_of(&self.text, &current_key(key)));
+        match line {
             Some(line) => format!("{}:{line}", self.name),
             None => self.name.clone(),
         }
@@ -67,22 +71,18 @@ impl Layer {
         let mut checked = Dict::new();
         for (name, value) in values {
             let key = join(prefix, &name);
-            let Some(field) = fields.iter().find(|f| f.name == name) else {
+            let Some(field) = fields.iter().find(|f| f.is_named(&name)) else {
                 match secret_of(&name, fields) {
                     Some(secret) => self.read_secret(&key, &value, secret, &mut checked),
                     None => self.unknown(&key, &name, &value, fields),
                 }
                 continue;
             };
-            if checked.contains_key(&name) {
-                self.problem(
-                    &key,
-                    "",
-                    format!("given twice: as {name} and as {name}_file"),
-                );
+            if checked.contains_key(field.serde_name()) {
+                self.problem(&key, "", set_twice(field));
             }
             let value = self.check_value(&key, value, &field.shape);
-            checked.insert(name, value);
+            checked.insert(field.serde_name().to_owned(), value);
         }
         checked
     }
@@ -178,7 +178,7 @@ impl Layer {
             }
             Err(_) if path.contains("://") || path.contains('=') => {
                 let what =
-                    format!("must be the path of a file; the secret itself belongs to {secret}");
+                    format!("must be the path of a file; to set the secret itself, use {secret}");
                 self.problem(key, HIDDEN, what);
             }
             Err(what) => self.problem(key, &self.path(path).display().to_string(), what),
@@ -194,6 +194,14 @@ impl Layer {
             false => String::new(),
         };
         self.problem(key, &written, format!("unknown key{hint}"));
+    }
+}
+
+fn set_twice(field: &Field) -> String {
+    let name = field.name;
+    match field.old_name {
+        Some(old) => format!("is set twice, as {name} and under its old name {old}: remove {old}"),
+        None => format!("is set twice, as {name} and as {name}_file: remove one"),
     }
 }
 
@@ -295,18 +303,15 @@ fn from_pairs(
         };
         let path: Vec<_> = key.split('.').collect();
         if !insert(&mut values, &path, value) {
-            layer.problem(&key, "", "is a section and a value at once".to_owned());
+            layer.problem(
+                &key,
+                "",
+                "is set twice, or as both a section and a value".to_owned(),
+            );
         }
     }
     layer.values = layer.check("", values, fields);
     layer
-}
-
-fn fields() -> Vec<Field> {
-    match Config::shape() {
-        Shape::Table(fields) => fields,
-        _ => Vec::new(),
-    }
 }
 
 /// The shape of a key from the root; a secret's `_file` is a path.
@@ -315,7 +320,7 @@ fn shape_of(key: &str, fields: &[Field]) -> Option<Shape> {
         Some((first, rest)) => (first, Some(rest)),
         None => (key, None),
     };
-    let Some(field) = fields.iter().find(|f| f.name == first) else {
+    let Some(field) = fields.iter().find(|f| f.is_named(first)) else {
         return secret_of(first, fields).map(|_| Shape::Path);
     };
     match (rest, &field.shape) {

@@ -1,99 +1,101 @@
-//! Limits: every bound on what one client, account or the process may hold.
+//! The `[limits]` section: limits on the resources that a connection, an account or the process may use.
 
 use super::schema::section;
 
 section! {
-    /// Bounds. Over one, the peer gets the error that its specification defines. Where 0 is taken and nothing is said
-    /// of it, it allows none.
+    /// Resource limits. 0 allows nothing, unless the description says that it means no limit.
     pub struct Limits {
-        /// Bytes of one stanza before login.
+        /// Maximum size of a stanza before login.
         pub stanza_bytes_before_login: u32 = 16 * 1024,
-        /// Bytes of one stanza after login; told to clients (XEP-0478).
+        /// Maximum size of a stanza after login. It is announced to clients (XEP-0478).
         pub stanza_bytes: u32 = 256 * 1024,
-        /// Depth of elements within a stanza.
+        /// Maximum nesting depth of XML elements in a stanza.
         pub element_depth: u32 = 64,
-        /// Elements within a stanza.
+        /// Maximum XML elements in a stanza.
         pub elements_per_stanza: u32 = 8_192,
-        /// Attributes of one element, namespace declarations included.
+        /// Maximum attributes of an XML element, including namespace declarations.
         pub attributes_per_element: u32 = 128,
-        /// Connections that are not logged in yet, over all listeners.
+        /// Maximum connections that have not logged in yet, on all listeners together.
         pub connections_before_login: u32 = 50_000,
-        /// Connections from one address (IPv6: one /64) that are not logged in yet. 0 means no limit.
+        /// Maximum connections from one IP address (IPv6: one /64) that have not logged in yet. 0 means no limit.
         pub connections_before_login_per_address: u32 = 20_000,
-        /// Bytes that one connection may send before it is logged in.
+        /// Maximum bytes that a connection may send before it logs in.
         pub bytes_before_login: u32 = 64 * 1024,
-        /// Bytes that all connections from one address (IPv6: one /64) which are not logged in yet may
-        /// have sent. 0 means no limit.
+        /// Maximum bytes received from the connections of one IP address (IPv6: one /64) that have not logged in yet. 0 means
+        /// no limit.
         pub bytes_before_login_per_address: u64 = 64 * 1024 * 1024,
-        /// Bytes that all connections which are not logged in yet may have sent. 0 means no limit.
+        /// Maximum bytes received from all connections that have not logged in yet. 0 means no limit.
         pub bytes_before_login_total: u64 = 256 * 1024 * 1024,
-        /// Bound resources of one account, those included whose clients are away: the one longest away gives way to a
-        /// new one. Where all are there, the new one is refused with `resource-constraint`.
+        /// Maximum sessions per account, including disconnected ones that can be resumed. A new session replaces the one that
+        /// has been disconnected longest. If all are connected, it is refused with `resource-constraint`.
         pub sessions_per_account: u32 = 50,
-        /// Sessions from one address (IPv6: one /64). 0 means no limit.
+        /// Maximum sessions from one IP address (IPv6: one /64). 0 means no limit.
         pub sessions_per_address: u32 = 20_000,
-        /// Stanzas read from one session that are not handled yet; then reading stops.
+        /// Maximum stanzas received from a session and not yet handled. At the limit, the server pauses reading.
         pub session_inbox_stanzas: u32 = 256,
-        /// Bytes read from one session that are not handled yet; then reading stops.
+        /// Maximum bytes received from a session and not yet handled. At the limit, the server pauses reading.
         pub session_inbox_bytes: u32 = 512 * 1024,
-        /// Bytes sent by others that wait to be written to one session or to be acknowledged by it (XEP-0198).
-        /// Over it messages stay owed until there is room again, and what is not kept is refused or dropped.
-        /// As much again is for what the session asked for itself: over it, it is answered no more requests.
+        /// Maximum bytes from other senders that are queued for a session or not yet acknowledged by it (XEP-0198). Above the
+        /// limit, stored messages are delivered later, and other stanzas are refused or dropped. Responses to the session's
+        /// own requests have a separate allowance of the same size; above it, no more requests are answered.
         pub session_queue_bytes: u32 = 512 * 1024,
-        /// Seconds for which a client may take nothing of what waits for it, or acknowledge nothing where its
-        /// session has no room left.
+        /// Seconds after which a client is disconnected if it reads none of the data waiting for it, or acknowledges nothing
+        /// while its queue is full.
         pub write_timeout_seconds: u32 = 60,
-        /// Contacts in a roster.
+        /// Maximum contacts in a roster.
         pub roster_items: u32 = 10_000,
-        /// Groups of one contact.
+        /// Maximum roster groups per contact.
         pub roster_groups_per_item: u32 = 32,
-        /// Blocked JIDs of an account.
+        /// Maximum JIDs in an account's block list.
         pub blocked_jids: u32 = 5_000,
-        /// Reports of abuse kept for the administrators of a host, the newest (`eider report list`).
+        /// Maximum spam and abuse reports kept per host (`eider report list`). The newest are kept.
         pub abuse_reports: u32 = 10_000,
-        /// Subscription requests waiting for an account's answer.
+        /// Maximum unanswered presence subscription requests per account.
         pub pending_requests: u32 = 200,
-        /// Bytes of one waiting subscription request; a longer one is kept without its payloads.
+        /// Maximum size of a stored subscription request. A larger one is stored without its payloads.
         pub pending_request_bytes: u32 = 16 * 1024,
-        /// JIDs to which a session has sent directed presence and not taken it back: rooms that it is in are among them.
+        /// Maximum JIDs to which a session is available through directed presence. This includes the rooms that it has
+        /// joined.
         pub directed_presences: u32 = 2_000,
-        /// Messages kept for an account that is away and does not archive.
+        /// Maximum offline messages for an account that does not archive messages.
         pub offline_messages: u32 = 1_000,
-        /// Bytes of messages kept for an account that is away and does not archive.
+        /// Maximum total size of the offline messages for an account that does not archive messages.
         pub offline_bytes: u64 = 16 * 1024 * 1024,
-        /// Messages in the archive of an account that is away which none of its clients has received yet; further ones are
-        /// refused. Where `archive.quota_messages` is less, that counts.
+        /// Maximum archived messages that none of an offline account's clients has received yet. Additional messages are
+        /// refused. If `archive.quota_messages` is lower, that limit applies.
         pub offline_archived_messages: u32 = 10_000,
-        /// Bytes of such messages.
+        /// Maximum total size of the archived messages that none of an offline account's clients has received yet.
         pub offline_archived_bytes: u64 = 256 * 1024 * 1024,
-        /// Nodes of an account's PEP service.
+        /// Maximum PEP nodes per account.
         pub pep_nodes: u32 = 500,
-        /// Items of one PEP node.
+        /// Maximum items per PEP node.
         pub pep_items: u32 = 1_000,
-        /// Bytes of one PEP item.
+        /// Maximum size of a PEP item.
         pub pep_item_bytes: u32 = 256 * 1024,
-        /// Bytes of all items of an account's PEP nodes; what comes then is refused with `resource-constraint`.
+        /// Maximum total size of an account's PEP items. Additional items are refused with `resource-constraint`.
         pub pep_bytes: u64 = 64 * 1024 * 1024,
-        /// Subscriptions to one PEP node.
+        /// Maximum subscriptions per PEP node.
         pub pep_subscriptions: u32 = 1_000,
-        /// Subscriptions to one PEP node of one account and its resources.
+        /// Maximum subscriptions that one account and its resources may have to one PEP node.
         pub pep_subscriptions_per_account: u32 = 10,
-        /// Bytes of all private XML of an account, its namespaces and names included (XEP-0049); what comes then is
-        /// refused with `resource-constraint`.
+        /// Maximum total size of an account's private XML storage (XEP-0049), including namespaces and names. Additional data
+        /// is refused with `resource-constraint`.
         pub private_bytes: u32 = 1024 * 1024,
-        /// Bytes of a vCard (XEP-0054).
+        /// Maximum size of a vCard (XEP-0054).
         pub vcard_bytes: u32 = 256 * 1024,
-        /// Bytes of an account's preferences: those of the archive and the like.
+        /// Maximum size of an account's preferences, such as its archiving preferences.
         pub preferences_bytes: u32 = 64 * 1024,
-        /// Entity capabilities (XEP-0115) remembered by hash.
+        /// Maximum entries in the cache of entity capabilities (XEP-0115).
         pub caps_cache_entries: u32 = 20_000,
-        /// Accounts whose block list, preferences and subscriptions are held in memory.
+        /// Maximum accounts whose block list, preferences and subscriptions are cached in memory.
         pub facts_cache_entries: u32 = 100_000,
-        /// Messages waiting to be written over all sessions; further ones get `resource-constraint`.
+        /// Maximum messages from all sessions that are waiting to be written to the database. Additional messages are refused
+        /// with `resource-constraint`.
         pub archive_queue_stanzas: u32 = 20_000,
-        /// Bytes of messages waiting to be written over all sessions; further ones get `resource-constraint`.
+        /// Maximum total size of the messages that are waiting to be written to the database. Additional messages are refused
+        /// with `resource-constraint`.
         pub archive_queue_bytes: u64 = 128 * 1024 * 1024,
-        /// Steps of an unfinished ad-hoc command kept per session (XEP-0050).
+        /// Maximum unfinished ad-hoc commands (XEP-0050) kept per session.
         pub commands_per_session: u32 = 4,
     }
 }

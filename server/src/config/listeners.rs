@@ -1,4 +1,5 @@
-//! Listeners: the sockets that accept clients, other servers and components, and the internal one for metrics and health.
+//! The `[listeners]` section: the ports for clients, browsers, remote servers and components, and for metrics and health
+//! checks.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -9,26 +10,31 @@ use super::schema::{choice, section};
 section! {
     /// Where connections are accepted.
     pub struct Listeners {
-        /// Listeners for clients. Naming any replaces both defaults.
+        /// Listeners for clients. If you configure one, the default listeners on ports 5222 (STARTTLS) and 5223 (direct TLS)
+        /// are not started.
         pub c2s: Vec<C2sListener> = vec![
             C2sListener::default(),
             C2sListener { port: 5223, tls: TlsMode::Direct, ..C2sListener::default() },
         ],
-        /// Listeners for browsers, which XMPP clients may use too. Naming any replaces the default; `web = []` has none.
+        /// Listeners for browsers: WebSocket, BOSH, uploads and the web client. With TLS, they also accept XMPP clients that
+        /// use direct TLS. If you configure one, the default listener is not started. `web = []` disables them.
         pub web: Vec<WebListener> = vec![WebListener::default()],
-        /// Listeners for other XMPP servers. Naming any replaces both defaults; `s2s = []` has none.
+        /// Listeners for remote XMPP servers. If you configure one, the default listeners on ports 5269 (STARTTLS) and 5270
+        /// (direct TLS) are not started. `s2s = []` disables them.
         pub s2s: Vec<S2sListener> = vec![
             S2sListener::default(),
             S2sListener { port: 5270, tls: TlsMode::Direct, ..S2sListener::default() },
         ],
-        /// Listeners for external components, see `components`. Unset, only programs on this machine reach it: mostly gateways
-        /// run there, and few of them speak TLS. `component = []` has none.
+        /// Listeners for external components (see `components`). The default one accepts only local connections, because
+        /// gateways usually run on the same machine and few support TLS. `component = []` disables them.
         pub component: Vec<ComponentListener> = vec![ComponentListener::default()],
-        /// The listener for plain HTTP.
+        /// The plain HTTP listener. It answers ACME `http-01` challenges and redirects all other requests to HTTPS.
         pub plain: PlainListener = PlainListener::default(),
-        /// The internal HTTP listener.
+        /// The internal HTTP listener for `/metrics`, `/healthz` and `/readyz`. Do not expose it to the internet.
         pub http: HttpListener = HttpListener::default(),
-        /// The listener for balancers and probes.
+        /// The listener for load balancer health checks and Kubernetes probes: `/healthz` (liveness) and `/readyz`
+        /// (readiness). It stays ready during a database outage, because all members would otherwise be taken out of service.
+        /// It accepts an optional PROXY protocol header.
         pub health: HealthListener = HealthListener::default(),
     }
 }
@@ -44,24 +50,24 @@ macro_rules! listener {
         section! {
             $(#[doc = $doc])*
             pub struct $name {
-                /// The address to listen on; "*" means every address of the machine, IPv6 and IPv4. So does "::", unless
-                /// another listener has an IPv4 address with the same port.
+                /// The IP address to listen on. "*" means all IPv6 and IPv4 addresses. So does "::", unless another listener
+                /// uses the same port on an IPv4 address.
                 pub address: String = $address.to_owned(),
-                /// The TCP port; 0 takes a free one, printed at the start.
+                /// The TCP port. 0 picks a free port, which is printed at startup.
                 pub port: u16 = $port,
                 $($own)*
-                /// Networks of proxies whose PROXY protocol header (version 1 or 2) is believed, and
-                /// required. All other addresses are served without one. Clients whose address a proxy does not tell, as those
-                /// of a unix socket, count as the proxy.
+                /// Networks of trusted proxies, which must send a PROXY protocol header (version 1 or 2). Connections from
+                /// other addresses are served without one. If a proxy does not report a client's address, for example for a
+                /// Unix socket, the proxy's address is used.
                 pub proxy_networks: Vec<IpNet> = Vec::new(),
-                /// Connections this listener holds at once; further ones are closed at once.
+                /// Maximum open connections on this listener. Additional connections are closed immediately.
                 pub max_connections: u32 = 100_000,
-                /// New connections accepted in a second; further ones wait in the system's queue.
+                /// Maximum new connections per second. Additional connections wait in the kernel's backlog.
                 pub connections_per_second: u32 = $per_second,
-                /// New connections accepted in a second from one address (IPv6: one /64); further ones are
-                /// closed at once. 0 means no limit.
+                /// Maximum new connections per second from one IP address (IPv6: one /64). Additional connections are closed
+                /// immediately. 0 means no limit.
                 pub connections_per_second_per_address: u32 = 200,
-                /// Connections from one address (IPv6: one /64) at once, logged in or not. 0 means no limit.
+                /// Maximum open connections from one IP address (IPv6: one /64), logged in or not. 0 means no limit.
                 pub max_connections_per_address: u32 = 20_000,
             }
         }
@@ -97,7 +103,7 @@ macro_rules! listener {
 listener! {
     /// One listener for clients.
     pub struct C2sListener on "*" 5222, 2_000 a second {
-        /// How TLS begins.
+        /// Whether the listener uses STARTTLS or direct TLS.
         pub tls: TlsMode = TlsMode::Starttls,
     }
 }
@@ -106,13 +112,14 @@ listener! {
     /// One listener for browsers and other programs that speak HTTP: WebSocket, BOSH, host-meta. With TLS it takes XMPP
     /// clients with direct TLS too, so that one port serves all.
     pub struct WebListener on "*" 5443, 2_000 a second {
-        /// Whether it speaks TLS.
+        /// Whether the listener uses TLS.
         pub tls: WebTls = WebTls::Direct,
-        /// Networks of HTTP proxies that are trusted to report the client's address, see `http_proxy_header`. Without TLS
-        /// nobody else is served.
+        /// Networks of HTTP reverse proxies that are trusted to report the client's address (see `http_proxy_header`). A
+        /// listener without TLS serves only these proxies.
         pub http_proxy_networks: Vec<IpNet> = Vec::new(),
-        /// The header in which those proxies report the client's address. The other header is ignored, because proxies pass on
-        /// whatever a client puts there. Unset: `X-Forwarded-For`, or `Forwarded` if a request has none; `eider check` then warns.
+        /// The header in which those proxies report the client's address. The other header is ignored, because proxies pass
+        /// on whatever a client puts there. If unset, `X-Forwarded-For` is used, or `Forwarded` if a request has none, and
+        /// `eider check` warns.
         pub http_proxy_header: Option<ProxyHeader> = None,
     }
 }
@@ -120,7 +127,7 @@ listener! {
 listener! {
     /// One listener for other XMPP servers.
     pub struct S2sListener on "*" 5269, 100 a second {
-        /// How TLS begins.
+        /// Whether the listener uses STARTTLS or direct TLS.
         pub tls: TlsMode = TlsMode::Starttls,
     }
 }
@@ -128,13 +135,14 @@ listener! {
 listener! {
     /// One listener for external components (XEP-0114).
     pub struct ComponentListener on "127.0.0.1" 5347, 100 a second {
-        /// Whether it speaks TLS. Without it all that components exchange goes over the network as it is, though not their
-        /// secrets.
+        /// Whether the listener uses TLS. Without it, all component traffic except the secret crosses the network in clear
+        /// text.
         pub tls: WebTls = WebTls::None,
     }
 }
 
-/// What listeners of all kinds have in common: where they listen, and how much they accept. See [`C2sListener`].
+/// What listeners of all kinds have in common: where they listen, and how much they accept. The fields are
+/// the options of the same names.
 #[derive(Debug, Clone, PartialEq)]
 #[expect(missing_docs, reason = "each is documented where it is configured")]
 pub struct Accepting {
@@ -251,7 +259,7 @@ impl Accepting {
 choice! {
     /// How TLS begins.
     pub enum TlsMode {
-        /// The stream starts in the clear and must switch to TLS (RFC 6120 §5).
+        /// The connection starts in clear text and must switch to TLS (RFC 6120 §5).
         Starttls = "starttls",
         /// TLS from the first byte (XEP-0368).
         Direct = "direct",
@@ -273,7 +281,7 @@ choice! {
     pub enum WebTls {
         /// TLS from the first byte.
         Direct = "direct",
-        /// None: whatever is in front of it does, or nothing.
+        /// No TLS, for example behind a proxy that terminates TLS.
         None = "none",
     }
 }
@@ -281,40 +289,38 @@ choice! {
 section! {
     /// The internal HTTP listener: /metrics, /healthz, /readyz. Not for the internet.
     pub struct HttpListener {
-        /// Whether it listens at all.
+        /// Whether the listener is started.
         pub enabled: bool = true,
-        /// The address to listen on.
+        /// The IP address to listen on.
         pub address: String = "127.0.0.1".to_owned(),
-        /// The TCP port; 0 takes a free one, printed at the start.
+        /// The TCP port. 0 picks a free port, which is printed at startup.
         pub port: u16 = 5280,
     }
 }
 
 section! {
-    /// The listener for balancers and probes of the platform: /healthz says that the process runs, /readyz that clients are let
-    /// in. A database that is away makes no member unready here, since it would take all of them out of service. A PROXY
-    /// protocol header may come first.
+    /// The listener for health checks. It stays ready during a database outage, which would otherwise take all members out of
+    /// service.
     pub struct HealthListener {
-        /// Whether it listens at all.
+        /// Whether the listener is started.
         pub enabled: bool = false,
-        /// The address to listen on; "*" means every address of the machine, IPv6 and IPv4.
+        /// The IP address to listen on. "*" means all IPv6 and IPv4 addresses.
         pub address: String = "*".to_owned(),
         /// The TCP port.
         pub port: u16 = 5281,
-        /// Whether it shows /metrics too.
+        /// Whether the listener also serves `/metrics`.
         pub metrics: bool = false,
     }
 }
 
 section! {
-    /// The listener for plain HTTP: authorities of certificates find their proofs there (`http-01`), and all else is sent
-    /// to HTTPS.
+    /// The plain HTTP listener, for ACME `http-01` challenges and redirects to HTTPS.
     pub struct PlainListener {
-        /// Whether it listens at all. Unset: where certificates need it, see `acme.proof`.
+        /// Whether the listener is started. If unset, it is started when ACME uses `http-01` (see `acme.challenge`).
         pub enabled: Option<bool> = None,
-        /// The address to listen on; "*" means every address of the machine, IPv6 and IPv4.
+        /// The IP address to listen on. "*" means all IPv6 and IPv4 addresses.
         pub address: String = "*".to_owned(),
-        /// The TCP port. Authorities and browsers come to 80.
+        /// The TCP port. CAs and browsers connect to port 80.
         pub port: u16 = 80,
     }
 }

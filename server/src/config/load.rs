@@ -1,5 +1,5 @@
-//! Loading: layers are read, checked key by key against the description, then merged. Every problem
-//! is reported, each with where it stands, its key and its value.
+//! Loads the configuration: reads and checks each layer, merges the layers and validates the result. All problems of a step
+//! are reported together, each with its location, key and value.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use figment::value::{Dict, Map, Value};
 use figment::{Figment, Metadata, Profile, Provider};
 
+use super::aliases::current_key;
 use super::layers::{Layer, commandline, credentials, environment, file};
 use super::{Config, validate};
 use crate::text;
@@ -204,7 +205,7 @@ fn type_problem(error: &figment::Error, figment: &Figment, layers: &[Layer]) -> 
     };
     Problem {
         place: place(layers, &key),
-        key,
+        key: current_key(&key),
         value,
         what,
     }

@@ -1,4 +1,4 @@
-//! Logging: how much and in which form.
+//! The `[logging]` section: log levels and format.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +7,11 @@ use super::schema::{choice, section};
 section! {
     /// The log goes to standard error. It never holds message bodies or secrets.
     pub struct Logging {
-        /// The level of everything.
+        /// The default log level. Each level includes those before it.
         pub level: Level = Level::Info,
-        /// Levels of single modules: `"eider::stream" = "debug"`.
+        /// Log levels for individual modules, for example `"eider::stream" = "debug"`.
         pub modules: BTreeMap<String, Level> = BTreeMap::new(),
-        /// The form of a line.
+        /// The log format.
         pub format: LogFormat = LogFormat::Human,
     }
 }
@@ -21,13 +21,13 @@ choice! {
     pub enum Level {
         /// Nothing.
         Off = "off",
-        /// What an operator must act on.
+        /// Problems that need action.
         Error = "error",
-        /// What an operator should know of.
+        /// Problems that an operator should know about.
         Warn = "warn",
-        /// Starts, ends, sessions.
+        /// Startup, shutdown and sessions.
         Info = "info",
-        /// Decisions.
+        /// Details for troubleshooting.
         Debug = "debug",
         /// Everything.
         Trace = "trace",
@@ -37,7 +37,7 @@ choice! {
 choice! {
     /// The form of the log.
     pub enum LogFormat {
-        /// For people.
+        /// Plain text.
         Human = "human",
         /// One JSON object per line.
         Json = "json",

@@ -1,40 +1,39 @@
-//! Login: mechanisms, tries and the time before one has to be logged in.
+//! The `[login]` section: SASL mechanisms, limits on login attempts and the login timeout.
 
 use super::schema::{choice, section};
 
 section! {
     /// How clients log in.
     pub struct Login {
-        /// SCRAM mechanisms offered, strongest first.
+        /// The SCRAM mechanisms to offer, strongest first.
         pub mechanisms: Vec<Mechanism> =
             vec![Mechanism::ScramSha512, Mechanism::ScramSha256, Mechanism::ScramSha1],
-        /// Whether they are also offered with channel binding (-PLUS), on TLS 1.3. It ties a login to the certificate
-        /// that the client sees: turn it off where a proxy in front of this server ends TLS. Clients that remember
-        /// a login with it may ask their user then.
+        /// Whether SCRAM is also offered with channel binding (-PLUS) on TLS 1.3. Channel binding ties a login to the
+        /// certificate that the client sees, so turn it off if a proxy terminates TLS. Clients that have used it before may
+        /// then ask their user for confirmation.
         pub channel_binding: bool = true,
-        /// Whether PLAIN is offered (over TLS only, as everything).
+        /// Whether the PLAIN mechanism is offered. Like all mechanisms, it requires TLS.
         pub plain: bool = true,
-        /// Rounds of key derivation for SCRAM, used when a password is set.
+        /// The SCRAM iteration count. It applies when a password is set.
         pub iterations: u32 = 10_000,
-        /// Seconds from accept until the client must be logged in and bound.
+        /// Login timeout: seconds from connecting until the client must have logged in and bound a resource.
         pub deadline_seconds: u32 = 30,
-        /// Failed tries with one mechanism on one stream; then it is closed. Programs try all mechanisms with one
-        /// password before they say that it is wrong.
+        /// Failed attempts with one mechanism after which the stream is closed. Mechanisms are counted separately, because
+        /// clients try all of them with the same password.
         pub attempts_per_stream: u32 = 3,
-        /// Wrong passwords for one account within `attempts_window_seconds`; further tries are refused
-        /// with the seconds to wait. Before that, whoever is wrong again and again is slowed down. 0 means no
-        /// limit.
+        /// Maximum wrong passwords for one account within `attempts_window_seconds`. Additional attempts are refused, with
+        /// the time to wait. Repeated failures are slowed down before the limit is reached. 0 means no limit.
         pub attempts_per_account: u32 = 20,
-        /// Wrong passwords from one address (IPv6: one /64) within `attempts_window_seconds`; further
-        /// tries are refused with the seconds to wait. Accounts that have logged in from there are counted
-        /// apart, and refused only where they were wrong themselves. 0 means no limit.
+        /// Maximum wrong passwords from one IP address (IPv6: one /64) within `attempts_window_seconds`. Additional attempts
+        /// are refused, with the time to wait. Accounts that have logged in from that address before are counted separately,
+        /// and are refused only for their own failures. 0 means no limit.
         pub attempts_per_address: u32 = 60,
-        /// The window in which failed tries count.
+        /// The period over which failed attempts are counted, in seconds.
         pub attempts_window_seconds: u32 = 300,
-        /// Successful logins of one account in a minute; further ones are refused with the seconds to
-        /// wait. 0 means no limit.
+        /// Maximum successful logins per account per minute. Additional logins are refused, with the time to wait. 0 means no
+        /// limit.
         pub logins_per_account_per_minute: u32 = 600,
-        /// What happens to the older session when a client binds a resource that is in use.
+        /// What happens when a client binds a resource that is already in use.
         pub resource_conflict: ResourceConflict = ResourceConflict::ReplaceOld,
     }
 }
@@ -56,7 +55,7 @@ choice! {
     pub enum ResourceConflict {
         /// The older session is closed with the stream error `conflict`.
         ReplaceOld = "replace-old",
-        /// The new client gets a resource made by the server.
+        /// The new client gets a resource that the server generates.
         NewResource = "new-resource",
         /// The new client is refused with the stanza error `conflict`.
         Refuse = "refuse",

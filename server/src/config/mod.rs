@@ -1,9 +1,12 @@
-//! Configuration: one file per section, all described once; layers defaults < credentials < TOML <
-//! environment < command line. A [`Config`] is immutable and replaced whole on reload.
+//! The configuration: one file per section, with each option declared once.
+//!
+//! Later sources override earlier ones: defaults, credentials, the TOML file, the environment, the command line. A [`Config`]
+//! is immutable, and a reload replaces it as a whole.
 
 pub mod access;
 pub mod acme;
 mod advice;
+mod aliases;
 pub mod archive;
 pub mod cluster;
 mod cluster_wide;
@@ -20,6 +23,7 @@ pub mod listeners;
 pub mod load;
 pub mod logging;
 pub mod login;
+mod reference;
 pub mod registration;
 pub mod reload;
 pub mod render;
@@ -45,6 +49,7 @@ use schema::section;
 pub use crate::aws::secrets::REFERENCE as SECRET_REFERENCE;
 pub use access::{Access, AccessRule, Action};
 pub use acme::{Acme, DnsService, Proof};
+pub use aliases::key_list;
 pub use archive::Archive;
 pub use cluster::{Cloud, Cluster};
 pub use compatibility::Compatibility;
@@ -87,58 +92,66 @@ pub type ConfigWatch = tokio::sync::watch::Receiver<Arc<Config>>;
 section! {
     /// The whole configuration.
     pub struct Config {
-        /// Where the server keeps its files: database (SQLite), keys, certificates, control socket.
+        /// The directory for the server's files: the SQLite database, keys, certificates and the control socket.
         pub data_directory: PathBuf = PathBuf::from("eider-data"),
-        /// Threads that serve clients; 0 takes one per core.
+        /// The number of threads that serve clients. 0 means one per CPU core.
         pub worker_threads: u32 = 0,
-        /// The DNS name of this server, if the hosts' own names lead elsewhere: for example `xmpp.example.org` if `example.org` is
-        /// a website. It is used in WebSocket, BOSH and upload URLs and as the target of suggested SRV records, and is added to
-        /// the first host's certificate. Unset: each host's own name.
+        /// The DNS name of this server, if the hosts' own names point to another machine: for example `xmpp.example.org` if
+        /// `example.org` is a website. It is used in WebSocket, BOSH and upload URLs and as the target of suggested SRV
+        /// records, and is added to the first host's certificate. If unset, each host's own name is used.
         pub public_name: Option<String> = None,
-        /// The domains that are served. Naming any replaces the default.
+        /// The domains to serve (virtual hosts). If you configure a host, the default host `localhost` is not served.
         pub hosts: Vec<Host> = vec![Host::named("localhost")],
-        /// The account with which a new service begins.
+        /// An account that is created at the very first start, for unattended installations. It is an ordinary account, and
+        /// is not created again if you remove it.
         pub first_account: FirstAccount = FirstAccount::default(),
-        /// Where connections are accepted.
+        /// The addresses and ports on which the server accepts connections.
         pub listeners: Listeners = Listeners::default(),
-        /// What browsers are served.
+        /// Settings for browsers: allowed origins, response headers and the web client.
         pub web: Web = Web::default(),
-        /// TLS of all listeners.
+        /// TLS settings for all listeners. Only cipher suites with forward secrecy and authenticated encryption are offered.
         pub tls: Tls = Tls::default(),
-        /// Certificates of a public authority.
+        /// Automatic certificates from a certificate authority (CA) such as Let's Encrypt, using ACME (RFC 8555). The server
+        /// orders and renews one for every host that has no valid certificate in the certificate directory. In a cluster, one
+        /// member orders for all.
         pub acme: Acme = Acme::default(),
-        /// How clients log in.
+        /// Client authentication, and limits on login attempts.
         pub login: Login = Login::default(),
-        /// Bounds on what one client, account or the process may hold.
+        /// Limits on the resources that a connection, an account or the process may use. A client that exceeds one gets the
+        /// error that the specification defines. 0 allows nothing, unless the description says that it means no limit.
         pub limits: Limits = Limits::default(),
-        /// Sessions that outlive their connection (XEP-0198).
+        /// Acknowledgements, and resumption of sessions after a lost connection (XEP-0198).
         pub stream_management: StreamManagement = StreamManagement::default(),
-        /// Probes of silent clients.
+        /// Probes that detect dead client connections.
         pub keepalive: Keepalive = Keepalive::default(),
-        /// Other XMPP servers.
+        /// Connections with other XMPP servers (server-to-server, s2s).
         pub federation: Federation = Federation::default(),
-        /// Gateways and other services at domains of their own, which connect by XEP-0114.
+        /// Gateways and other external components (XEP-0114), each with its own domain. `eider component add` adds one
+        /// without editing the configuration.
         pub components: Vec<ExternalComponent> = Vec::new(),
-        /// Who, and from where, may do what.
+        /// Access rules. For each action, the first matching rule decides. If no rule matches, anyone may connect, log in,
+        /// register (on hosts with `registration = true`) and send to remote domains, and only the host's `admins` may
+        /// administer.
         pub access: Access = Access::default(),
-        /// How much a session may send, and who is served first.
+        /// Rate limits for sessions, and their priority when the server is overloaded.
         pub traffic: Traffic = Traffic::default(),
-        /// The archive of messages (XEP-0313).
+        /// The message archive (MAM, XEP-0313). Each host's `archive` options decide which messages are archived.
         pub archive: Archive = Archive::default(),
-        /// Files that users upload and send each other the addresses of (XEP-0363). Listeners for browsers serve them.
+        /// File uploads (XEP-0363). The web listeners serve the files.
         pub uploads: Uploads = Uploads::default(),
         /// The database.
         pub storage: Storage = Storage::default(),
-        /// Several servers that serve as one. Wrong passwords count at all of them together; connections, sessions from
-        /// one address and successful logins count at each.
+        /// Several servers (members) that share one PostgreSQL database and act as one service. Failed logins are counted
+        /// across the cluster. Connections, sessions per address and successful logins are counted per member.
         pub cluster: Cluster = Cluster::default(),
-        /// Making accounts from a client (XEP-0077).
+        /// In-band registration (XEP-0077), with which users create accounts from a client. Each host enables it with its
+        /// `registration` option.
         pub registration: Registration = Registration::default(),
-        /// The log, on standard error.
+        /// The log, which goes to standard error. It never contains message bodies or secrets.
         pub logging: Logging = Logging::default(),
-        /// Switches for old clients and strict rules.
+        /// Switches for old clients and for strict readings of the specifications.
         pub compatibility: Compatibility = Compatibility::default(),
-        /// What happens on SIGTERM.
+        /// Graceful shutdown on SIGTERM.
         pub shutdown: Shutdown = Shutdown::default(),
     }
 }

@@ -1,26 +1,26 @@
-//! Registration of accounts by clients (XEP-0077), where a host allows it.
+//! The `[registration]` section: limits for in-band registration (XEP-0077) on the hosts that allow it.
 
 use super::schema::section;
 
 section! {
-    /// Making accounts from a client; each host says for itself whether it is possible.
+    /// In-band registration. Each host enables it separately.
     pub struct Registration {
-        /// Whether accounts can be made at all: `false` closes it on every host at once.
+        /// Whether registration is possible at all. `false` disables it on every host.
         pub enabled: bool = true,
-        /// Accounts made from one address (IPv6: one /64) in an hour. 0 means no limit.
+        /// Maximum accounts registered per hour from one IP address (IPv6: one /64). 0 means no limit.
         pub accounts_per_address_per_hour: u32 = 5,
-        /// Accounts made over all addresses in an hour. 0 means no limit.
+        /// Maximum accounts registered per hour from all addresses together. 0 means no limit.
         pub accounts_per_hour: u32 = 1_000,
-        /// The older name of `accounts_per_address_per_hour`: here 0 means that none can be made.
+        /// Deprecated form of `accounts_per_address_per_hour`, in which 0 allows no registrations.
         pub per_address_per_hour: Option<u32> = None,
-        /// The older name of `accounts_per_hour`: here 0 means that none can be made.
+        /// Deprecated form of `accounts_per_hour`, in which 0 allows no registrations.
         pub per_hour: Option<u32> = None,
-        /// The shortest password taken, in characters.
+        /// Minimum password length, in characters.
         pub password_min_characters: u32 = 8,
-        /// Localparts that nobody can register.
+        /// User names that cannot be registered.
         pub reserved: Vec<String> = ["abuse", "admin", "administrator", "hostmaster", "info", "operator",
             "postmaster", "root", "security", "support", "webmaster", "xmpp"].map(str::to_owned).to_vec(),
-        /// Text shown to who registers.
+        /// The text that clients show in the registration form.
         pub instructions: String = "Choose a user name and a password.".to_owned(),
     }
 }

@@ -1,4 +1,4 @@
-//! Reload: what changed between two configurations, and what of it waits for a restart.
+//! Compares two configurations on reload, and separates the changes that apply at once from those that need a restart.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,8 @@ use super::{
     Secret, Tls, Uploads, WebListener,
 };
 
-/// Keys that are read only at the start: files, sockets and connections made then.
+/// Serialised keys that are read only at startup, when files, sockets and connections are opened. `nix/service.nix` parses this
+/// list and the next one.
 const AT_START: &[&str] = &[
     "data_directory",
     "worker_threads",
@@ -31,7 +32,7 @@ const AT_START: &[&str] = &[
     "uploads.bucket",
 ];
 
-/// What a listener that is open takes from a reload.
+/// The options of an open listener that a reload applies.
 const OF_OPEN_LISTENERS: &[&str] = &[
     "proxy_networks",
     "http_proxy_networks",
@@ -140,7 +141,7 @@ fn listener_names(listeners: impl Iterator<Item = Accepting>) -> Vec<String> {
     names
 }
 
-/// What a reload changes.
+/// The options that a reload changes, by their serialised keys. Use [`key_list`](super::key_list) to show them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Changes {
     /// Keys whose new value is valid at once.
@@ -163,7 +164,7 @@ impl Changes {
         if old.components != new.components {
             keys.insert("components".to_owned());
         }
-        let (restart, applied) = keys.into_iter().partition(|key| waits(key));
+        let (restart, applied) = keys.into_iter().partition(|key| needs_restart(key));
         Self { applied, restart }
     }
 
@@ -210,7 +211,8 @@ fn tree(config: &Config) -> Value {
     tree
 }
 
-fn waits(key: &str) -> bool {
+/// Whether a change of this serialised key takes effect only after a restart.
+pub(super) fn needs_restart(key: &str) -> bool {
     let of_open = |key: &str| OF_OPEN_LISTENERS.contains(&key);
     // It opens and closes while the server runs.
     if key.starts_with("listeners.plain.") {

@@ -1,22 +1,24 @@
-//! The example file and the option reference, both made from the description of the configuration.
+//! Generates the example configuration file from the schema.
 
 use std::fmt::Write;
 
-use super::Config;
-use super::schema::{Describe, Field, Shape};
+use super::aliases::fields;
+use super::schema::{Field, Shape};
+
+pub use super::reference::reference;
 
 const HEAD: &str = "\
-# Configuration of Eider: every option, with its default.
+# Eider's configuration: every option, with its default.
 #
-# Nothing here is needed: what is commented out is what happens anyway. To change something, remove the
-# # before the key. Lines that begin with ## show what an entry can look like.
+# All options are optional, and the commented-out values are the defaults. To change one, remove the #
+# before its key. Lines that start with ## are examples, not defaults.
 # Check the file with: eider --config FILE config check
 #
-# Every key can also come from the environment (EIDER_STORAGE__ENGINE=postgres is storage.engine) and from
-# the command line (--set storage.engine=postgres); the later wins. Keys marked secret can be read from
-# a file (`dsn_file = \"/run/secrets/dsn\"`) or from a systemd credential named as the key (`storage.dsn`).
-# Relative paths in a file are taken from the folder of that file.
-# Numbers of seconds, bytes and the like may name another unit, in quotes: \"10 minutes\", \"16 MiB\".
+# Environment variables (EIDER_STORAGE__ENGINE=postgres sets storage.engine) override this file, and the
+# command line (--set storage.engine=postgres) overrides both. Options marked as secret can be read from a
+# file (`dsn_file = \"/run/secrets/dsn\"`) or from a systemd credential named after the key (`storage.dsn`).
+# Relative paths start from the directory of this file.
+# Sizes and durations can have a unit, in quotes: \"16 MiB\", \"10 minutes\".
 ";
 
 /// The documented example: TOML in which every option is commented out with its default.
@@ -24,13 +26,6 @@ pub fn example() -> String {
     let mut text = HEAD.to_owned();
     section(&mut text, "", &fields(), None);
     text
-}
-
-fn fields() -> Vec<Field> {
-    match Config::shape() {
-        Shape::Table(fields) => fields,
-        _ => Vec::new(),
-    }
 }
 
 /// Writes the keys of a section, then the sections below it. `shown` holds values to show in place of
@@ -92,7 +87,7 @@ fn tables(out: &mut String, path: &str, field: &Field, below: &[Field]) {
     for other in entries.iter().skip(1).filter_map(toml::Value::as_table) {
         let _ = writeln!(out, "\n#[[{path}]]");
         for field in below {
-            let value = other.get(field.name);
+            let value = other.get(field.serde_name());
             if value != field.default.as_ref() {
                 assignment(out, field, value, "#");
             }
@@ -108,7 +103,7 @@ fn entry(out: &mut String, path: &str, fields: &[Field], values: &toml::Table, m
             continue;
         }
         doc(out, &full_doc(field));
-        let value = values.get(field.name).or(field.default.as_ref());
+        let value = values.get(field.serde_name()).or(field.default.as_ref());
         assignment(out, field, value, mark);
     }
     // Last: what stands behind a table's name belongs to that.
@@ -131,7 +126,7 @@ fn leaf(out: &mut String, field: &Field, mark: &str) {
 }
 
 /// The documentation, and the words of a choice with their meanings.
-fn full_doc(field: &Field) -> String {
+pub(super) fn full_doc(field: &Field) -> String {
     let mut text = field.doc.clone();
     let choices = match &field.shape {
         Shape::Choice(choices) => choices,
@@ -168,66 +163,11 @@ fn assignment(out: &mut String, field: &Field, value: Option<&toml::Value>, mark
     };
 }
 
-/// The option reference as Markdown: a table per section.
-pub fn reference() -> String {
-    let mut text = String::from(
-        "# Options\n\nMade from the configuration types by `eider config reference`; a test fails when it is \
-         stale.\nLayers, the later wins: defaults, credentials (`$CREDENTIALS_DIRECTORY/storage.dsn`), the \
-         TOML file, the environment\n(`EIDER_STORAGE__ENGINE`), the command line (`--set \
-         storage.engine=postgres`).\nNumbers of seconds, bytes and the like may name another unit, in quotes: \
-         `\"10 minutes\"`, `\"16 MiB\"`.\n",
-    );
-    reference_section(&mut text, "", "The root of the file.", &fields());
-    text
-}
-
-fn reference_section(out: &mut String, title: &str, about: &str, fields: &[Field]) {
-    let title_text = if title.is_empty() {
-        "Root".to_owned()
-    } else {
-        format!("`{title}`")
-    };
-    let _ = write!(out, "\n## {title_text}\n\n{}\n", about.replace('\n', " "));
-    let plain: Vec<_> = fields
-        .iter()
-        .filter(|f| !matches!(f.shape, Shape::Table(_) | Shape::Tables(_)))
-        .collect();
-    if !plain.is_empty() {
-        out.push_str("\n| key | value | default | |\n|---|---|---|---|\n");
-    }
-    for field in plain {
-        let default = match &field.default {
-            Some(value) => format!("`{}`", value.to_string().replace('|', "\\|")),
-            None => "unset".to_owned(),
-        };
-        let doc = full_doc(field)
-            .replace("\n  ", "<br>")
-            .replace('\n', " ")
-            .replace('|', "\\|");
-        let words = field.shape.words().replace('|', "\\|");
-        let _ = writeln!(out, "| `{}` | {words} | {default} | {doc} |", field.name);
-    }
-    for field in fields {
-        let path = if title.is_empty() {
-            field.name.to_owned()
-        } else {
-            format!("{title}.{}", field.name)
-        };
-        let path = path.replace("[[", "").replace("]]", "");
-        match &field.shape {
-            Shape::Table(below) => reference_section(out, &path, &field.doc, below),
-            Shape::Tables(below) => {
-                reference_section(out, &format!("[[{path}]]"), &field.doc, below);
-            }
-            _ => {}
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::path::Path;
 
+    use super::super::Config;
     use super::super::load::from_text;
     use super::*;
 
@@ -291,6 +231,8 @@ mod tests {
             "validate.rs",
             "spelling.rs",
             "render.rs",
+            "reference.rs",
+            "aliases.rs",
             "reload.rs",
         ];
         for entry in std::fs::read_dir(folder).unwrap() {
@@ -321,7 +263,7 @@ mod tests {
                 let path = format!("{path}.{}", field.name);
                 match &field.shape {
                     Shape::Table(below) | Shape::Tables(below) => check(&path, below, code),
-                    _ => assert!(is_read(field.name, code), "nothing reads {path}"),
+                    _ => assert!(is_read(field.serde_name(), code), "nothing reads {path}"),
                 }
             }
         }
@@ -332,13 +274,5 @@ mod tests {
         );
         assert!(!is_read("no_such_option", &text));
         check("", &fields(), &text);
-    }
-
-    #[test]
-    fn reference_is_not_stale() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/OPTIONS.md");
-        let written = std::fs::read_to_string(path).unwrap_or_default();
-        let hint = "stale; write it with: eider config reference > server/OPTIONS.md";
-        assert!(written == reference(), "server/OPTIONS.md is {hint}");
     }
 }

@@ -1,5 +1,5 @@
-//! The one description of the configuration: each section is declared once, with `section!` or
-//! `choice!`, and types, defaults, documentation, example file and checks all come from there.
+//! The schema of the configuration. Each section is declared once with `section!`, and each enumeration with `choice!`.
+//! Types, defaults, the example file, the option reference and the type checks all come from these declarations.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -61,6 +61,8 @@ impl Shape {
 pub struct Field {
     /// The key as written in TOML.
     pub name: &'static str,
+    /// The previous key of a renamed option, which is still accepted. `aliases::fields` sets it.
+    pub old_name: Option<&'static str>,
     /// The documentation of the field, lines joined by newlines.
     pub doc: String,
     /// What the value may look like.
@@ -69,7 +71,19 @@ pub struct Field {
     pub default: Option<toml::Value>,
 }
 
-/// Types that can stand in the configuration.
+impl Field {
+    /// Whether `name` is this option's key or its old key.
+    pub fn is_named(&self, name: &str) -> bool {
+        self.name == name || self.old_name == Some(name)
+    }
+
+    /// The name of the Rust field, which serde uses. It does not change when the option is renamed.
+    pub fn serde_name(&self) -> &'static str {
+        self.old_name.unwrap_or(self.name)
+    }
+}
+
+/// A type that an option can have.
 pub trait Describe {
     /// What a value of this type looks like in TOML.
     fn shape() -> Shape;
@@ -163,6 +177,7 @@ macro_rules! section {
                 $crate::config::schema::Shape::Table(vec![
                     $( $crate::config::schema::Field {
                         name: stringify!($field),
+                        old_name: None,
                         doc: $crate::config::schema::join_doc(&[$($field_doc),+]),
                         shape: <$ty as $crate::config::schema::Describe>::shape(),
                         default: toml::Value::try_from(&defaults.$field).ok(),

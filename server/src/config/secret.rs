@@ -1,4 +1,4 @@
-//! Values that are used but never shown: connection strings with passwords in them.
+//! The type of secret options, such as connection strings that contain a password. It keeps them out of logs and output.
 
 use std::fmt;
 
@@ -20,8 +20,8 @@ impl Secret {
         Self(text.into())
     }
 
-    /// Whether this is only what refers to it: see [`Sources::leaves_secrets`](super::Sources).
-    pub fn is_elsewhere(&self) -> bool {
+    /// Whether this is an `aws-secret:` reference that was not resolved, because `Sources::leaves_secrets` is set.
+    pub fn is_reference(&self) -> bool {
         self.0.starts_with(REFERENCE)
     }
 

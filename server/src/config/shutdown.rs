@@ -1,11 +1,11 @@
-//! Shutdown: how long a stop may take.
+//! The `[shutdown]` section: the time limit of a graceful shutdown.
 
 use super::schema::section;
 
 section! {
     /// What happens on SIGTERM.
     pub struct Shutdown {
-        /// Seconds for ending all streams and finishing all writes; then the process stops anyway.
+        /// Seconds allowed for closing all streams and finishing all writes. After that, the process exits anyway.
         pub grace_seconds: u32 = 20,
     }
 }

@@ -1,4 +1,5 @@
-//! Domains and JIDs, in whatever spelling: brought into the one form in which they are compared
+//! Normalises the domains and JIDs in the configuration, so that they can be compared as strings, and explains why an invalid
+//! one is invalid.
 
 use eider_xmpp::jid::{BareJid, prepare_domain, prepare_localpart};
 
@@ -72,10 +73,10 @@ pub(super) fn domain_fault(name: &str) -> String {
         .chars()
         .find(|c| !c.is_alphanumeric() && !matches!(c, '-' | '.'));
     match stranger {
-        _ if name.is_empty() => "is missing: the domain, as example.org".to_owned(),
-        _ if is_domain => format!("must be the domain alone: {bare}"),
-        Some(c) => format!("must be a domain, as example.org: {c:?} cannot stand in one"),
-        None => "must be a domain, as example.org".to_owned(),
+        _ if name.is_empty() => "is missing: set a domain, for example example.org".to_owned(),
+        _ if is_domain => format!("must be only the domain: {bare}"),
+        Some(c) => format!("must be a domain, for example example.org: {c:?} is not allowed"),
+        None => "must be a domain, for example example.org".to_owned(),
     }
 }
 
@@ -88,10 +89,14 @@ pub(super) fn account_fault(jid: &str) -> String {
         local.chars().find(|c| STRANGERS.contains(c)),
     ) {
         (_, Some(c)) => {
-            format!("must be a bare JID, as user@example.org: {c:?} cannot stand before the @")
+            format!(
+                "must be a bare JID, for example user@example.org: {c:?} is not allowed before the @"
+            )
         }
         (Some((host, _)), _) => format!("must be a bare JID, without a resource: {local}@{host}"),
-        _ if rest.is_empty() => "must be a bare JID, with its host: user@example.org".to_owned(),
-        _ => "must be a bare JID, as user@example.org".to_owned(),
+        _ if rest.is_empty() => {
+            "must be a bare JID with a domain, for example user@example.org".to_owned()
+        }
+        _ => "must be a bare JID, for example user@example.org".to_owned(),
     }
 }

@@ -1,4 +1,4 @@
-//! Storage: the engine, where it is, how many connections, how long a request may take.
+//! The `[storage]` section: the database engine, its address, connection pools and the request timeout.
 
 use std::time::Duration;
 
@@ -13,30 +13,30 @@ use super::secret::Secret;
 section! {
     /// The database.
     pub struct Storage {
-        /// The engine. SQLite needs nothing: one file in the data directory.
+        /// The database engine. SQLite needs no setup.
         pub engine: Engine = Engine::Sqlite,
-        /// Where PostgreSQL is: postgres://user:password@address/database. The connection has to be direct, or through a
-        /// pooler in session mode (PgBouncer: `pool_mode = session`): the server holds a lock on it. A primary and its
-        /// standbys are named together, in any order: postgres://user:password@one:5432,two:5432/database. The server finds
-        /// the one that takes writes, and after a promotion leaves the old one, also where that goes on.
+        /// The PostgreSQL connection URL: `postgres://user:password@host/database`. Connect directly or through a pooler in
+        /// session mode (PgBouncer: `pool_mode = session`), because the server holds a lock on the connection. For failover,
+        /// list the primary and its standbys in any order: `postgres://user:password@one:5432,two:5432/database`. The server
+        /// finds the primary, and after a promotion leaves the old one even if that is still running.
         pub dsn: Option<Secret> = None,
-        /// The password, where `dsn` has none; for `reader_dsn` too. It is read again when PostgreSQL refuses it, since managed ones
-        /// change by themselves.
+        /// The database password, if `dsn` has none. It also applies to `reader_dsn`. It is read again when PostgreSQL
+        /// rejects it, because managed services rotate passwords.
         pub password: Option<Secret> = None,
-        /// Where a standby of the database is, which has every commit before clients hear of it.
+        /// Tells `eider check` where to expect a synchronous standby, which has every commit before clients see it.
         pub standby: Standby = Standby::Visible,
-        /// A read-only standby for archive queries (PostgreSQL). Unset: `dsn` serves them.
+        /// The connection URL of a PostgreSQL read replica for archive queries. If unset, they go to `dsn`.
         pub reader_dsn: Option<Secret> = None,
-        /// How far behind the standby may be; further behind, archive queries go to `dsn`.
+        /// Maximum replication lag of the read replica, in milliseconds. If it lags more, archive queries go to `dsn`.
         pub reader_staleness_ms: u32 = 1_000,
-        /// Connections for logins and everything that a client waits for.
+        /// Size of the connection pool for logins and other requests that a client waits for.
         pub login_connections: u32 = 4,
-        /// Connections for archive queries; when all are busy no login suffers.
+        /// Size of the connection pool for archive queries. It is separate so that they cannot delay logins.
         pub archive_connections: u32 = 4,
-        /// Connections for the command line and commands of administrators (PostgreSQL; with SQLite each takes
-        /// its own).
+        /// Size of the PostgreSQL connection pool for administration commands. With SQLite, each command opens its own
+        /// connection.
         pub console_connections: u32 = 1,
-        /// Milliseconds in which a request must be done; then the client gets `resource-constraint`.
+        /// Timeout of a database request, in milliseconds. After it, the client gets `resource-constraint`.
         pub deadline_ms: u32 = 4_000,
     }
 }
@@ -118,11 +118,11 @@ impl Config {
 }
 
 choice! {
-    /// Where a standby is.
+    /// Where the synchronous standby is.
     pub enum Standby {
-        /// Where PostgreSQL shows one: `eider check` says if there is none.
+        /// PostgreSQL lists the standby, and `eider check` reports if there is none.
         Visible = "visible",
-        /// With whoever runs the database as a service: PostgreSQL does not show it.
+        /// A managed database service provides the standby, and PostgreSQL does not list it.
         Managed = "managed",
     }
 }

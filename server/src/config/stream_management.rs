@@ -1,4 +1,5 @@
-//! Stream management (XEP-0198): how long and how much is kept for a client that lost its connection.
+//! The `[stream_management]` section (XEP-0198): how long a session can be resumed, and how often acknowledgements are
+//! requested.
 
 use std::time::Duration;
 
@@ -7,13 +8,13 @@ use super::schema::section;
 section! {
     /// Stream management.
     pub struct StreamManagement {
-        /// Seconds for which a session waits for its client to return, where the client names none.
+        /// Seconds for which a disconnected session can be resumed, if the client does not ask for a time.
         pub resume_seconds: u32 = 600,
-        /// The longest such time a client may ask for, at most 3600.
+        /// The longest resumption time that a client may ask for, at most 3600 seconds.
         pub resume_max_seconds: u32 = 3_600,
-        /// Stanzas after which the client is asked for an acknowledgement.
+        /// The server requests an acknowledgement after sending this many stanzas.
         pub request_stanzas: u32 = 25,
-        /// Bytes after which the client is asked for an acknowledgement.
+        /// The server requests an acknowledgement after sending this many bytes.
         pub request_bytes: u32 = 64 * 1024,
     }
 }

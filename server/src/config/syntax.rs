@@ -1,4 +1,4 @@
-//! Lines that are no TOML: what is wrong with them, in the words of who wrote them
+//! Explains TOML syntax errors in terms of what to type, which the parser's own messages do not.
 
 use super::schema::{Field, Shape};
 
@@ -11,7 +11,7 @@ pub(super) fn fault(line: &str, error: &str, fields: &[Field]) -> String {
     let line = line.trim_ascii();
     let (name, rest) = key(line);
     let last = name.rsplit('.').next().unwrap_or(name);
-    let shape = shape_of(last.strip_suffix("_file").unwrap_or(last), fields);
+    let shape = shape_of(last, fields).or_else(|| shape_of(last.strip_suffix("_file")?, fields));
     let told = match shape {
         Some(_) => format!("{name}: "),
         None => String::new(),
@@ -21,17 +21,19 @@ pub(super) fn fault(line: &str, error: &str, fields: &[Field]) -> String {
         .and_then(|value| value.chars().next())
         .filter(|first| QUOTES.contains(first))
     {
-        return format!("{told}{quote} is no quotation mark here, write \"");
+        return format!("{told}{quote} is not a valid quotation mark: write \"");
     }
     if let Some(space) = stray_space(line) {
         let code = u32::from(space);
-        return format!("{told}a space in this line is none (U+{code:04X}): type the spaces anew");
+        return format!(
+            "{told}this line contains a special space character (U+{code:04X}): retype its spaces"
+        );
     }
     if error.contains("duplicate key") {
         return match (line.starts_with('['), shape) {
-            (true, _) => "this section is there twice: put its keys under one header".to_owned(),
-            (_, Some(_)) => format!("{name} is there twice: take one out"),
-            _ => "this key is there twice: take one out".to_owned(),
+            (true, _) => "this section appears twice: put its keys under one header".to_owned(),
+            (_, Some(_)) => format!("{name} is set twice: remove one"),
+            _ => "this key is set twice: remove one".to_owned(),
         };
     }
     if line.starts_with('[') {
@@ -40,11 +42,13 @@ pub(super) fn fault(line: &str, error: &str, fields: &[Field]) -> String {
         } else {
             "[login]"
         };
-        return format!("a section begins with its name alone on the line, as {example}");
+        return format!(
+            "a section header must be complete and on its own line, for example {example}"
+        );
     }
     if error.contains("array") || value.is_some_and(|value| value.starts_with('[')) {
         return format!(
-            "{told}a list is written [\"one\", \"two\"]: a quote, a comma or the ] is missing"
+            "{told}a quote, a comma or the ] is missing: write a list as [\"one\", \"two\"]"
         );
     }
     match value {
@@ -53,7 +57,8 @@ pub(super) fn fault(line: &str, error: &str, fields: &[Field]) -> String {
             format!("write = between key and value: {name} = …")
         }
         None => {
-            "a line is a section, as [login], or a key with its value, as port = 5222".to_owned()
+            "expected a section header such as [login], or a key and a value such as port = 5222"
+                .to_owned()
         }
     }
 }
@@ -96,14 +101,14 @@ fn value_fault(value: &str, shape: Option<&Shape>) -> String {
     let quotes = |quote: char| value.matches(quote).count();
     let what = match first {
         '"' if value.contains('\\') => "write \\\\ for each \\, or put the text between ' and '",
-        '"' | '\'' if quotes(first) == 1 => "the quote at the end is missing",
-        '"' | '\'' => "something stands behind the value; each key has a line of its own",
-        _ if quotes('"') == 1 => "the quote at the beginning is missing",
+        '"' | '\'' if quotes(first) == 1 => "the closing quote is missing",
+        '"' | '\'' => "unexpected text after the value; put each key on its own line",
+        _ if quotes('"') == 1 => "the opening quote is missing",
         _ if word.starts_with("true") || word.starts_with("false") => {
-            "something stands behind the value; a comment begins with #"
+            "unexpected text after the value; a comment begins with #"
         }
-        '0'..='9' => "a number is digits alone, or in quotes with its unit, as \"16 MiB\"",
-        _ => "a text must stand in quotes, as \"…\"",
+        '0'..='9' => "a number with a unit needs quotes, for example \"16 MiB\"",
+        _ => "a string must be in quotes: \"…\"",
     };
     what.to_owned()
 }
@@ -125,7 +130,7 @@ fn shape_of(name: &str, fields: &[Field]) -> Option<Shape> {
     for field in fields {
         let below = match &field.shape {
             Shape::Table(below) | Shape::Tables(below) => below,
-            _ if field.name == name => return Some(field.shape.clone()),
+            _ if field.is_named(name) => return Some(field.shape.clone()),
             _ => continue,
         };
         match shape_of(name, below) {

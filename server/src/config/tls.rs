@@ -1,31 +1,30 @@
-//! TLS: where certificates are and which versions are spoken.
+//! The `[tls]` section: where certificates are stored, and which TLS versions are accepted.
 
 use std::path::PathBuf;
 
 use super::schema::{choice, section};
 
 section! {
-    /// TLS of all listeners. Only suites with forward secrecy and authenticated encryption are spoken.
+    /// TLS settings for all listeners.
     pub struct Tls {
-        /// The directory of certificates and keys: `<host>.pem` with both, `<host>.crt` with `<host>.key`,
-        /// `<host>/fullchain.pem` with `<host>/privkey.pem`, or whatever names certbot, acme.sh, Caddy and others
-        /// give them, there or in a folder directly below. Of several for a host the one issued last is shown, while it
-        /// is valid. `eider check` says why a file is passed over. It is read again when something in it changes. Unset:
-        /// `certificates` in the data directory, which the server makes.
+        /// The directory of certificates and private keys: `<host>.pem` with both, `<host>.crt` with `<host>.key`,
+        /// `<host>/fullchain.pem` with `<host>/privkey.pem`, or the names that certbot, acme.sh, Caddy and similar tools use.
+        /// Direct subdirectories are searched too. If a host has several valid certificates, the newest is presented. The
+        /// directory is read again when it changes, and `eider check` explains why a file is ignored. If unset, the server
+        /// creates and uses `certificates` in the data directory.
         pub certificate_directory: Option<PathBuf> = None,
-        /// Whether a host without a certificate gets one from this server's own certificate authority,
-        /// made in the data directory. Clients must be told to trust that authority.
+        /// Whether a host without a certificate gets one from the server's own CA, which is created in the data directory.
+        /// Clients must be configured to trust that CA.
         pub local_authority: bool = true,
-        /// The oldest version spoken.
+        /// The minimum TLS version.
         pub min_version: TlsVersion = TlsVersion::V1_2,
-        /// The host whose certificate is shown to clients that name none (no SNI). Unset: the first host;
-        /// with STARTTLS, that of the stream's host comes before it. Clients that name one for which there is no
-        /// certificate get the alert unrecognized_name (RFC 6066 §3) and nothing else.
+        /// The host whose certificate is presented to clients that send no server name (SNI). If unset, it is the first host.
+        /// With STARTTLS, the host in the stream header takes precedence. Clients that ask for a name without a certificate
+        /// get the alert `unrecognized_name` (RFC 6066 §3).
         pub default_host: Option<String> = None,
-        /// File with the authorities (PEM) that client certificates are checked against, for hosts
-        /// with `external = true`.
+        /// A PEM file of CA certificates for verifying client certificates, on hosts with `external = true`.
         pub client_authorities: Option<PathBuf> = None,
-        /// TLS sessions remembered for resumption.
+        /// Maximum TLS sessions cached for resumption.
         pub session_cache_entries: u32 = 16_384,
     }
 }

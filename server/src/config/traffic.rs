@@ -1,18 +1,18 @@
-//! Traffic classes: how much a session may send, and who is served first when the server is full.
+//! The `[traffic]` section: rate limits for sessions, and their priority when the server is overloaded.
 
 use ipnet::IpNet;
 
 use super::schema::{choice, section};
 
 section! {
-    /// Traffic classes and who is in which.
+    /// Traffic classes, and the rules that assign sessions to them.
     pub struct Traffic {
-        /// The classes. One named as a default one (`normal`, `vip`, `admin`, `server`,
-        /// `component`) replaces it.
+        /// Traffic classes. A class with the name of a built-in one (`normal`, `vip`, `admin`, `server`, `component`)
+        /// replaces it.
         pub classes: Vec<TrafficClass> = Vec::new(),
-        /// Who is in which class: the first that fits; without any, `admins` of hosts are in `admin`,
-        /// everyone else in `normal`. Other servers are in `server`, see `federation.rules`, and external components in
-        /// `component`.
+        /// Rules that assign sessions to classes; the first matching rule decides. A rule matches if each selector that it
+        /// sets has a matching entry. By default, a host's `admins` are in `admin`, other users in `normal`, remote servers
+        /// in `server` (see `federation.rules`) and external components in `component`.
         pub assign: Vec<TrafficAssignment> = Vec::new(),
     }
 }
@@ -34,37 +34,37 @@ impl Traffic {
 section! {
     /// One class.
     pub struct TrafficClass {
-        /// Its name.
+        /// The name of the class.
         pub name: String = String::new(),
-        /// The window in which bytes and stanzas are counted.
+        /// The period over which bytes and stanzas are counted, in seconds.
         pub window_seconds: u32 = 1,
-        /// Bytes a session may send per window; as many may come at once. 0 means no limit.
+        /// Maximum bytes that a session may send per window, which is also the burst size. 0 means no limit.
         pub bytes_per_window: u64 = 8 * 1024 * 1024,
-        /// Stanzas a session may send per window; as many may come at once. 0 means no limit.
+        /// Maximum stanzas that a session may send per window, which is also the burst size. 0 means no limit.
         pub stanzas_per_window: u32 = 20_000,
-        /// What happens over that.
+        /// What happens to a session that exceeds its rate.
         pub over: OverRate = OverRate::Wait,
-        /// Bytes a session may send in its life. 0 means no limit.
+        /// Maximum bytes that a session may send in total. 0 means no limit.
         pub lifetime_bytes: u64 = 0,
-        /// Stanzas a session may send in its life. 0 means no limit.
+        /// Maximum stanzas that a session may send in total. 0 means no limit.
         pub lifetime_stanzas: u64 = 0,
-        /// When the server is saturated, by logins or by messages to be stored, the heavier class is
-        /// served first, and the lighter waits (its sockets are not read) or is shed first, with
+        /// Priority when the server is overloaded with logins or with messages to store. Classes with a higher weight are
+        /// served first. Those with a lower weight wait (their sockets are not read) or are refused first, with
         /// `resource-constraint`.
         pub weight: u32 = 10,
     }
 }
 
 section! {
-    /// Who is in a class. It fits where every kind of selector that is given fits; within one kind, any.
+    /// Assigns sessions to a class. It matches if each selector that is set has a matching entry.
     pub struct TrafficAssignment {
-        /// The class by name.
+        /// The name of the class.
         pub class: String = String::new(),
-        /// Bare JIDs.
+        /// Matches these accounts (bare JIDs).
         pub accounts: Vec<String> = Vec::new(),
-        /// Hosts: their accounts.
+        /// Matches the accounts of these hosts.
         pub hosts: Vec<String> = Vec::new(),
-        /// Networks the client comes from.
+        /// Matches clients that connect from these networks.
         pub networks: Vec<IpNet> = Vec::new(),
     }
 }
@@ -72,9 +72,9 @@ section! {
 choice! {
     /// What happens to a session that sends more than its class allows.
     pub enum OverRate {
-        /// Its socket is not read until it is within its rate again.
+        /// The server stops reading from it until it is within its rate again.
         Wait = "wait",
-        /// Its stream is closed with `policy-violation`.
+        /// The server closes its stream with `policy-violation`.
         Disconnect = "disconnect",
     }
 }

@@ -1,4 +1,4 @@
-//! Files that users upload (XEP-0363): where they are, how much, how long.
+//! The `[uploads]` section (XEP-0363): where uploaded files are stored, their quotas and their retention.
 
 use std::path::PathBuf;
 
@@ -7,49 +7,51 @@ use super::secret::Secret;
 use super::{Config, Feature, Host};
 
 section! {
-    /// Files that users upload and send each other the addresses of (XEP-0363). Listeners for browsers serve them.
+    /// File uploads (XEP-0363).
     pub struct Uploads {
-        /// The folder of the files. Members of a cluster need one that all of them see, and take no files without it. Unset,
-        /// a single server has them in `uploads` of its data directory.
+        /// The directory for uploaded files. If unset, a single server uses `uploads` in its data directory. A cluster
+        /// accepts uploads only with a bucket, or with a directory that all members share.
         pub directory: Option<PathBuf> = None,
-        /// The longest file.
+        /// Maximum size of one file.
         pub file_max_bytes: u64 = 100 << 20,
-        /// What the files of an account may come to: the oldest of those sent in messages make room for new ones.
+        /// Maximum total size of an account's files. The oldest files sent in messages are deleted to make room for new ones.
         pub quota_bytes: u64 = 1 << 30,
-        /// What those of them may come to that make no room: files for profiles, and what is published for good.
+        /// Maximum total size of an account's profile files and permanent files, which are never deleted to make room.
         pub lasting_quota_bytes: u64 = 50 << 20,
-        /// Files that an account may upload within 24 hours.
+        /// Maximum files that an account may upload in 24 hours.
         pub files_per_day: u32 = 1_000,
-        /// Days after which files sent in messages go; 0 keeps them until others need the room.
+        /// Days after which files sent in messages are deleted. 0 keeps them until the quota needs the space.
         pub message_days: u32 = 0,
-        /// Days after which files for profiles go, as avatars; 0 keeps them as long as the account.
+        /// Days after which profile files, such as avatars, are deleted. 0 keeps them as long as the account exists.
         pub profile_days: u32 = 0,
-        /// Days after which files go whose sender names an end, if that is later; 0 means no limit.
+        /// Maximum days to keep a file for which the client sets an expiry time. 0 means no limit.
         pub ephemeral_days: u32 = 30,
-        /// Days after which files go that are published for good; 0 keeps them as long as the account.
+        /// Days after which files uploaded as permanent are deleted. 0 keeps them as long as the account exists.
         pub permanent_days: u32 = 0,
-        /// A bucket for the files, in place of a folder: of S3, or of what speaks like it. Clients put files there and get them from
-        /// there themselves, with addresses that are good for minutes. Members of a cluster share one.
+        /// An S3-compatible bucket for uploaded files, instead of a directory. Clients transfer files directly, using
+        /// presigned URLs that are valid for minutes. All members of a cluster share one bucket.
         pub bucket: Bucket = Bucket::default(),
     }
 }
 
 section! {
-    /// A bucket, and the way there.
+    /// An S3-compatible bucket and its credentials.
     pub struct Bucket {
-        /// The bucket's name. Unset, files are in a folder.
+        /// The name of the bucket. If unset, files are stored in a directory.
         pub name: Option<String> = None,
-        /// Its region.
+        /// The region of the bucket.
         pub region: String = "us-east-1".to_owned(),
-        /// Where it is, if not at Amazon: an address that clients reach too, as `https://s3.example.org`.
+        /// The URL of the S3 service, if it is not AWS, for example `https://s3.example.org`. Clients must be able to reach
+        /// it too.
         pub endpoint: Option<String> = None,
-        /// Where the bucket's name appears in URLs. Unset: "path" if `endpoint` is set, else "virtual-hosted".
+        /// Where the bucket's name appears in URLs. If unset, it is "path" when `endpoint` is set, and otherwise
+        /// "virtual-hosted".
         pub addressing: Option<Addressing> = None,
-        /// What the names of all files there begin with, as `eider/`, so that other things may lie there too.
+        /// A prefix for all object keys, for example `eider/`, so that the bucket can hold other data too.
         pub prefix: String = String::new(),
-        /// The name of the key that may use it. Unset, at Amazon: those that this machine has there.
+        /// The access key ID. If unset on AWS, this machine's AWS credentials are used.
         pub access_key: Option<Secret> = None,
-        /// The key itself.
+        /// The secret access key.
         pub secret_key: Option<Secret> = None,
     }
 }
@@ -102,17 +104,17 @@ pub(super) fn faults(uploads: &Uploads) -> Vec<(&'static str, String, &'static s
     };
     let mut found = Vec::new();
     if let Some(directory) = &uploads.directory {
-        let what = "files are in a folder or in a bucket: take out this or uploads.bucket.name";
+        let what = "cannot be combined with uploads.bucket.name: remove one of them";
         let directory = directory.display().to_string();
         found.push(("uploads.directory", directory, what));
     }
     if name.is_empty() || name.contains(['/', ':']) {
-        let what = "must be the name alone, as eider-files; its address is uploads.bucket.endpoint";
+        let what = "must be only the bucket's name, for example eider-files; put the URL in uploads.bucket.endpoint";
         found.push(("uploads.bucket.name", name.clone(), what));
     }
     let endpoint = bucket.endpoint.as_ref();
     if let Some(endpoint) = endpoint.filter(|endpoint| !endpoint.starts_with("https://")) {
-        let what = "must begin with https://, for clients put files there (XEP-0363 §4)";
+        let what = "must begin with https://, because clients upload to it directly (XEP-0363 §4)";
         found.push(("uploads.bucket.endpoint", endpoint.clone(), what));
     }
     let keys = [
@@ -122,12 +124,12 @@ pub(super) fn faults(uploads: &Uploads) -> Vec<(&'static str, String, &'static s
     let has_own = bucket.endpoint.is_none() && keys.iter().all(|(_, value)| value.is_none());
     for (key, value) in keys {
         if value.is_none() && !has_own {
-            let what = "is missing: set it, or name a file that has it with _file behind the key";
+            let what = "is missing: set it, or add _file to the key to read it from a file";
             found.push((key, String::new(), what));
         }
     }
     if uploads.file_max_bytes > PUT_BYTES_MAX {
-        let what = "must be 5368709120 or less: a bucket takes no more at once";
+        let what = "must be at most 5368709120 (5 GiB), the largest single upload that S3 accepts";
         let bytes = uploads.file_max_bytes.to_string();
         found.push(("uploads.file_max_bytes", bytes, what));
     }

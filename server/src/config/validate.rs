@@ -1,10 +1,11 @@
-//! What no single key shows: bounds, and keys that must fit each other.
+//! Validates a configuration whose types are correct: ranges, names, and options that depend on each other.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use raft_store::transport::JoinSecret;
 
+use super::aliases::current_key;
 use super::federation::BAN_LIST;
 use super::hosts::ban_list;
 use super::listeners::meet;
@@ -60,7 +61,7 @@ impl<P: Fn(&str) -> String> Findings<P> {
         let place = (self.place)(key);
         self.problems.push(Problem {
             place,
-            key: key.to_owned(),
+            key: current_key(key),
             value,
             what: what.into(),
         });
@@ -94,7 +95,7 @@ impl<P: Fn(&str) -> String> Findings<P> {
                 self.add(
                     key,
                     name,
-                    format!("is none of the hosts: {}", hosts.join(", ")),
+                    format!("is not one of the configured hosts: {}", hosts.join(", ")),
                 );
             }
         }
@@ -106,7 +107,7 @@ fn hosts<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         found.add(
             "hosts",
             "",
-            "name one host at least: [[hosts]] name = \"example.org\"",
+            "needs at least one host, for example: [[hosts]] name = \"example.org\"",
         );
     }
     let mut seen = BTreeSet::new();
@@ -116,7 +117,11 @@ fn hosts<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
             found.add(&key, &host.name, spelling::domain_fault(&host.name));
         }
         if !seen.insert(&host.name) {
-            found.add(&key, &host.name, "stands twice among the hosts");
+            found.add(
+                &key,
+                &host.name,
+                "is listed twice in hosts: remove one entry",
+            );
         }
         for name in &host.further_names {
             if eider_xmpp::jid::prepare_domain(name).is_err() {
@@ -143,8 +148,9 @@ fn hosts<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         ];
         for address in kinds.into_iter().flatten() {
             if !address.contains(':') {
-                let what =
-                    format!("must begin with its kind: mailto:{address}, or xmpp: or https:");
+                let what = format!(
+                    "must be a URI with mailto:, xmpp: or https:, for example mailto:{address}"
+                );
                 found.add(&format!("hosts.{i}.contact"), address, what);
             }
         }
@@ -172,11 +178,15 @@ fn services<P: Fn(&str) -> String>(i: usize, host: &super::Host, found: &mut Fin
         let key = format!("hosts.{i}.{service}.label");
         let prepared = eider_xmpp::jid::prepare_domain(label);
         if label.contains('.') || prepared.as_deref() != Ok(label) {
-            let what = "must be one label of a domain, in lower case, as conference";
+            let what = "must be a single lower-case DNS label, for example conference";
             found.add(&key, label, what);
         }
         if host.has(switch) && !taken.insert(label) {
-            found.add(&key, label, "is that of another service of the host");
+            found.add(
+                &key,
+                label,
+                "is already used by another service of this host: choose another label",
+            );
         }
     }
     for list in &host.rooms.ban_lists {
@@ -195,7 +205,10 @@ fn listeners<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         }
         let other = all[..i].iter().find(|(_, other)| other.meets(listener));
         if let Some((_, other)) = other.filter(|_| !config.listeners.is_unnamed(*key)) {
-            let what = format!("another listener has this port, on {:?}", other.address);
+            let what = format!(
+                "is already used by another listener, on {:?}: choose another port",
+                other.address
+            );
             found.add(&format!("{key}.port"), listener.port, what);
         }
         found.range(
@@ -235,11 +248,11 @@ fn listeners<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
 fn address_fault(address: &str) -> String {
     match address.parse::<std::net::SocketAddr>() {
         Ok(both) => format!(
-            "must be the address alone: \"{}\", and port = {}",
+            "must not include the port: write \"{}\", and set port = {}",
             both.ip(),
             both.port()
         ),
-        Err(_) => "must be an address of this machine, as 192.0.2.7, or \"*\" for all".to_owned(),
+        Err(_) => "must be an IP address of this machine, for example 192.0.2.7, or \"*\" for all addresses".to_owned(),
     }
 }
 
@@ -263,7 +276,7 @@ fn login<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         found.add(
             "login.mechanisms",
             &login.mechanisms,
-            "leaves no way to log in",
+            "leaves no way to log in: list a mechanism, or set login.plain = true",
         );
     }
     let registration = &config.registration;
@@ -275,7 +288,8 @@ fn login<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     ] {
         let newer = format!("registration.accounts_{name}");
         if older.is_some() && !(found.place)(&newer).is_empty() {
-            let what = format!("is the older name of {newer}, which is there too: take one out");
+            let what =
+                format!("is the older name of {newer}, which is also set: remove one of them");
             found.add(&format!("registration.{name}"), older, what);
         }
     }
@@ -313,12 +327,12 @@ fn limits<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
             found.add(
                 key,
                 bytes,
-                "must hold one stanza: limits.stanza_bytes at least",
+                "must be at least limits.stanza_bytes, so that one stanza fits",
             );
         }
     }
     if limits.archive_queue_bytes < 2 * u64::from(limits.stanza_bytes) {
-        let what = "must hold two stanzas: twice limits.stanza_bytes at least";
+        let what = "must be at least twice limits.stanza_bytes, so that two stanzas fit";
         found.add(
             "limits.archive_queue_bytes",
             limits.archive_queue_bytes,
@@ -326,7 +340,7 @@ fn limits<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         );
     }
     if limits.bytes_before_login < limits.stanza_bytes_before_login {
-        let what = "must hold one stanza: limits.stanza_bytes_before_login at least";
+        let what = "must be at least limits.stanza_bytes_before_login, so that one stanza fits";
         found.add("limits.bytes_before_login", limits.bytes_before_login, what);
     }
     for (key, value) in [
@@ -368,7 +382,7 @@ fn streams<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         1..=u32::MAX,
     );
     if sm.resume_seconds > sm.resume_max_seconds {
-        let what = "must not be over stream_management.resume_max_seconds";
+        let what = "must not exceed stream_management.resume_max_seconds";
         found.add("stream_management.resume_seconds", sm.resume_seconds, what);
     }
     found.range(
@@ -407,7 +421,7 @@ fn streams<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
 fn access<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     for (i, rule) in config.access.rules.iter().enumerate() {
         if rule.actions.is_empty() {
-            let what = "name what the rule is about: actions = [\"login\"]";
+            let what = "must list at least one action, for example actions = [\"login\"]";
             found.add(&format!("access.rules.{i}.actions"), &rule.actions, what);
         }
         found.accounts(&format!("access.rules.{i}.accounts"), &rule.accounts);
@@ -420,7 +434,7 @@ fn access<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
             found.add(
                 &format!("{key}.name"),
                 &class.name,
-                "must be a name of its own",
+                "must be a unique name and not empty",
             );
         }
         found.range(
@@ -432,7 +446,8 @@ fn access<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         if class.bytes_per_window != 0
             && class.bytes_per_window < u64::from(config.limits.stanza_bytes)
         {
-            let what = "must let one stanza through: limits.stanza_bytes at least";
+            let what =
+                "must be at least limits.stanza_bytes, so that one stanza fits, or 0 for no limit";
             found.add(
                 &format!("{key}.bytes_per_window"),
                 class.bytes_per_window,
@@ -444,7 +459,7 @@ fn access<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     for (i, assignment) in config.traffic.assign.iter().enumerate() {
         if !classes.iter().any(|c| c.name == assignment.class) {
             let names: Vec<_> = classes.iter().map(|c| c.name.as_str()).collect();
-            let what = format!("must be one of the classes: {}", names.join(", "));
+            let what = format!("must be one of the traffic classes: {}", names.join(", "));
             found.add(
                 &format!("traffic.assign.{i}.class"),
                 &assignment.class,
@@ -476,13 +491,13 @@ fn storage<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     for (key, dsn) in addresses {
         let dsn = dsn
             .as_ref()
-            .filter(|dsn| storage.engine == Engine::Postgres && !dsn.is_elsewhere());
+            .filter(|dsn| storage.engine == Engine::Postgres && !dsn.is_reference());
         if let Some(what) = dsn.and_then(|dsn| dsn_fault(dsn.reveal())) {
             found.add(key, dsn, what);
         }
     }
     if storage.engine == Engine::Sqlite && config.cluster.is_on() {
-        let what = "is a file of one machine: members of a cluster share PostgreSQL (storage.engine = \"postgres\")";
+        let what = "cannot be used in a cluster, whose members share PostgreSQL: set storage.engine = \"postgres\"";
         found.add("storage.engine", "sqlite", what);
     }
     for (key, value) in [
@@ -502,18 +517,19 @@ fn cluster<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         return;
     };
     if let Err(error) = JoinSecret::parse(secret.reveal())
-        && !secret.is_elsewhere()
+        && !secret.is_reference()
     {
-        let what = format!("is none: {error}, as `eider cluster secret` prints them");
+        let what = format!("is invalid: {error}; generate one with `eider cluster secret`");
         found.add("cluster.join_secret", secret, what);
     }
     if cluster.machine.is_some() && cluster.machine_group.is_none() {
-        let what = "needs cluster.machine_group, the name of the machine's group";
+        let what = "needs cluster.autoscaling_group, the name of this instance's autoscaling group";
         found.add("cluster.machine", cluster.machine, what);
     }
     let own = cluster.address.as_ref().map(|own| own.parse::<IpAddr>());
     if let Some(Err(_)) = own {
-        let what = "must be an address by which the other members reach this one, as 10.0.0.5";
+        let what =
+            "must be the IP address at which other members reach this one, for example 10.0.0.5";
         found.add("cluster.address", &cluster.address, what);
     }
     if cluster.listen_address.is_some() && cluster.listen_ip().is_none() {
@@ -542,7 +558,7 @@ fn cluster<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         .map(|(_, listener)| listener.socket_addresses())
         .chain(http.enabled.then(|| http.socket_addresses()));
     if others.flatten().any(|addresses| meet(&listens, &addresses)) {
-        let what = "is the port of another listener";
+        let what = "is already used by another listener: choose another port";
         found.add("cluster.port", cluster.port, what);
     }
 }
@@ -557,7 +573,7 @@ fn dsn_fault(dsn: &str) -> Option<&'static str> {
     });
     let Some((_, rest)) = scheme else {
         return Some(
-            "must be written as postgres://user:password@address/database, without quotes in it",
+            "must be written as postgres://user:password@host/database, without quotes in it",
         );
     };
     let (server, behind) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
@@ -569,9 +585,9 @@ fn dsn_fault(dsn: &str) -> Option<&'static str> {
     });
     match behind.contains('@') && !server.contains('@') {
         true if !is_port || behind.starts_with('#') => Some(
-            "has a character in its password that ends the address: write %23 for #, %2F for /, %3F for ?",
+            "has a special character in its password that must be percent-encoded: write %23 for #, %2F for /, %3F for ?",
         ),
-        _ if !is_port => Some("has no port behind the address: a number up to 65535"),
+        _ if !is_port => Some("has an invalid port after the host: use a number up to 65535"),
         _ => eider_storage::split_dsn(dsn).err(),
     }
 }

@@ -1,4 +1,5 @@
-//! Values as people write them: what is meant where that is clear, else what would be right
+//! Converts a value to its option's type if the meaning is clear, for example "10 minutes" to seconds. Otherwise it says what
+//! is expected.
 
 use std::net::IpAddr;
 
@@ -20,10 +21,10 @@ pub(super) fn meant(key: &str, value: Value, shape: &Shape) -> Result<Value, Str
         Shape::Choice(choices) => choice(value, choices.iter().map(|(word, _)| *word)),
         Shape::Network => network(&value),
         Shape::Text | Shape::Path => text(value),
-        Shape::Secret => text(value).map_err(|_| "must be a text, in quotes".to_owned()),
+        Shape::Secret => text(value).map_err(|_| "must be a string, in quotes".to_owned()),
         Shape::List(of) => Err(format!("must be a list of {}, in [ ]", of.words())),
         Shape::Map(of) => Err(format!(
-            "must be a section: [{key}], and in it names, each with {}",
+            "must be a section: write [{key}], followed by lines of the form NAME = {}",
             of.words()
         )),
         Shape::Table(fields) | Shape::Tables(fields) => Err(match (value, shape) {
@@ -41,7 +42,7 @@ pub(super) fn meant(key: &str, value: Value, shape: &Shape) -> Result<Value, Str
                 };
                 let first = fields.first().map_or("", |field| field.name);
                 format!(
-                    "must be a section: {header}, and on lines of their own its keys, as {first} = …"
+                    "must be a section: write {header}, followed by one key per line, for example {first} = …"
                 )
             }
         }),
@@ -78,9 +79,9 @@ fn switch(value: Value) -> Result<Value, String> {
 fn text(value: Value) -> Result<Value, String> {
     match value {
         Value::String(..) => Ok(value),
-        Value::Dict(..) | Value::Array(..) => Err("must be one text, in quotes".to_owned()),
+        Value::Dict(..) | Value::Array(..) => Err("must be a single string, in quotes".to_owned()),
         other => Err(format!(
-            "must be a text: write \"{}\", in quotes",
+            "must be a string: write \"{}\", in quotes",
             plain(&other)
         )),
     }
@@ -147,7 +148,8 @@ fn network(value: &Value) -> Result<Value, String> {
         .ok()
         .or_else(address)
         .or_else(with_mask);
-    let what = "must be an address or a network, as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32";
+    let what =
+        "must be an IP address or a network, for example 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32";
     let network = network.ok_or(what)?;
     let inner = match network {
         IpNet::V6(six) => six
@@ -175,7 +177,7 @@ fn number(key: &str, value: Value, max: u64) -> Result<Value, String> {
     };
     match u64::try_from(number) {
         Ok(number) if number <= max => Ok(number.into()),
-        _ => Err(format!("must be {max} at most")),
+        _ => Err(format!("must be at most {max}")),
     }
 }
 
@@ -234,7 +236,10 @@ impl Unit {
 
 fn expected(unit: Option<&Unit>) -> String {
     match unit {
-        Some(unit) => format!("must be a number of {}, or as {}", unit.name, unit.example),
+        Some(unit) => format!(
+            "must be a number of {}, or have a unit, for example {}",
+            unit.name, unit.example
+        ),
         None => "must be a number".to_owned(),
     }
 }
@@ -265,6 +270,6 @@ fn quantity(text: &str, unit: Option<&Unit>) -> Result<u128, String> {
         .ok_or_else(|| expected(Some(unit)))?;
     match all % unit.size {
         0 => Ok(all / unit.size),
-        _ => Err(format!("must come to whole {}", unit.name)),
+        _ => Err(format!("must be a whole number of {}", unit.name)),
     }
 }

@@ -1,4 +1,4 @@
-//! What the listeners for browsers say of themselves and to whom.
+//! The `[web]` section: allowed origins, response headers and the public URL of the web listeners.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -7,18 +7,18 @@ use super::schema::section;
 use super::{Config, WebTls};
 
 section! {
-    /// What browsers are served by the listeners for them.
+    /// Settings of the web listeners.
     pub struct Web {
-        /// Origins of web pages that may use the server, as `https://chat.example.org`. Naming none allows every page: no
-        /// cookie is ever set, so a page can do nothing without the user's password.
+        /// Origins of the web pages that may use the server (CORS), for example `https://chat.example.org`. An empty list
+        /// allows every origin. The server sets no cookies, so a page can do nothing without the user's password.
         pub allowed_origins: Vec<String> = Vec::new(),
-        /// The port by which browsers reach the server. Unset, it is that of the first listener for them that speaks TLS, or
-        /// 443 where all are behind proxies.
+        /// The port at which browsers reach the server, for use in URLs. If unset, it is the port of the first web listener
+        /// with TLS, or 443 if all web listeners are behind proxies.
         pub public_port: Option<u16> = None,
-        /// A folder with another browser client to serve at `/chat`, its page in `index.html`. Unset: the one that comes
-        /// with the server.
+        /// A directory with another web client to serve at `/chat`, starting at `index.html`. If unset, the built-in client
+        /// is served.
         pub chat_directory: Option<PathBuf> = None,
-        /// Further headers of every response, as `Strict-Transport-Security = "max-age=31536000"`.
+        /// Additional HTTP headers for every response, for example `Strict-Transport-Security = "max-age=31536000"`.
         pub headers: BTreeMap<String, String> = BTreeMap::new(),
     }
 }

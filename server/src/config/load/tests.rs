@@ -1,8 +1,10 @@
-//! Tests of loading: layers, secrets, unknown keys, messages.
+//! Tests of loading the configuration: the order of layers, secrets, unknown keys and error messages.
 
 use super::*;
 use crate::config::{Engine, Level, Listener, TlsMode};
 
+#[path = "tests/aliases.rs"]
+mod aliases;
 #[path = "tests/mistakes.rs"]
 mod mistakes;
 

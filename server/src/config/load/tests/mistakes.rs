@@ -1,4 +1,4 @@
-//! What is said of mistakes: what to write instead, never a secret.
+//! Tests that the messages for common mistakes say what to write instead, and never reveal a secret.
 
 use super::*;
 
@@ -20,23 +20,23 @@ const MISTAKES: &[(&str, &str)] = &[
     ),
     (
         "hosts = [\"a.example\"]",
-        "hosts.0 = \"a.example\": must be a section: [[hosts]], and on lines of their own its keys, as name = …",
+        "hosts.0 = \"a.example\": must be a section: write [[hosts]], followed by one key per line, for example name = …",
     ),
     (
         "[[hosts]]\nname = a.example",
-        "eider.toml:2: name: a text must stand in quotes",
+        "eider.toml:2: name: a string must be in quotes",
     ),
     (
         "[[hosts]]\nname = \"a.example\nadmins = []",
-        "eider.toml:2: name: the quote at the end is missing",
+        "eider.toml:2: name: the closing quote is missing",
     ),
     (
         "[[hosts]]\nname = a.example\"",
-        "eider.toml:2: name: the quote at the beginning is missing",
+        "eider.toml:2: name: the opening quote is missing",
     ),
     (
         "[[hosts]]\nname = “a.example”",
-        "eider.toml:2: name: “ is no quotation mark here, write \"",
+        "eider.toml:2: name: “ is not a valid quotation mark: write \"",
     ),
     (
         "[[hosts]]\nname: \"a.example\"",
@@ -44,11 +44,11 @@ const MISTAKES: &[(&str, &str)] = &[
     ),
     (
         "[[hosts]]\nname = \"a\"\nadmins = [\"b@a\" \"c@a\"]",
-        "eider.toml:3: admins: a list is written",
+        "eider.toml:3: admins: a quote, a comma or the ] is missing",
     ),
     (
         "[archive]\npage_messages = 1\npage_messages = 2",
-        "eider.toml:3: page_messages is there twice",
+        "eider.toml:3: page_messages is set twice",
     ),
     (
         "data_directory = \"C:\\data\"",
@@ -56,23 +56,23 @@ const MISTAKES: &[(&str, &str)] = &[
     ),
     (
         "[limits]\nstanza_bytes = 16k",
-        "stanza_bytes: a number is digits alone, or in quotes with its unit",
+        "stanza_bytes: a number with a unit needs quotes",
     ),
     (
         "[login]\nplain =\u{a0}true",
-        "plain: a space in this line is none (U+00A0): type the spaces anew",
+        "plain: this line contains a special space character (U+00A0): retype its spaces",
     ),
     (
         "[login]\u{a0}\nplain = true",
-        "eider.toml:1: a space in this line is none (U+00A0)",
+        "eider.toml:1: this line contains a special space character (U+00A0)",
     ),
     (
         "[login]\nplain = true\u{a0}",
-        "eider.toml:2: plain: a space in this line is none (U+00A0)",
+        "eider.toml:2: plain: this line contains a special space character (U+00A0)",
     ),
     (
         "[login]\n\u{a0}\nplain = true",
-        "eider.toml:2: a space in this line is none (U+00A0)",
+        "eider.toml:2: this line contains a special space character (U+00A0)",
     ),
     (
         "[logging]\nlevel = off",
@@ -88,23 +88,23 @@ const MISTAKES: &[(&str, &str)] = &[
     ),
     (
         "[login]\nplain = true;",
-        "plain: something stands behind the value",
+        "plain: unexpected text after the value",
     ),
     (
         "[login\nplain = true",
-        "eider.toml:1: a section begins with its name alone",
+        "eider.toml:1: a section header must be complete and on its own line",
     ),
     (
         "[[hosts]]\nname = \"https://a.example/\"",
-        "must be the domain alone: a.example",
+        "must be only the domain: a.example",
     ),
     (
         "[[hosts]]\nname = \"under_score.example\"",
-        "'_' cannot stand in one",
+        "'_' is not allowed",
     ),
     (
         "[[hosts]]\nname = \"a\"\nadmins = [\"b c@a\"]",
-        "' ' cannot stand before the @",
+        "' ' is not allowed before the @",
     ),
     (
         "[[hosts]]\nname = \"a\"\nadmins = [\"b@a/phone\"]",
@@ -116,11 +116,11 @@ const MISTAKES: &[(&str, &str)] = &[
     ),
     (
         "[[listeners.c2s]]\naddress = \"0.0.0.0:5222\"",
-        "must be the address alone: \"0.0.0.0\", and port = 5222",
+        "must not include the port: write \"0.0.0.0\", and set port = 5222",
     ),
     (
         "[[listeners.c2s]]\nport = 70000",
-        "port = 70000: must be 65535 at most",
+        "port = 70000: must be at most 65535",
     ),
     ("[[listeners.c2s]]\nport = -1", "must be 0 or more"),
     (
@@ -129,15 +129,15 @@ const MISTAKES: &[(&str, &str)] = &[
     ),
     (
         "[archive]\nretention_days = \"10 MB\"",
-        "must be a number of days, or as \"2 weeks\"",
+        "must be a number of days, or have a unit, for example \"2 weeks\"",
     ),
     (
         "[archive]\nretention_days = \"36 hours\"",
-        "must come to whole days",
+        "must be a whole number of days",
     ),
     (
         "[limits]\nstanza_bytes = \"1M\"",
-        "must be a number of bytes, or as \"16 MiB\" or \"16 MB\"",
+        "must be a number of bytes, or have a unit, for example \"16 MiB\" or \"16 MB\"",
     ),
     (
         "[storage]\nengine = \"postgresql\"",
@@ -149,7 +149,7 @@ const MISTAKES: &[(&str, &str)] = &[
     ),
     (
         "[[access.rules]]\nactions = [\"connect\"]\nnetworks = [\"home\"]",
-        "must be an address or a network, as 192.0.2.7",
+        "must be an IP address or a network, for example 192.0.2.7",
     ),
     (
         "[registration]\nper_hour = 0\naccounts_per_hour = 0",
@@ -182,19 +182,19 @@ const MISTYPED_SECRETS: &[(&str, &str)] = &[
     ),
     (
         "[storage]\ndsn = postgres://u:hunter2@h/db?sslmode=require",
-        "dsn: a text must stand in quotes",
+        "dsn: a string must be in quotes",
     ),
     (
         "[storage]\ndsn = 'postgres://u:hunter2@h/db",
-        "dsn: the quote at the end is missing",
+        "dsn: the closing quote is missing",
     ),
     (
         "[storage]\ndsn = \"postgres://u:\nhunter2=x@h/db\"",
-        "dsn: the quote at the end is missing",
+        "dsn: the closing quote is missing",
     ),
     (
         "[storage] dsn = \"postgres://u:hunter2@h/db\"",
-        "a section begins with its name alone",
+        "a section header must be complete and on its own line",
     ),
     (
         "[[storage]]\ndsn = \"host=h password=hunter2\"",
@@ -218,11 +218,11 @@ const MISTYPED_SECRETS: &[(&str, &str)] = &[
     ),
     (
         "[storage]\ndsn = { url = \"hunter2\" }",
-        "storage.dsn = (secret): must be a text",
+        "storage.dsn = (secret): must be a string",
     ),
     (
         "[storage]\ndsn_file = \"postgres://u:hunter2@h/db\"",
-        "storage.dsn_file = (secret): must be the path of a file; the secret itself belongs to dsn",
+        "storage.dsn_file = (secret): must be the path of a file; to set the secret itself, use dsn",
     ),
     (
         "[storage]\nengine = \"postgres://u:hunter2@h/db\"",
@@ -269,8 +269,8 @@ fn addresses_of_databases_are_looked_at() {
         ("postgres://u:hunter2#x@h/db", "write %23 for #"),
         ("postgres://u:42#x@h/db", "write %23 for #"),
         ("postgres://u:hunter2/x@h:5432/db", "%2F for /"),
-        ("postgres://u:hunter2@h:54321234/db", "has no port"),
-        ("postgres://u:hunter2@h:5432,i:x/db", "has no port"),
+        ("postgres://u:hunter2@h:54321234/db", "has an invalid port"),
+        ("postgres://u:hunter2@h:5432,i:x/db", "has an invalid port"),
         ("postgres://u:hunter2@h:5432,/db", "a comma without"),
     ] {
         let told = load("postgres", bad).unwrap_err().to_string();
@@ -309,13 +309,16 @@ fn advice_fits_where_a_value_came_from() {
         ),
         (
             environment("EIDER_LOGGING", "debug"),
-            "write its keys one by one, as EIDER_LOGGING__LEVEL=…",
+            "set its keys one by one, for example EIDER_LOGGING__LEVEL=…",
         ),
         (
             environment("EIDER_STORAGE", "postgres://u:hunter2@h/db"),
-            "storage = (secret): is a section: write its keys one by one, as EIDER_STORAGE__ENGINE=…",
+            "storage = (secret): is a section: set its keys one by one, for example EIDER_STORAGE__ENGINE=…",
         ),
-        (overrides("port", "5222"), "it belongs to listeners.c2s"),
+        (
+            overrides("port", "5222"),
+            "it belongs in the section listeners.c2s",
+        ),
     ] {
         let text = sources.load().unwrap_err().to_string();
         assert!(text.contains(advice), "{text}");
