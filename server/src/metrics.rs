@@ -1,5 +1,7 @@
-//! Metrics: every figure the server shows (OpenMetrics). Counting an event is one atomic addition.
+//! All metrics of the server, in OpenMetrics format. Counting an event costs one atomic addition. The help texts and
+//! `docs/metrics.md` are generated from the declarations here.
 
+use std::fmt::Write as _;
 use std::sync::atomic::AtomicI64;
 use std::time::Duration;
 
@@ -10,7 +12,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
-use prometheus_client::registry::Registry;
+use prometheus_client::registry::{Metric, Registry};
 
 /// A gauge of whole numbers.
 pub type Level = Gauge<i64, AtomicI64>;
@@ -99,120 +101,121 @@ macro_rules! metrics {
             $( #[doc = $doc] $vis $field: $ty, )*
             samplers: Mutex<Vec<Sampler>>,
             registry: Registry,
+            /// The table rows of the reference page.
+            rows: String,
         }
 
         impl Metrics {
             /// All metrics at zero.
             pub fn new() -> Self {
-                let mut registry = Registry::with_prefix("eider");
-                let mut maker = Maker(&mut registry);
+                let mut maker = Maker { registry: Registry::with_prefix("eider"), rows: String::new() };
                 $( let $field = maker.$make(stringify!($field), help($doc) $(, $($arg),+)?); )*
-                Self { $( $field, )* samplers: Mutex::default(), registry }
+                Self { $( $field, )* samplers: Mutex::default(), registry: maker.registry, rows: maker.rows }
             }
         }
     };
 }
 
 metrics! {
-    /// Connections open, logged in or not.
+    /// Open connections, logged in or not.
     pub connections: Level = level,
-    /// Connections that are not logged in yet.
+    /// Open connections that have not logged in yet.
     pub connections_before_login: Level = level,
     /// Connections accepted.
     pub connections_accepted: Counter = counter,
-    /// TLS handshakes done.
+    /// Successful TLS handshakes.
     pub tls_handshakes: Counter = counter,
-    /// TLS handshakes that failed.
+    /// Failed TLS handshakes.
     pub tls_failures: Counter = counter,
-    /// Sessions bound, those waiting for their client included.
+    /// Client sessions, including those that are waiting to be resumed.
     pub sessions: Level = level,
-    /// Sessions that wait for their client to return.
+    /// Sessions that have lost their connection and are waiting to be resumed (XEP-0198).
     pub sessions_waiting: Level = level,
     /// Sessions started.
     pub sessions_started: Counter = counter,
     /// Sessions resumed (XEP-0198).
     pub resumptions: Counter = counter,
-    /// Resumptions that failed.
+    /// Failed attempts to resume a session.
     pub resumption_failures: Counter = counter,
-    /// Stanzas read from clients, by kind.
+    /// Stanzas received from clients, by kind: message, presence or iq.
     pub stanzas_in: StanzaCounters = stanzas,
-    /// Stanzas written to clients, by kind.
+    /// Stanzas sent to clients, by kind: message, presence or iq.
     pub stanzas_out: StanzaCounters = stanzas,
-    /// Bytes of XML read from clients.
+    /// Bytes of XML received from clients.
     pub bytes_in: Counter = counter,
-    /// Bytes of XML written to clients.
+    /// Bytes of XML sent to clients.
     pub bytes_out: Counter = counter,
-    /// Bytes on the way to sessions that these have not taken yet.
+    /// Bytes of stanzas that are queued for sessions and have not been picked up yet.
     pub queue_bytes: Level = level,
-    /// Bytes that sessions hold, not written or not acknowledged (XEP-0198) yet.
+    /// Bytes of stanzas that sessions have not sent yet, or that clients have not acknowledged yet (XEP-0198).
     pub held_bytes: Level = level,
-    /// Stanzas waiting for the next commit of the archive.
+    /// Stanzas waiting to be written to the database.
     pub archive_queue_stanzas: Level = level,
-    /// Seconds of one commit of the archive.
+    /// Duration of the database commits that store messages, in seconds.
     pub commit_seconds: Histogram = histogram(0.000_1, 18),
-    /// Messages in one commit of the archive.
+    /// Messages stored per database commit.
     pub commit_messages: Histogram = histogram(1.0, 14),
-    /// Commits that failed.
+    /// Failed database commits of messages.
     pub commit_failures: Counter = counter,
-    /// Debts made: messages that some account has still to get.
+    /// Messages stored as pending delivery to an account.
     pub debts_made: Counter = counter,
-    /// Debts cleared: messages that were got.
+    /// Pending deliveries cleared because the message was received.
     pub debts_cleared: Counter = counter,
-    /// Rooms in memory: with somebody inside, or asked for lately.
+    /// Rooms loaded in memory because they have occupants or were used recently.
     pub rooms: Level = level,
-    /// Stanzas for everybody in a room, counted once for each client that got them.
+    /// Stanzas broadcast in rooms, counted once for each receiving client.
     pub room_deliveries: Counter = counter,
-    /// Bytes that this member has sent to other homes: stanzas, answers and mirrors, but not what clients' sockets carry.
+    /// Bytes of stanzas, responses and session mirrors sent to other members, excluding forwarded client connections.
     pub between_homes_bytes: Counter = counter,
-    /// Entries of the ban lists that rooms go by.
+    /// Entries in the subscribed ban lists.
     pub ban_list_entries: Level = level,
-    /// Streams with other servers, by who has opened them and how the other is proven.
-    server_streams: Family<TwoLabels, Level> = family,
-    /// Stanzas in memory that wait for other servers, or that these have not confirmed.
+    /// Open federation streams, by direction and by how the remote server was authenticated.
+    server_streams: Family<TwoLabels, Level> = family(&["direction", "proof"]),
+    /// Stanzas in memory that are queued for remote servers, or that those servers have not confirmed yet.
     pub server_waiting_stanzas: Level = level,
-    /// Seconds for which the oldest of those that wait has done so.
+    /// Age of the oldest stanza that is queued for a remote server, in seconds.
     pub server_oldest_seconds: Level = level,
-    /// Attempts to reach another server that failed, by cause.
-    server_failures: Family<OneLabel, Counter> = family,
-    /// Messages recognised as sent again.
+    /// Failed attempts to connect to a remote server, by cause.
+    server_failures: Family<OneLabel, Counter> = family(&["cause"]),
+    /// Messages detected as duplicates of an earlier transmission.
     pub resends_recognised: Counter = counter,
-    /// Panics caught, each of which cost one session, or what one room had in memory.
+    /// Panics caught. Each one closed a session or discarded the in-memory state of a room.
     pub panics: Counter = counter,
-    /// Tries to log in, by mechanism and outcome.
-    logins: Family<TwoLabels, Counter> = family,
-    /// Ends of sessions, by reason.
-    session_ends: Family<OneLabel, Counter> = family,
-    /// Stream errors sent, by condition.
-    stream_errors: Family<OneLabel, Counter> = family,
-    /// What was refused, by limit.
-    refused: Family<OneLabel, Counter> = family,
-    /// Connections of a pool to the database that are in use.
-    pool_busy: Family<OneLabel, Level> = family,
-    /// Connections of a pool to the database that are open.
-    pool_open: Family<OneLabel, Level> = family,
-    /// Members of the cluster, by role.
-    cluster_members: Family<OneLabel, Level> = family,
-    /// Members of the cluster that are up.
-    pub cluster_members_up: MemberLevel = family,
-    /// Members of the cluster that may end at once while the accounts are still served.
-    pub cluster_deaths_borne: MemberLevel = family,
-    /// Whether this member is the keeper, which serves components and the slots that are not spread. The sum over all is 1.
-    pub cluster_serves: MemberLevel = family,
-    /// Slots whose home this member is. The sum over all members is 4,096.
-    pub cluster_slots: MemberLevel = family,
-    /// Sessions of other members that this one has mirrors of.
-    pub cluster_mirrors: MemberLevel = family,
-    /// Whether this member leads the cluster.
-    pub cluster_leads: MemberLevel = family,
-    /// Members of the cluster that are up, and that this one has no way to.
-    pub cluster_members_unheard: MemberLevel = family,
-    /// Entries that the member furthest behind has not written yet; 0 on all but the leader.
-    pub cluster_behind_entries: MemberLevel = family,
-    /// Bytes of what the members of the cluster agree on.
-    pub cluster_store_bytes: MemberLevel = family,
-    /// Memory of the process that is in RAM, in bytes.
+    /// Login attempts, by SASL mechanism and outcome: success, refused, throttled, forbidden, aborted or unavailable.
+    logins: Family<TwoLabels, Counter> = family(&["mechanism", "outcome"]),
+    /// Sessions closed, by reason.
+    session_ends: Family<OneLabel, Counter> = family(&["reason"]),
+    /// Stream errors sent, by error condition.
+    stream_errors: Family<OneLabel, Counter> = family(&["condition"]),
+    /// Connections, requests and stanzas refused, by the limit that they exceeded.
+    refused: Family<OneLabel, Counter> = family(&["limit"]),
+    /// Database connections in use, by pool.
+    pool_busy: Family<OneLabel, Level> = family(&["pool"]),
+    /// Open database connections, by pool.
+    pool_open: Family<OneLabel, Level> = family(&["pool"]),
+    /// Cluster members, by role.
+    cluster_members: Family<OneLabel, Level> = family(&["role"]),
+    /// Cluster members that are up.
+    pub cluster_members_up: MemberLevel = family(&[]),
+    /// Number of members that can fail at the same time without stopping the cluster.
+    pub cluster_deaths_borne: MemberLevel = family(&[]),
+    /// 1 if this member is the keeper, which runs components and any slots that are not spread. The sum over all members is 1.
+    pub cluster_serves: MemberLevel = family(&[]),
+    /// Account and room slots whose home is this member. The sum over all members is 4,096.
+    pub cluster_slots: MemberLevel = family(&[]),
+    /// Sessions of other members that are mirrored on this member, so that they can be resumed after a failover.
+    pub cluster_mirrors: MemberLevel = family(&[]),
+    /// 1 if this member is the Raft leader, otherwise 0.
+    pub cluster_leads: MemberLevel = family(&[]),
+    /// Cluster members that are up, but that this member cannot reach.
+    pub cluster_members_unheard: MemberLevel = family(&[]),
+    /// Raft log entries that the slowest member has not written yet. Always 0 except on the leader.
+    pub cluster_behind_entries: MemberLevel = family(&[]),
+    /// Size of the replicated cluster state (the Raft store), in bytes.
+    pub cluster_store_bytes: MemberLevel = family(&[]),
+    /// Resident memory of the process, in bytes.
     resident_bytes: Level = level,
-    /// Files and sockets that the process holds open.
+    /// File descriptors that the process has open.
     open_files: Level = level,
 }
 
@@ -257,7 +260,7 @@ impl Metrics {
         self.refused.get_or_create(&[("limit", limit)]).inc();
     }
 
-    /// The same for so many at once.
+    /// Counts several refusals by one limit.
     pub fn refused_times(&self, limit: &'static str, times: u32) {
         if times > 0 {
             let counter = self.refused.get_or_create(&[("limit", limit)]);
@@ -322,38 +325,68 @@ fn help(doc: &str) -> &str {
     doc.trim().trim_end_matches('.')
 }
 
-struct Maker<'a>(&'a mut Registry);
+const INTRODUCTION: &str = "\
+# Metrics
 
-impl Maker<'_> {
+These are all metrics at `/metrics`. [Monitoring](monitoring.md) shows how to scrape them, and suggests alerts.
+
+Each member of a cluster reports its own values, so scrape all members. `eider_cluster_*` exists only in a cluster. A metric with
+labels may be absent until its first event. A histogram has the usual `_bucket`, `_sum` and `_count` series.
+
+The page is generated by `eider config metrics`. To change it, edit `server/src/metrics.rs`.
+
+| Metric | Type | Labels | Description |
+|---|---|---|---|
+";
+
+/// The metrics reference as Markdown.
+pub fn reference() -> String {
+    format!("{INTRODUCTION}{}", Metrics::new().rows)
+}
+
+/// Creates and registers metrics, and writes a row of the reference for each.
+struct Maker {
+    registry: Registry,
+    rows: String,
+}
+
+impl Maker {
+    fn add<M: Metric + Clone>(&mut self, name: &str, help: &str, labels: &[&str], metric: M) -> M {
+        let kind = metric.metric_type();
+        let kind = kind.as_str();
+        let suffix = if kind == "counter" { "_total" } else { "" };
+        let labels: Vec<_> = labels.iter().map(|label| format!("`{label}`")).collect();
+        let labels = labels.join(", ");
+        let _ = writeln!(
+            self.rows,
+            "| `eider_{name}{suffix}` | {kind} | {labels} | {help}. |"
+        );
+        self.registry.register(name, help, metric.clone());
+        metric
+    }
+
     fn counter(&mut self, name: &str, help: &str) -> Counter {
-        let counter = Counter::default();
-        self.0.register(name, help, counter.clone());
-        counter
+        self.add(name, help, &[], Counter::default())
     }
 
     fn level(&mut self, name: &str, help: &str) -> Level {
-        let level = Level::default();
-        self.0.register(name, help, level.clone());
-        level
+        self.add(name, help, &[], Level::default())
     }
 
     fn histogram(&mut self, name: &str, help: &str, first: f64, buckets: u16) -> Histogram {
         let histogram = Histogram::new(exponential_buckets(first, 2.0, buckets));
-        self.0.register(name, help, histogram.clone());
-        histogram
+        self.add(name, help, &[], histogram)
     }
 
-    fn family<L, M>(&mut self, name: &str, help: &str) -> Family<L, M>
+    fn family<L, M>(&mut self, name: &str, help: &str, labels: &[&str]) -> Family<L, M>
     where
-        Family<L, M>: prometheus_client::registry::Metric + Clone + Default,
+        Family<L, M>: Metric + Clone + Default,
     {
-        let family = Family::<L, M>::default();
-        self.0.register(name, help, family.clone());
-        family
+        self.add(name, help, labels, Family::<L, M>::default())
     }
 
     fn stanzas(&mut self, name: &str, help: &str) -> StanzaCounters {
-        let by_kind: Family<OneLabel, Counter> = self.family(name, help);
+        let by_kind: Family<OneLabel, Counter> = self.family(name, help, &["kind"]);
         StanzaCounters {
             message: by_kind.get_or_create_owned(&[("kind", "message")]),
             presence: by_kind.get_or_create_owned(&[("kind", "presence")]),
@@ -411,6 +444,41 @@ mod tests {
             assert!(text.contains(line), "{line} is not in\n{text}");
         }
         assert!(text.ends_with("# EOF\n"));
+    }
+
+    #[test]
+    fn the_reference_has_the_labels_that_are_exported() {
+        let metrics = Metrics::new();
+        metrics.login("PLAIN", LoginOutcome::Success);
+        metrics.session_ended("closed");
+        metrics.refused("roster_items");
+        metrics.server_streams("incoming", "dialback").inc();
+        metrics.server_not_reached("dns");
+        metrics.pool("login").busy.inc();
+        metrics.members("voter", 2);
+        let (text, page) = (metrics.render(), reference());
+        let samples = text.lines().filter(|line| !line.starts_with('#'));
+        for (name, labels) in samples.filter_map(|line| line.split_once('{')) {
+            if name.ends_with("_bucket") {
+                continue;
+            }
+            let start = format!("| `{name}` |");
+            let row = page.lines().find(|row| row.starts_with(&start));
+            let column = row.expect(name).split('|').nth(3).unwrap();
+            for (label, _) in labels.split(',').filter_map(|pair| pair.split_once('=')) {
+                assert!(column.contains(&format!("`{label}`")), "{name}: {label}");
+            }
+        }
+    }
+
+    #[test]
+    fn reference_is_not_stale() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/metrics.md");
+        let written = std::fs::read_to_string(path).unwrap_or_default();
+        assert!(
+            written == reference(),
+            "docs/metrics.md is out of date; run: eider config metrics > docs/metrics.md"
+        );
     }
 
     #[test]
