@@ -19,7 +19,7 @@
 
       packages = forSystems (system: rec {
         default = eider;
-        eider = (pkgsOf system).callPackage ./nix/package.nix { };
+        eider = (pkgsOf system).callPackage ./nix/package.nix { eiderCommit = self.shortRev or ""; };
         image = (pkgsOf system).callPackage ./nix/image.nix { inherit eider; };
       });
 

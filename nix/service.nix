@@ -44,6 +44,16 @@ let
       filter isString (split "[.]" path)
     );
 
+  # The value of an option that is named by its old key, under whichever name it is set.
+  renamed = filter isList (
+    split "\"([a-z_.]+)\",[[:space:]]*\"([a-z_.]+)\"" (readFile ../server/src/config/aliases.rs)
+  );
+  valueOf =
+    key:
+    foldl' (
+      found: names: if found == null && elemAt names 0 == key then at (elemAt names 1) complete else found
+    ) (at key complete) renamed;
+
   # TOML, each value in one line.
   value =
     it:
@@ -88,7 +98,7 @@ let
       "localhost"
     ];
   plain = {
-    enabled = complete.acme.agree_terms && (complete.acme.proof or "http-01") == "http-01";
+    enabled = complete.acme.agree_terms && elem (valueOf "acme.proof") [ null "http-01" ];
     port = 80;
   }
   // listeners.plain or { };
@@ -132,7 +142,7 @@ let
           s2s = withoutLimits listeners.s2s or [ ];
         }
       else
-        at path complete;
+        valueOf path;
   };
 
   # The chart's schema has the names of all secret options.

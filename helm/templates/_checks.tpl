@@ -20,7 +20,7 @@
 {{- if and (ge $now 3) (eq $replicas 1) -}}
 {{- fail "a cluster has three members at least: one that is left alone has no majority and serves nobody" -}}
 {{- else if and $replicas (gt (sub $now $replicas) 1) -}}
-{{- fail (printf "%d servers would end at once, and with them perhaps the majority: take %d replicas first, and go on when `eider cluster status` says that one more may end" (sub $now $replicas) (sub $now 1)) -}}
+{{- fail (printf "%d servers would end at once, and with them perhaps the majority: take %d replicas first, and go on when `eider cluster status` shows that it tolerates 1 failure" (sub $now $replicas) (sub $now 1)) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

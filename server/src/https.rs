@@ -72,7 +72,8 @@ where
             })?;
             let (parts, body) = answer.into_parts();
             let body = Limited::new(body, BODY_BYTES).collect().await;
-            let body = body.map_err(|error| format!("cannot read the response from {place}: {error}"))?;
+            let body =
+                body.map_err(|error| format!("cannot read the response from {place}: {error}"))?;
             Ok(Response::from_parts(parts, body.to_bytes()))
         };
         let answer = tokio::time::timeout(self.within, answer).await;

@@ -113,7 +113,7 @@ impl Pipeline {
         match destination.host() {
             _ if sides == Sides::Sender => self.to_home(&outgoing, stanza),
             Some(host) => self.incoming(host, &outgoing, recipient, stanza),
-            None => self.to_elsewhere(&outgoing, stanza),
+            None => self.to_remote_domain(&outgoing, stanza),
         }
     }
 
@@ -154,7 +154,7 @@ impl Pipeline {
 
     /// The sender's side of a message to a remote server. A message that would be stored for an offline user goes through the
     /// outbox, so that it survives an outage of that server.
-    fn to_elsewhere(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
+    fn to_remote_domain(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
         let sender = Destination::of(out.config, out.from).host();
         let Some(host) = sender else {
             return refuse(&stanza, StanzaCondition::RemoteServerNotFound);
@@ -478,7 +478,8 @@ impl Outgoing<'_> {
                 Jid::parse(by).is_ok_and(|by| {
                     let is_senders = by.as_str() == self.from.bare_str();
                     // A remote room adds its own stanza-id, which clients need.
-                    (is_senders && !self.is_from_remote_domain()) || by.as_str() == self.to.bare_str()
+                    (is_senders && !self.is_from_remote_domain())
+                        || by.as_str() == self.to.bare_str()
                 })
             }),
             (ns::CARBONS, "sent" | "received") => !self.is_by_server(),

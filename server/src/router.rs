@@ -36,7 +36,7 @@ use crate::destination::Destination;
 use crate::errors::storage_error;
 use crate::metrics::Metrics;
 use crate::muc::Rooms;
-use crate::pipeline::{Sides, Next, Pipeline};
+use crate::pipeline::{Next, Pipeline, Sides};
 use crate::pubsub::service::PubsubServices;
 use crate::services::messages::Post;
 use crate::sessions::mailbox::Delivery;
@@ -232,7 +232,7 @@ impl Router {
                 false => self.sessions.peers.enter(&to),
             };
             return match stay {
-                Err(slot) => self.ask_apart(from, stanza, slot),
+                Err(slot) => self.ask_remote_home(from, stanza, slot),
                 Ok(_) if stanza.kind() != Kind::Iq => self.to_pubsub(from, stanza),
                 Ok(stay) => self
                     .iq(&config, from, &to, destination, stanza)
@@ -311,9 +311,12 @@ impl Router {
             Next::Deliver(message) => Step::Committing(self.writer.submit(message, from.weight())),
             Next::Commit(message) => self.commit(from, stanza, message),
             Next::Room(message) => self.to_room(from, stanza, message, remote_slot),
-            Next::CrossMember(own) => {
-                self.send_apart(from, stanza, (remote_slot.unwrap_or(Slot::KEEPER), own), turn)
-            }
+            Next::CrossMember(own) => self.send_to_home(
+                from,
+                stanza,
+                (remote_slot.unwrap_or(Slot::KEEPER), own),
+                turn,
+            ),
             Next::End(reply) => {
                 answer(from, reply);
                 Step::Done
@@ -335,7 +338,7 @@ impl Router {
             return step;
         }
         if let Some(slot) = remote_slot {
-            return self.to_room_apart(from, slot, &message);
+            return self.send_to_room_home(from, slot, &message);
         }
         let failed = is_to_all
             .then(|| self.said_before(from, &message))
@@ -432,9 +435,9 @@ impl Router {
         self.delivery.bounce(stanza, error);
     }
 
-    /// Delivers an error to a session on this member ([`LocalDelivery::bounce_here`]).
-    pub fn bounce_here(&self, reply: &Stanza) {
-        self.delivery.bounce_here(reply);
+    /// Delivers an error to a session on this member ([`LocalDelivery::bounce_locally`]).
+    pub fn bounce_locally(&self, reply: &Stanza) {
+        self.delivery.bounce_locally(reply);
     }
 
     /// Bounces a stanza that its session ended without delivering, unless it is still owed or was not a direct delivery

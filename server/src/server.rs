@@ -25,7 +25,7 @@ use self::core::{Core, Ground};
 use crate::access::{Admission, Attempts, Policy};
 use crate::account::changes::AccountChanges;
 use crate::admin::commands::{
-    Answers, ClusterCommands, Commands, ConfigSource, HomeCommands, Live,
+    Answers, ClusterCommands, CommandForwarder, Commands, ConfigSource, Live,
 };
 use crate::admin::log::LogControl;
 use crate::admin::reload::Reloader;
@@ -263,7 +263,7 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
 async fn until_stopped(storage: &dyn Storage, lifecycle: &Lifecycle) -> Result<(), Error> {
     let error = tokio::select! {
         () = lifecycle.soft_stop().cancelled() => return Ok(()),
-        error = health::taken(storage) => error,
+        error = health::database_lost(storage) => error,
     };
     tracing::error!("shutting down: {error}");
     lifecycle.stop();
@@ -279,7 +279,7 @@ pub(crate) async fn build(
     revocations: Arc<Revocations>,
     peers: Peers,
 ) -> Result<Core, Error> {
-    components::take_up(&**storage, &begun.reloader).await?;
+    components::load_added(&**storage, &begun.reloader).await?;
     let ground = Ground {
         config: begun.reloader.watch(),
         reloader: Some(begun.reloader.clone()),
@@ -308,7 +308,7 @@ impl Begun {
         &self,
         storage: &Arc<dyn Storage>,
         accounts: AccountChanges,
-        home: Option<Arc<dyn HomeCommands>>,
+        home: Option<Arc<dyn CommandForwarder>>,
         (tls, attempts, files): (&Arc<TlsContext>, &Arc<Attempts>, Option<&Arc<Files>>),
         listeners: &[String],
         (hosts, cluster): (Option<Hosts>, Option<Arc<dyn ClusterCommands>>),

@@ -126,7 +126,7 @@ fn accounts(place: &Place, host: &str) {
     let (code, said) = place.failure(&["user", "add", &anna], "pencil\n");
     assert_eq!(code, 4);
     assert!(
-        said.contains("exists already") && said.contains("user passwd"),
+        said.contains("already exists") && said.contains("user passwd"),
         "{said}"
     );
     assert_eq!(
@@ -444,7 +444,7 @@ fn check_says_what_is_wrong_and_what_to_type() {
         "{text}"
     );
     assert!(
-        text.contains("type: eider user add NAME@localhost"),
+        text.contains("Fix: run `eider user add NAME@localhost`"),
         "{text}"
     );
     place.json(&["user", "add", "anna@localhost"], "pencil\n");
@@ -463,7 +463,7 @@ fn a_data_directory_belongs_to_one_process() {
     std::fs::remove_file(place.folder.join("data/eider.sock")).unwrap();
     let (code, said) = place.failure(&["serve"], "");
     assert!(
-        code != 0 && said.contains("another eider uses it"),
+        code != 0 && said.contains("in use by another eider"),
         "{said}"
     );
     let (code, said) = place.failure(&["user", "list"], "");

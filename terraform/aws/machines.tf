@@ -14,6 +14,15 @@ locals {
   }
   leave_seconds = 600
 
+  # This module sets renamed options by their old names, which every release accepts. The server refuses both names together,
+  # so a new name in var.options is translated, and then overrides the module's value.
+  old_names = {
+    "cluster.cloud_provider"    = "cluster.machine"
+    "cluster.autoscaling_group" = "cluster.machine_group"
+    "hosts.additional_names"    = "hosts.further_names"
+  }
+  overrides = { for name, value in var.options : lookup(local.old_names, name, name) => value }
+
   options = merge({
     "data_directory"           = "/var/lib/eider"
     "storage.engine"           = "postgres"
@@ -41,7 +50,7 @@ locals {
     "hosts.admins"             = ["${var.administrator}@${var.domain}"]
     "hosts.further_names"      = values(local.names)
     "hosts.upload_address"     = "https://${local.names.files}"
-  }, var.reader ? { "storage.reader_dsn" = local.reader_address } : {}, var.options)
+  }, var.reader ? { "storage.reader_dsn" = local.reader_address } : {}, local.overrides)
 
   user_data = templatefile("${path.module}/user-data.yaml.tftpl", {
     options        = local.options

@@ -191,7 +191,7 @@ def begin_anew(play: Play) -> None:
         group.wanted = 3
         until("three boot", lambda: len(group.instances) == 3)
         first = group.instances[0].machine
-        [command] = until("it names the command", lambda: re.findall("a new cluster begins with: (.*)", first.log()))
+        [command] = until("it names the command", lambda: re.findall("create a new cluster with: (.*)", first.log()))
         first.shell("runuser", "--user=eider", "--", *shlex.split(command))
         play.cluster = None
         play.settle()

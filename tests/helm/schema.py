@@ -1,4 +1,4 @@
-"""The options of the server in the chart's schema, taken from server/OPTIONS.md, so that a wrong one is refused before
+"""The options of the server in the chart's schema, taken from docs/options.md, so that a wrong one is refused before
 anything is installed. Without an argument it writes helm/values.schema.json, with `check` it says whether that is current."""
 
 import json
@@ -10,6 +10,7 @@ from typing import Any
 ROOT = Path(__file__).resolve().parents[2]
 SCHEMA = ROOT / "helm/values.schema.json"
 ROW = re.compile(r"\| `(?P<key>\w+)` \| (?P<type>(?:[^|\\]|\\\|)+) \|")
+OLD_NAME = re.compile(r"Old name: `(\w+)`")
 
 Schema = dict[str, Any]
 
@@ -25,7 +26,7 @@ def value_schema(words: str) -> Schema:
     # Numbers may name their unit: "10 minutes".
     simple = {"number": ["number", "string"], "true | false": "boolean"}
     if words not in simple and words not in ("text", "path", "address or network"):
-        sys.exit(f"server/OPTIONS.md has a type that {Path(__file__).name} does not know: {words}")
+        sys.exit(f"docs/options.md has a type that {Path(__file__).name} does not know: {words}")
     return {"type": simple.get(words, "string")}
 
 
@@ -50,7 +51,7 @@ def options() -> tuple[Schema, list[str]]:
     """All options but the secret ones, and the names of these."""
     config, secrets, heading = table(), [], ""
     at = config
-    for line in (ROOT / "server/OPTIONS.md").read_text().splitlines():
+    for line in (ROOT / "docs/options.md").read_text().splitlines():
         if line.startswith("## "):
             heading = line.removeprefix("## ")
             at = section(config, heading)
@@ -59,7 +60,8 @@ def options() -> tuple[Schema, list[str]]:
             if words == "secret text":
                 secrets.append(f"{heading.strip('`')}.{row['key']}")
             else:
-                at["properties"][row["key"]] = value_schema(words)
+                for name in [row["key"], *OLD_NAME.findall(line)]:
+                    at["properties"][name] = value_schema(words)
     return config, secrets
 
 
@@ -71,7 +73,7 @@ def main() -> None:
     if sys.argv[1:] != ["check"]:
         SCHEMA.write_text(after)
     elif after != before:
-        sys.exit("helm/values.schema.json does not have the options of server/OPTIONS.md: type python3 tests/helm/schema.py")
+        sys.exit("helm/values.schema.json does not have the options of docs/options.md: type python3 tests/helm/schema.py")
 
 
 if __name__ == "__main__":

@@ -44,6 +44,13 @@ in
       domain = "example.org";
       acceptTerms = true;
     }).ports == plain.ports ++ [ 80 ];
+  "another challenge keeps port 80 closed, under either name" =
+    builtins.all (acme: (service { domain = "example.org"; acceptTerms = true; settings = { inherit acme; }; }).ports == plain.ports)
+      [ { proof = "dns-01"; } { challenge = "dns-01"; } ];
+  "a renamed option restarts the server under either name" =
+    startsAnew { } { tls.local_authority = false; }
+    && startsAnew { } { tls.local_ca = false; }
+    && !startsAnew { tls.local_authority = false; } { tls.local_ca = false; };
   "a listener behind a proxy of this machine is not open" =
     (service {
       settings.listeners.web = [

@@ -238,10 +238,13 @@ class Machine(unittest.TestCase):
 
     def test_options_come_before_what_the_module_sets(self) -> None:
         with Service() as service:
-            service.variables["options"] = json.dumps({"cluster.leave_seconds": 60, "hosts.registration": True})
+            service.variables["options"] = json.dumps(
+                {"cluster.leave_seconds": 60, "hosts.registration": True, "hosts.additional_names": ["a.example.org"]}
+            )
             service.apply()
             options = tomllib.loads(service.cloud_config()["write_files"][0]["content"])
             self.assertEqual(options["cluster"]["leave_seconds"], 60)
+            self.assertEqual(options["hosts"][0]["further_names"], ["a.example.org"])
             self.assertIs(options["hosts"][0]["registration"], True)
 
     def test_the_program_is_fetched_until_it_is_whole(self) -> None:

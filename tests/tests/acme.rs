@@ -522,7 +522,7 @@ async fn one_member_orders_for_all() -> Result<()> {
 /// Whoever ordered is gone, and another one does it next.
 async fn the_next_one_orders(cluster: &Cluster, authority: &Authority, eyes: &Eyes) -> Result<()> {
     let members = &cluster.members;
-    let orders = |member: &&Arc<Server>| member.log_of_run().contains("orders a certificate");
+    let orders = |member: &&Arc<Server>| member.log_of_run().contains("ordering a certificate");
     let orderer = members.iter().find(orders).context("nobody has ordered")?;
     orderer.kill();
     let living: Vec<_> = members.iter().filter(|member| member.runs()).collect();

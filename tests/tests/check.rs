@@ -61,7 +61,7 @@ async fn a_web_site_elsewhere_has_to_lead_here_as_root() -> Result<()> {
     // What the finding says, word for word.
     for (name, one) in ["host-meta", "host-meta.json"].iter().zip(&found) {
         let remedy = one["remedy"].as_str().context("no remedy")?;
-        let (_, file) = remedy.split_once("says: ").context("no file")?;
+        let (_, file) = remedy.split_once("this content: ").context("no file")?;
         std::fs::write(known.join(name), file)?;
     }
     finds(&server, &dns, &[])?;

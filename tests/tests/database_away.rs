@@ -316,7 +316,7 @@ fn a_server_ends_whose_database_another_has_taken() -> Result<()> {
     };
     std::thread::scope(|scope| -> Result<()> {
         let started = scope.spawn(|| second.run());
-        says(&second, "waits for another server")?;
+        says(&second, "waiting for another server")?;
         let end = "SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND granted";
         // Otherwise the first could take its lock again before the second does.
         first.freeze(true)?;
@@ -324,7 +324,7 @@ fn a_server_ends_whose_database_another_has_taken() -> Result<()> {
         started.join().expect("it does not panic")
     })?;
     first.freeze(false)?;
-    says(&first, "stops: another server uses this database")?;
+    says(&first, "shutting down: another server uses this database")?;
     // Told to stop before that, it would end at once, with another code.
     says(&first, " stopped")?;
     let code = first.terminate()?;

@@ -57,7 +57,7 @@ impl Waiting {
             outside,
             manager,
         };
-        waiting.is_told("STATUS=waits for the database: ")?;
+        waiting.is_told("STATUS=waiting for the database: ")?;
         let id = waiting.outside.id();
         let children = std::fs::read_to_string(format!("/proc/{id}/task/{id}/children"))?;
         let server = children.trim().parse().context("it has one child")?;

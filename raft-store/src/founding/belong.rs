@@ -57,7 +57,9 @@ impl Belong {
         };
         if makes {
             let found = parts.transport.found(goes_on).await;
-            found.map_err(|error| format!("cannot set up the cluster's CA and certificates: {error}"))?;
+            found.map_err(|error| {
+                format!("cannot set up the cluster's CA and certificates: {error}")
+            })?;
         }
         self.server.belongs_to(cluster);
         if matches!(settled, Settled::Found(_)) {

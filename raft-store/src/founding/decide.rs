@@ -95,7 +95,10 @@ impl fmt::Display for Reason {
                     "a member of cluster {cluster}, which this member was joining"
                 )
             }
-            Self::SomeCluster => write!(f, "an existing cluster: this member is not allowed to found one"),
+            Self::SomeCluster => write!(
+                f,
+                "an existing cluster: this member is not allowed to found one"
+            ),
             Self::Others { row, held } => write!(
                 f,
                 "a member of cluster {row}, which the founding record names; the members that respond belong to {}",

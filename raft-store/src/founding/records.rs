@@ -38,7 +38,8 @@ fn encode(founding: Founding) -> Vec<u8> {
 }
 
 fn decode(bytes: &[u8]) -> Result<Founding, RecordError> {
-    let damaged = || RecordError::Unavailable("the file is damaged or has an unknown format".into());
+    let damaged =
+        || RecordError::Unavailable("the file is damaged or has an unknown format".into());
     if bytes.len() != BYTES {
         return Err(damaged());
     }

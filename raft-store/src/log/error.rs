@@ -20,7 +20,9 @@ pub enum Error {
     #[error("{}: this member's log is missing", .0.display())]
     Missing(PathBuf),
     /// Entries between the snapshot and the log are gone.
-    #[error("entries are missing: the log starts after {begin:?}, but the snapshot ends at {snapshot:?}")]
+    #[error(
+        "entries are missing: the log starts after {begin:?}, but the snapshot ends at {snapshot:?}"
+    )]
     Gap {
         begin: LogId,
         snapshot: Option<LogId>,

@@ -150,7 +150,9 @@ impl Replay {
             for (number, record) in records.into_iter().enumerate() {
                 let first = number == 0 && scanned.frames == 0;
                 if first != matches!(record, Record::Begin { .. }) {
-                    return Err(scanned.corrupt(offset, "a segment starts with an unexpected record"));
+                    return Err(
+                        scanned.corrupt(offset, "a segment starts with an unexpected record")
+                    );
                 }
                 let mark = Mark {
                     index: 0,

@@ -88,7 +88,8 @@ async fn compare(core: &Core) -> Option<String> {
         }
     }
     let wrong = membership.is_quorum(|voter| differ.contains(&voter));
-    wrong.then(|| format!("this member's state after entry {index} differs from that of a majority"))
+    wrong
+        .then(|| format!("this member's state after entry {index} differs from that of a majority"))
 }
 
 #[cfg(test)]

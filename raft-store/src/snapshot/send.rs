@@ -56,7 +56,11 @@ impl Outgoing {
         let (tell, told) = oneshot::channel();
         self.shared.lock().asked = Some(Asked { offset, tell });
         self.job.waker.wake_by_ref();
-        let ended = |_| Err(io::Error::other("the task that reads the snapshot has stopped"));
+        let ended = |_| {
+            Err(io::Error::other(
+                "the task that reads the snapshot has stopped",
+            ))
+        };
         told.await.unwrap_or_else(ended)
     }
 }

@@ -43,7 +43,9 @@ pub enum Error {
     #[error("the certificate does not name a member")]
     Name,
     /// Its dates, or the clock here or there, are wrong by 30 days or more.
-    #[error("the certificate's validity dates are off by {days} days; check the clocks of both members")]
+    #[error(
+        "the certificate's validity dates are off by {days} days; check the clocks of both members"
+    )]
     ClockOrCertificate { days: i64 },
     #[error("the certificate request is for another key, or its signature is invalid")]
     Request,

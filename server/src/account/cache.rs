@@ -290,7 +290,7 @@ impl AccountCache {
 
     /// Invalidates an account that has changed. Other members do so too, because their rooms and services also read it.
     pub fn forget(&self, account: &str) {
-        self.forget_here(account);
+        self.forget_locally(account);
         let changed = || {
             let account = BareJid::parse(account).ok()?;
             Some(messages::FactsChanged { account })
@@ -299,7 +299,7 @@ impl AccountCache {
     }
 
     /// Invalidates an account on this member only, for example because another member reported a change.
-    pub fn forget_here(&self, account: &str) {
+    pub fn forget_locally(&self, account: &str) {
         self.cache.remove(account);
     }
 

@@ -183,12 +183,12 @@ impl AccountChanges {
                 let reply = peers.ask(slot, &messages::Kick { jid }).get().await;
                 reply.unwrap_or_default()
             }
-            None => self.kick_here(&jid, reason).await,
+            None => self.kick_locally(&jid, reason).await,
         }
     }
 
     /// The same at the home of the account.
-    pub async fn kick_here(&self, jid: &Jid, reason: Kick) -> usize {
+    pub async fn kick_locally(&self, jid: &Jid, reason: Kick) -> usize {
         let mut handles = self.sessions.of(jid.bare_str());
         handles.retain(|handle| {
             jid.resource()
@@ -281,14 +281,15 @@ impl AccountChanges {
         let Some((slot, jid)) =
             other_account.and_then(|jid| Some((peers.remote_slot(&jid.to_jid())?, jid)))
         else {
-            return self.change_here(config, account, change, asking).await;
+            return self.change_locally(config, account, change, asking).await;
         };
         let asked = messages::Change {
             account: jid,
             change,
         };
         let reply = peers.ask(slot, &asked).get().await;
-        let unknown = || eider_storage::Error::Unknown("the account's home member did not answer".into());
+        let unknown =
+            || eider_storage::Error::Unknown("the account's home member did not answer".into());
         let told = reply.ok_or_else(unknown)?;
         Ok(told?)
     }
@@ -304,11 +305,11 @@ impl AccountChanges {
             localpart: account.localpart().unwrap_or_default().to_owned(),
             host: account.domain().to_owned(),
         };
-        let changed = self.change_here(config, account, change, None).await;
+        let changed = self.change_locally(config, account, change, None).await;
         changed.map_err(Told::from)
     }
 
-    async fn change_here(
+    async fn change_locally(
         &self,
         config: Arc<Config>,
         account: Account,
@@ -440,7 +441,10 @@ pub async fn credentials(password: &str, iterations: u32) -> Result<Credentials,
     let derived = tokio::task::spawn_blocking(move || {
         let mut salts = [[0; sasl::scram::SALT_BYTES]; 3];
         for salt in &mut salts {
-            rand::fill(salt).map_err(|_| "cannot generate a salt: the operating system's random number generator failed".to_owned())?;
+            rand::fill(salt).map_err(|_| {
+                "cannot generate a salt: the operating system's random number generator failed"
+                    .to_owned()
+            })?;
         }
         Ok(sasl::ScramKeys::derive_all(&prepared, salts, iterations))
     });

@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 
 use super::message::{Message, Row};
 use super::writer::{Stored, Writer};
-use crate::cluster::peers::messages::Kept;
+use crate::cluster::peers::messages::SenderCopy;
 
 /// Stores the sender's side of a message that its recipient already has, and sends carbons to the sender's other clients. This
 /// is never refused, because the sender would then send the message again.
@@ -22,15 +22,15 @@ pub fn keep_own(writer: &Writer, own: Message, weight: u32, done: oneshot::Sende
 }
 
 /// Reduces the sender's side of a room message to what is sent to the room's home.
-pub fn kept(own: &Message) -> Kept {
-    Kept {
+pub fn kept(own: &Message) -> SenderCopy {
+    SenderCopy {
         archive: own.rows.first().map(|row| row.owner.0),
         carbons: own.carbons.sent,
     }
 }
 
 /// The inverse of [`kept`]: rebuilds the sender's side at the room's home.
-pub fn own_side(stanza: Stanza, kept: Kept) -> Option<Message> {
+pub fn own_side(stanza: Stanza, kept: SenderCopy) -> Option<Message> {
     let (from, to) = (stanza.from()?.clone(), stanza.to()?.clone());
     let row = |account| Row {
         owner: AccountId(account),

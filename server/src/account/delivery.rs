@@ -152,7 +152,7 @@ impl LocalDelivery {
                 stanza: message.stanza.clone(),
                 kept: outward.kept(),
             };
-            if let Err(error) = self.remote_domains.deliver_here(outbound) {
+            if let Err(error) = self.remote_domains.deliver_locally(outbound) {
                 self.bounce(&message.stanza, &error);
             }
         }
@@ -239,12 +239,12 @@ impl LocalDelivery {
         let peers = &self.sessions.peers;
         match reply.to().and_then(|sender| peers.remote_slot(sender)) {
             Some(slot) => peers.send(slot, &messages::Bounce { error: reply }, drop),
-            None => self.bounce_here(&reply),
+            None => self.bounce_locally(&reply),
         }
     }
 
     /// Delivers an error to the session on this member that it is addressed to.
-    pub fn bounce_here(&self, reply: &Stanza) {
+    pub fn bounce_locally(&self, reply: &Stanza) {
         let Some(sender) = reply.to().and_then(Jid::to_full) else {
             return;
         };

@@ -195,7 +195,7 @@ impl RemoteDomains {
     ///
     /// # Errors
     /// Returns the error for the stanza's sender.
-    pub fn deliver_here(&self, outbound: Outbound) -> Result<(), StanzaError> {
+    pub fn deliver_locally(&self, outbound: Outbound) -> Result<(), StanzaError> {
         self.deliver_by(outbound, |way, outbound| way.send(outbound))
     }
 
@@ -278,7 +278,7 @@ impl RemoteDomains {
     }
 
     /// The same at the home of the domain, for another home.
-    pub fn keep_here(&self, stanza: Stanza, receipt: Receipt) {
+    pub fn keep_locally(&self, stanza: Stanza, receipt: Receipt) {
         drop(self.submit(stanza, Some(receipt)));
     }
 

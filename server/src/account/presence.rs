@@ -403,7 +403,7 @@ impl Presence {
                 who: self.sessions.who(client),
                 room: seat.address.bare(),
             };
-            self.ask_apart(&seat.address, asleep);
+            self.ask_remote_home(&seat.address, asleep);
         }
     }
 

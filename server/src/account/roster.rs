@@ -473,12 +473,12 @@ impl Rosters {
 
     /// Drops what is in memory of an account that is gone, or may have changed.
     pub fn forget(&self, account: AccountId) {
-        self.forget_here(account);
+        self.forget_locally(account);
         self.changed(account);
     }
 
     /// The same where another home says so.
-    pub fn forget_here(&self, account: AccountId) {
+    pub fn forget_locally(&self, account: AccountId) {
         self.contacts.remove(&account);
     }
 

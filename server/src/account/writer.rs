@@ -421,7 +421,9 @@ impl WriterTask {
                         "the transaction was not committed".into(),
                     ));
                 }
-                Err(error) => error!(%error, "cannot determine the outcome of a commit yet; retrying"),
+                Err(error) => {
+                    error!(%error, "cannot determine the outcome of a commit yet; retrying")
+                }
             }
             self.queue.refuse_older(WAIT_MAX);
             tokio::time::sleep(RETRY_PAUSE).await;

@@ -158,12 +158,12 @@ pub struct Commands {
     /// The running server; `None` in a command beside a server that does not run.
     pub live: Option<Live>,
     /// In a cluster, forwards the requests that another member must handle.
-    pub home: Option<Arc<dyn HomeCommands>>,
+    pub home: Option<Arc<dyn CommandForwarder>>,
 }
 
 /// Forwards a request to the keeper or, for a trace, to the account's home.
 #[async_trait]
-pub trait HomeCommands: Send + Sync {
+pub trait CommandForwarder: Send + Sync {
     /// Forwards the request and passes on all replies, including the last. Returns false if this member must handle it.
     async fn ask(&self, request: &Request, replies: &Replies) -> bool;
 }
@@ -193,7 +193,7 @@ impl From<Stubborn> for WrongPasswords {
 impl Commands {
     /// Does what is asked and sends every reply, the last included.
     pub async fn run(&self, request: Request, replies: &Replies) {
-        if let Some(home) = self.home.as_ref().filter(|_| request.is_of_accounts())
+        if let Some(home) = self.home.as_ref().filter(|_| request.is_forwarded())
             && home.ask(&request, replies).await
         {
             return;

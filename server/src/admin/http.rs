@@ -31,7 +31,7 @@ pub async fn serve(
 
 /// What balancers and probes are shown: `/healthz`, `/readyz`, and `/metrics` where that is wished. Ready means here that
 /// clients are let in: a database that is away takes no member away, for it would take all.
-pub fn for_balancers(metrics: Option<Arc<Metrics>>, lifecycle: Lifecycle) -> Router {
+pub fn for_load_balancers(metrics: Option<Arc<Metrics>>, lifecycle: Lifecycle) -> Router {
     routes(metrics, lifecycle, Readiness::is_open)
 }
 

@@ -162,7 +162,7 @@ pub enum Request {
 
 impl Request {
     /// Whether a cluster member forwards it: to the keeper or, for a trace, to the account's home.
-    pub fn is_of_accounts(&self) -> bool {
+    pub fn is_forwarded(&self) -> bool {
         match self {
             Self::UserAdd { .. }
             | Self::UserPasswd { .. }

@@ -99,13 +99,13 @@ impl Reloader {
         self.log.configure(&new.logging);
         let findings = self.install(new);
         tracing::info!(
-            changed = changes.applied.join(", "),
+            changed = crate::config::key_list(&changes.applied),
             "configuration reloaded"
         );
         if !changes.restart.is_empty() {
             tracing::warn!(
                 "these options take effect after a restart: {}",
-                changes.restart.join(", ")
+                crate::config::key_list(&changes.restart)
             );
         }
         Ok(Reload { changes, findings })

@@ -100,7 +100,10 @@ async fn started(
     let started = tokio::time::timeout(STARTUP_WAIT, started).await;
     let answers = started.ok().and_then(Result::ok);
     answers.map(|there| there.clone()).ok_or_else(|| {
-        let what = format!("the server has not started yet: it {}", lifecycle.phase());
+        let what = format!(
+            "the server has not started yet: it is {}",
+            lifecycle.phase()
+        );
         Failure::new(FailureKind::Database, what).hint("see its log: journalctl -u eider -e")
     })
 }

@@ -97,8 +97,14 @@ impl Group {
 }
 
 async fn read(metadata_client: &Client, what: &str) -> Result<String, String> {
-    let said = metadata_client.get(format!("/latest/meta-data/{what}")).await;
-    let said =
-        said.map_err(|error| format!("cannot read {what} from the instance metadata: {}", causes(&error)))?;
+    let said = metadata_client
+        .get(format!("/latest/meta-data/{what}"))
+        .await;
+    let said = said.map_err(|error| {
+        format!(
+            "cannot read {what} from the instance metadata: {}",
+            causes(&error)
+        )
+    })?;
     Ok(said.as_ref().trim().to_owned())
 }

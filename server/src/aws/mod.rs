@@ -68,7 +68,10 @@ impl Service {
         }
         let said = String::from_utf8_lossy(answer.body());
         let said: String = said.trim().chars().take(ERROR_BODY_CHARACTERS).collect();
-        Err(format!("{place} responded with {}: {said}", answer.status()))
+        Err(format!(
+            "{place} responded with {}: {said}",
+            answer.status()
+        ))
     }
 
     async fn signed(
@@ -87,7 +90,9 @@ impl Service {
         let settings = settings.build().map_err(|error| error.to_string())?.into();
         let (mut head, body) = request.into_parts();
         let address = format!("{place}{}", head.uri);
-        head.uri = address.parse().map_err(|_| "invalid endpoint URL".to_owned())?;
+        head.uri = address
+            .parse()
+            .map_err(|_| "invalid endpoint URL".to_owned())?;
         if let Some(host) = head.uri.authority() {
             let host = HeaderValue::from_str(host.as_str());
             head.headers

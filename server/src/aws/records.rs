@@ -45,7 +45,8 @@ pub async fn change(zone: &str, change: Change, name: &str, text: &str) -> Resul
     let mut answer = ask(Method::POST, &path, body).await?;
     while change == Change::Set && !answer.contains("<Status>INSYNC</Status>") {
         let id = text_between(&answer, "<Id>/change/", "</Id>");
-        let id = id.ok_or_else(|| format!("the response from Route 53 contains no change ID: {answer}"))?;
+        let id = id
+            .ok_or_else(|| format!("the response from Route 53 contains no change ID: {answer}"))?;
         let path = format!("/2013-04-01/change/{id}");
         tokio::time::sleep(POLL_INTERVAL).await;
         answer = ask(Method::GET, &path, String::new()).await?;

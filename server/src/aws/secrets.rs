@@ -50,7 +50,8 @@ async fn ask(reference: &str) -> Result<String, String> {
     let answer = SERVICE.call(region, request).await?;
     let answer: Value = serde_json::from_slice(&answer).map_err(|error| error.to_string())?;
     let secret = answer["SecretString"].as_str();
-    let secret = secret.ok_or_else(|| format!("{arn} is not a text secret (it has no SecretString)"))?;
+    let secret =
+        secret.ok_or_else(|| format!("{arn} is not a text secret (it has no SecretString)"))?;
     let Some(key) = key else {
         return Ok(secret.to_owned());
     };

@@ -25,7 +25,7 @@ use crate::sessions::resumable::Lineage;
 use crate::sessions::{NoPlace, SessionHandle, Sessions};
 use crate::stream::Kick;
 use crate::stream::wire::{Read, Wire};
-use crate::stream::{Authenticated, GoesOn, LoginBasis, Identity};
+use crate::stream::{Authenticated, GoesOn, Identity, LoginBasis};
 
 /// How long a client has to receive the last bytes after its stream is closed.
 const CLOSE_TIME: Duration = Duration::from_secs(2);

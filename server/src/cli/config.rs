@@ -20,6 +20,8 @@ pub enum Config {
     Commands,
     /// Print the supported RFCs and XEPs as Markdown
     Specs,
+    /// Print the metrics reference as Markdown
+    Metrics,
     /// Print the supported RFCs and XEPs as a DOAP file
     Doap,
     /// Validate the configuration, and list the options that differ from their defaults
@@ -39,6 +41,7 @@ pub fn run(global: &Global, command: &Config) -> Result<(), Failure> {
         Config::Unit => output::text(UNIT),
         Config::Reference => output::text(format_args!("{}", render::reference())),
         Config::Commands => output::text(manual::markdown()),
+        Config::Metrics => output::text(crate::metrics::reference()),
         Config::Specs => output::text(published::table()),
         Config::Doap => output::text(published::doap()),
         Config::Check => check(global)?,
@@ -65,7 +68,7 @@ fn check(global: &Global) -> Result<(), Failure> {
         [] => output::line("the configuration is valid; all options have their defaults"),
         keys => output::line(format_args!(
             "the configuration is valid; options set: {}",
-            keys.join(", ")
+            crate::config::key_list(keys)
         )),
     }
     Ok(())

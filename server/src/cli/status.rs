@@ -61,12 +61,12 @@ pub async fn reload(global: &Global) -> Result<(), Failure> {
     }
     match reloaded.applied.as_slice() {
         [] => output::line("certificates reloaded; no options were applied"),
-        keys => output::line(format_args!("changed: {}", keys.join(", "))),
+        keys => output::line(format_args!("changed: {}", crate::config::key_list(keys))),
     }
     if !reloaded.restart.is_empty() {
         output::line(format_args!(
             "takes effect after a restart: {}",
-            reloaded.restart.join(", ")
+            crate::config::key_list(&reloaded.restart)
         ));
     }
     for finding in &reloaded.findings {

@@ -79,7 +79,10 @@ pub struct KeeperElection {
 }
 
 /// Spawns a task whose panic exits the process. A member with a frozen view of the cluster would misroute its clients forever.
-pub(super) fn spawn_essential(home: &Arc<dyn Home>, work: impl Future<Output = ()> + Send + 'static) {
+pub(super) fn spawn_essential(
+    home: &Arc<dyn Home>,
+    work: impl Future<Output = ()> + Send + 'static,
+) {
     let (home, work) = (home.clone(), Tasks::current().spawn(work));
     Tasks::current().spawn(async move {
         if work.await.is_err_and(|error| error.is_panic()) {
@@ -177,7 +180,8 @@ impl KeeperElection {
 
     /// Gives up the keeper's role, if this run has it. The caller must have finished all its writes.
     pub async fn give_away(&self) {
-        self.write_state(State::Over, Instant::now() + STORE_TIMEOUT).await;
+        self.write_state(State::Over, Instant::now() + STORE_TIMEOUT)
+            .await;
     }
 
     /// Writes a new state to the keeper record, if this run is the keeper.
@@ -189,7 +193,10 @@ impl KeeperElection {
             }
             let encoded = Record { state, ..record }.encode();
             let expect = Expect::Revision(revision);
-            let put = self.store.put_if(KEY, encoded, expect, None, deadline).await;
+            let put = self
+                .store
+                .put_if(KEY, encoded, expect, None, deadline)
+                .await;
             if let Err(error) = put {
                 // If all members stop together, the last one has no majority and this fails.
                 if !std::mem::replace(&mut failed, true) {
@@ -262,15 +269,15 @@ impl KeeperElection {
                 _ => false,
             };
             if !same {
-                // The test harness parses these three lines, also in the logs of older releases.
+                // The test harness parses these three lines.
                 match &place {
-                    KeeperLocation::Nowhere => tracing::warn!("no member serves the accounts"),
-                    KeeperLocation::Here => tracing::info!("this member serves the accounts"),
+                    KeeperLocation::Nowhere => tracing::warn!("no keeper is available"),
+                    KeeperLocation::Here => tracing::info!("this member is the keeper"),
                     KeeperLocation::There(link) => {
                         let up = self.up.borrow();
                         let home = up.iter().find(|(_, run)| **run == link.peer);
                         let member = home.map(|(member, _)| member.to_string());
-                        tracing::info!(member, "another member serves the accounts");
+                        tracing::info!(member, "another member is the keeper");
                     }
                 }
                 *now = place;

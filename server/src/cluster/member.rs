@@ -285,7 +285,7 @@ fn end_with_the_lease(
                 Some(failed) => failed.to_string(),
                 None => return,
             },
-            taken = health::taken(&*storage) => taken.to_string(),
+            taken = health::database_lost(&*storage) => taken.to_string(),
             () = lease.lost() => "its lease expired because it was disconnected, paused or without a majority for too long".to_owned(),
         };
         if !stop.is_cancelled() {

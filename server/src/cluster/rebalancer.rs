@@ -16,7 +16,7 @@ use raft_store::{Expect, WriteOutcome};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::keeper::{Home, KeeperElection, STORE_TIMEOUT, RETRY, TURN, spawn_essential};
+use super::keeper::{Home, KeeperElection, RETRY, STORE_TIMEOUT, TURN, spawn_essential};
 use super::keeper_record::{KeeperLocation, State};
 use super::placement::{Living, Sight, Standing};
 use super::slot_table::{KEEPERS, KEY, Table};
@@ -346,7 +346,10 @@ impl Rebalancer {
             return true;
         }
         // The local state may be stale, and a live run must not be fenced.
-        let barrier = self.election.store.read_barrier(Instant::now() + STORE_TIMEOUT);
+        let barrier = self
+            .election
+            .store
+            .read_barrier(Instant::now() + STORE_TIMEOUT);
         let fenced = match barrier.await {
             Ok(_) => self
                 .election

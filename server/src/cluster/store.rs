@@ -220,10 +220,9 @@ impl Opened {
                     known.clone_from(&unreached);
                     waits(match unreached.is_empty() {
                         true => format!("waiting for {what}"),
-                        false => format!(
-                            "waiting for {what}; cannot reach {}",
-                            unreached.join(", ")
-                        ),
+                        false => {
+                            format!("waiting for {what}; cannot reach {}", unreached.join(", "))
+                        }
                     });
                 }
                 Err(raft_store::Error::OtherCluster(other)) => return Err(left(config, other)),

@@ -62,7 +62,7 @@ impl Room {
     fn invite(
         &self,
         ask: &Ask,
-        invites: &[user::Notification],
+        invites: &[user::Letter],
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
         let inviter = self.speaker(ask)?;
@@ -129,7 +129,7 @@ impl Room {
     fn decline(
         &self,
         ask: &Ask,
-        declined: &user::Notification,
+        declined: &user::Letter,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
         if self.affiliations.of(&ask.from.bare) == Affiliation::Outcast {

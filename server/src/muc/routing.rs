@@ -48,7 +48,7 @@ impl From<Order> for RoomOrder {
 
 impl Rooms {
     /// Queues a presence for a room whose home is this member. The receiver completes when the room has handled it.
-    pub async fn presence_here(
+    pub async fn presence_locally(
         &self,
         from: &Arc<SessionHandle>,
         stanza: Stanza,
@@ -60,7 +60,7 @@ impl Rooms {
 
     /// Tells a room on this member that a client is active again (XEP-0352), so that it sends the presence that it held back.
     /// Does nothing if the client is a remote session that has become inactive again.
-    pub async fn awake_here(&self, client: &Arc<SessionHandle>, room: &BareJid) {
+    pub async fn awake_locally(&self, client: &Arc<SessionHandle>, room: &BareJid) {
         if client.is_awake() || client.mailbox.home().is_none() {
             let what = What::Awake(client.clone());
             self.0.tell(room, Job { what, done: None }).await;
@@ -68,7 +68,7 @@ impl Rooms {
     }
 
     /// Tells the rooms that are loaded on this member that an account was removed.
-    pub async fn account_gone_here(&self, account: &BareJid) {
+    pub async fn account_gone_locally(&self, account: &BareJid) {
         for room in self.0.loaded(|_| true) {
             let what = What::Event(Event::AccountGone(account.clone()));
             self.0.tell(&room, Job { what, done: None }).await;
@@ -96,7 +96,7 @@ impl RoomPresence for Weak<Shared> {
             let (sessions, enters) = (&rooms.0.sessions, stanza.has("x", ns::MUC));
             match sessions.peers.enter(to) {
                 Ok(stay) => {
-                    let answer = rooms.presence_here(from, stanza).await;
+                    let answer = rooms.presence_locally(from, stanza).await;
                     drop(stay);
                     if enters {
                         let _ = answer.await;
@@ -138,7 +138,7 @@ impl RoomPresence for Weak<Shared> {
                     };
                     sessions.peers.send(slot, &awake, drop);
                 }
-                None => rooms.awake_here(client, room).await,
+                None => rooms.awake_locally(client, room).await,
             }
         })
     }
@@ -146,7 +146,7 @@ impl RoomPresence for Weak<Shared> {
     fn account_gone<'a>(&'a self, account: &'a BareJid) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             if let Some(rooms) = self.upgrade().map(Rooms) {
-                rooms.account_gone_here(account).await;
+                rooms.account_gone_locally(account).await;
                 let gone = messages::AccountGone {
                     account: account.clone(),
                 };

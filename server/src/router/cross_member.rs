@@ -10,12 +10,12 @@ use tokio::time::Instant;
 use super::{After, Router, Step, Turn, answer, refuse};
 use crate::account::cross_member::{keep_own, kept, own_side};
 use crate::account::message::{Message, Outward};
-use crate::cluster::peers::messages::{Doubt, Kept};
+use crate::cluster::peers::messages::{Doubt, SenderCopy};
 use crate::cluster::peers::{Receipt, Verdict, messages};
 use crate::cluster::slots::{Run, Slot};
 use crate::destination::Destination;
 use crate::errors::unconfirmed;
-use crate::pipeline::{Sides, Next};
+use crate::pipeline::{Next, Sides};
 use crate::sessions::SessionHandle;
 use crate::sessions::resends::arrival_key;
 use crate::sessions::resends::federation::Seen;
@@ -77,7 +77,7 @@ impl Router {
     }
 
     /// Sends a message to its recipient's home. `own` is the sender's side, which is stored once the recipient's is accepted.
-    pub(super) fn send_apart(
+    pub(super) fn send_to_home(
         &self,
         from: &Arc<SessionHandle>,
         stanza: &Stanza,
@@ -154,7 +154,7 @@ impl Router {
     }
 
     /// Sends a message to its room's home.
-    pub(super) fn to_room_apart(
+    pub(super) fn send_to_room_home(
         &self,
         from: &Arc<SessionHandle>,
         slot: Slot,
@@ -182,7 +182,7 @@ impl Router {
     pub async fn receive_for_room(
         &self,
         from: &Arc<SessionHandle>,
-        (stanza, kept): (Stanza, Kept),
+        (stanza, kept): (Stanza, SenderCopy),
         doubt: Option<Doubt>,
         receipt: Receipt,
     ) {
@@ -205,7 +205,12 @@ impl Router {
     }
 
     /// Forwards an IQ, or a message for a pubsub service, to its addressee's home, and waits until it is handled.
-    pub(super) fn ask_apart(&self, from: &Arc<SessionHandle>, stanza: &Stanza, slot: Slot) -> Step {
+    pub(super) fn ask_remote_home(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        slot: Slot,
+    ) -> Step {
         let request = messages::SessionStanza {
             who: self.sessions.who(from),
             stanza: stanza.clone(),
@@ -222,7 +227,7 @@ impl Router {
 
     /// Handles a request from a session on another member. It runs concurrently, because the session sends no other request
     /// until this one is answered.
-    pub fn answer_guest(
+    pub fn answer_remote_session(
         self: &Arc<Self>,
         from: Arc<SessionHandle>,
         stanza: Stanza,

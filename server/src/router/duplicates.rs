@@ -119,6 +119,8 @@ impl Router {
 async fn settled(writer: &Writer) -> Result<(), eider_storage::Error> {
     match writer.settled().await {
         true => Ok(()),
-        false => Err(eider_storage::Error::Unavailable("pending commits did not finish in time".into())),
+        false => Err(eider_storage::Error::Unavailable(
+            "pending commits did not finish in time".into(),
+        )),
     }
 }

@@ -52,11 +52,11 @@ impl InboundRoute for Router {
                 Ok(_stay) if may_be_kept(&stanza) => {
                     let _lane = peers.lane_of_arrivals(from).await;
                     self.resends.federation.untell(from);
-                    self.arrive_here(stanza, Turn::Admitted).await;
+                    self.arrive_locally(stanza, Turn::Admitted).await;
                 }
                 Ok(stay) => {
                     drop(stay);
-                    self.arrive_here(stanza, Turn::Now).await;
+                    self.arrive_locally(stanza, Turn::Now).await;
                 }
                 Err(slot) => {
                     let doubt = self.resends.federation.to_tell(from, to);
@@ -126,20 +126,20 @@ impl InboundRoute for Router {
 
 impl Router {
     /// A stanza that the run with its stream has passed on to the home of its addressee. Its parcel keeps the slot here.
-    pub async fn arrive_apart(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
+    pub async fn arrive_from_member(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
         let sides = stanza.from().zip(stanza.to());
         let Some((from, to)) = sides.filter(|_| may_be_kept(&stanza)) else {
-            return self.arrive_here(stanza, Turn::Admitted).await;
+            return self.arrive_locally(stanza, Turn::Admitted).await;
         };
         let doubts = &self.resends.federation;
         if self.sessions.peers.is_own(run) && !doubt.as_ref().is_some_and(Doubt::is_repeated) {
             doubts.untell(from);
-            return self.arrive_here(stanza, Turn::Admitted).await;
+            return self.arrive_locally(stanza, Turn::Admitted).await;
         }
         doubts.tell(from, run, doubt.as_ref());
         // A stream here may bring the same, before or after it.
         doubts.forget_of_streams(from, to);
-        self.arrive_here(stanza.clone(), Turn::Admitted).await;
+        self.arrive_locally(stanza.clone(), Turn::Admitted).await;
         doubts.forget_of_streams(from, to);
     }
 
@@ -148,7 +148,7 @@ impl Router {
         self.remote_domains.answers().take(reply) || self.asks.is_answered(reply)
     }
 
-    async fn arrive_here(&self, stanza: Stanza, turn: Turn) {
+    async fn arrive_locally(&self, stanza: Stanza, turn: Turn) {
         let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
             return;
         };
@@ -318,7 +318,7 @@ impl Router {
     async fn keep_for_sender(&self, reply: &Stanza) -> Option<bool> {
         let peers = &self.sessions.peers;
         match peers.enter(reply.to()?) {
-            Ok(_stay) => self.keep_here(reply).await,
+            Ok(_stay) => self.keep_locally(reply).await,
             Err(slot) => {
                 let error = reply.clone();
                 peers.ask(slot, &messages::Returned { error }).get().await?
@@ -327,7 +327,7 @@ impl Router {
     }
 
     /// The same at the home of the sender.
-    pub async fn keep_here(&self, reply: &Stanza) -> Option<bool> {
+    pub async fn keep_locally(&self, reply: &Stanza) -> Option<bool> {
         let (Some(from), Some(to)) = (reply.from(), reply.to()) else {
             return Some(false);
         };

@@ -35,7 +35,7 @@ pub(super) async fn serve(
         let (listener, place) = bind("listeners.health", health.socket_addresses()).await?;
         let stop = lifecycle.hard_stop().clone();
         let metrics = health.metrics.then(|| metrics.clone());
-        let router = http::for_balancers(metrics, lifecycle.clone());
+        let router = http::for_load_balancers(metrics, lifecycle.clone());
         tokio::spawn(async move {
             tokio::select! {
                 () = plain_http::serve(listener, &router) => {}

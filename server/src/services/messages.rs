@@ -19,7 +19,7 @@ use crate::cluster::slots::Slot;
 use crate::config::ConfigWatch;
 use crate::destination::Destination;
 use crate::errors::{storage_error, unconfirmed};
-use crate::pipeline::{Sides, Next, Pipeline};
+use crate::pipeline::{Next, Pipeline, Sides};
 use crate::sessions::resends::federation::doubt_of;
 
 /// Runs a message through the pipeline and the writer on behalf of a sender that has no session on this member.
@@ -112,7 +112,12 @@ impl Post {
     ///
     /// # Errors
     /// That could not be read.
-    pub async fn staged(&self, stanza: &Stanza, to: &Jid, sides: Sides) -> Result<Next, StanzaError> {
+    pub async fn staged(
+        &self,
+        stanza: &Stanza,
+        to: &Jid,
+        sides: Sides,
+    ) -> Result<Next, StanzaError> {
         let from = stanza.from().ok_or_else(not_stored)?;
         loop {
             let config = self.config.borrow().clone();

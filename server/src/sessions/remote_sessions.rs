@@ -107,7 +107,9 @@ impl Outlet for ToHome {
 
     fn half_empty(&self) -> BoxFuture<'_, ()> {
         let mut is_full = self.is_full.subscribe();
-        Box::pin(async move { drop(timeout(BACKPRESSURE_TIMEOUT, is_full.wait_for(|is| !is)).await) })
+        Box::pin(
+            async move { drop(timeout(BACKPRESSURE_TIMEOUT, is_full.wait_for(|is| !is)).await) },
+        )
     }
 
     fn lost_since(&self) -> Option<Instant> {

@@ -275,7 +275,11 @@ impl Negotiation<'_> {
             address: Some(self.peer.ip()),
         };
         if !self.parts.policy.allows(Action::Login, &subject) {
-            return Err(refused(Failure::NotAuthorized, "login is not allowed by the access rules").into());
+            return Err(refused(
+                Failure::NotAuthorized,
+                "login is not allowed by the access rules",
+            )
+            .into());
         }
         let session = self
             .parts

@@ -18,7 +18,7 @@ use rustls::crypto::aws_lc_rs::ALL_CIPHER_SUITES;
 use serde::{Deserialize, Serialize};
 
 use super::wire::poll_read_into;
-use super::{Authenticated, LoginBasis, Identity, Revocations, Transport, limits_after_login};
+use super::{Authenticated, Identity, LoginBasis, Revocations, Transport, limits_after_login};
 use crate::access::{Meter, Policy};
 use crate::config::Config;
 use crate::tls::TlsFacts;

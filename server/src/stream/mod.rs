@@ -44,7 +44,7 @@ use crate::tls::{TlsContext, TlsFacts};
 pub use handover::{GoesOn, Home};
 pub use negotiation::{handshake, negotiate};
 pub use passwords::PasswordWorkers;
-pub use revocation::{LoginBasis, Kick, Revocations};
+pub use revocation::{Kick, LoginBasis, Revocations};
 pub use secret::decoy_secret;
 pub use transport::{Bytes, MaySpeak, Relayed, Secured, Transport};
 

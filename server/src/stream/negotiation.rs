@@ -23,8 +23,8 @@ use super::authenticate::Proven;
 use super::connection::{Connection, NegotiationEnd, Socket, stream_error};
 use super::features::{self, Offer};
 use super::{
-    Accepted, Authenticated, LoginBasis, Secured, Start, StreamParts, Transport, limits_after_login,
-    limits_before_login, random,
+    Accepted, Authenticated, LoginBasis, Secured, Start, StreamParts, Transport,
+    limits_after_login, limits_before_login, random,
 };
 use crate::access::{Attempt, ConnectionPermit, Meter, PreLoginPermit};
 use crate::config::{Config, Host, TlsMode};

@@ -16,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
 use crate::access::{Meter, Verdict};
-use crate::stream::{Authenticated, GoesOn, LoginBasis, Identity, Transport};
+use crate::stream::{Authenticated, GoesOn, Identity, LoginBasis, Transport};
 use crate::tls::TlsFacts;
 
 /// The maximum size of one read, which is the size of a TLS record.

@@ -468,7 +468,8 @@ impl Pool {
     /// Why a good file is of no use, and whether a host would need it.
     fn unused(&self, file: &Content, shown: &InUse<'_>, is_one_unserved: bool) -> (String, bool) {
         let Some(&at) = file.certificates.first() else {
-            let what = "no certificate matches its private key; add the certificate to the directory";
+            let what =
+                "no certificate matches its private key; add the certificate to the directory";
             return (what.to_owned(), is_one_unserved);
         };
         let one = &self.certificates[at];
@@ -515,7 +516,8 @@ fn verdict(path: &Path, contents: &pem::Contents) -> Verdict {
             Verdict::Withheld(what.to_owned())
         }
         Some(other) if other == "PKCS7" => Verdict::Withheld(
-            "it is PKCS#7; convert it with `openssl pkcs7 -print_certs -in OLD -out NEW.pem`".to_owned(),
+            "it is PKCS#7; convert it with `openssl pkcs7 -print_certs -in OLD -out NEW.pem`"
+                .to_owned(),
         ),
         Some(other) => Verdict::Idle(format!("it contains no certificate or key, only {other}")),
         None if ENDINGS.contains(&ending.to_lowercase().as_str()) => {

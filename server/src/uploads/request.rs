@@ -11,11 +11,10 @@ use eider_xmpp::payload::upload::{Purpose, SlotRequest, retry, slot, too_large};
 
 use crate::clock;
 use crate::config::{Config, Feature, Host};
-use crate::spec::Component;
+use crate::errors::storage_error;
+use crate::spec::{Component, Spec, Status, Target};
 use crate::uploads::store::{self, Files, Way};
-use crate::xep::{
-    Access, Answer, Request, Route, Spec, Status, Target, features, handler, storage_error,
-};
+use crate::xep::{Access, Answer, Request, Route, features, handler};
 
 const TARGET: Target = Target::Component(Component::Upload);
 
@@ -83,7 +82,9 @@ async fn answer(storage: &dyn Storage, files: Option<&Files>, request: &Request)
     })?;
     let bad = |text: String| StanzaError::new(StanzaCondition::BadRequest).text(text);
     if request.set {
-        return Err(bad("Request an upload slot with an IQ of type get".to_owned()));
+        return Err(bad(
+            "Request an upload slot with an IQ of type get".to_owned()
+        ));
     }
     let asked = SlotRequest::parse(&request.payload).map_err(|error| bad(error.to_string()))?;
     let files = files.ok_or_else(not_now)?;
@@ -206,7 +207,10 @@ async fn reserve(
     match storage.upload_reserve(upload, limits).await {
         Ok(Reserved::Yes) => Ok(()),
         Ok(Reserved::NotBefore(at)) => {
-            let text = format!("You can upload at most {} files in 24 hours", limits.per_day);
+            let text = format!(
+                "You can upload at most {} files in 24 hours",
+                limits.per_day
+            );
             Err(wait("files_per_day").text(text).application(retry(at.0)))
         }
         Err(eider_storage::Error::Full(_)) => {

@@ -81,11 +81,7 @@ async fn challenge(State(tls): State<Arc<TlsContext>>, Path(token): Path<String>
 }
 
 /// The same address with HTTPS, where that is ours: this port sends nobody to strangers.
-async fn to_https(
-    State(config): State<ConfigWatch>,
-    headers: HeaderMap,
-    address: Uri,
-) -> Response {
+async fn to_https(State(config): State<ConfigWatch>, headers: HeaderMap, address: Uri) -> Response {
     let config = config.borrow().clone();
     let asked = asked_domain(&headers).unwrap_or_default();
     let mut hosts = config.hosts.iter();

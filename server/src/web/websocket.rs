@@ -86,7 +86,10 @@ async fn shake_hands(
         return answer;
     }
     if !lists(header::SEC_WEBSOCKET_VERSION, "13") {
-        let mut answer = refused(StatusCode::UPGRADE_REQUIRED, "Sec-WebSocket-Version must be 13.\n");
+        let mut answer = refused(
+            StatusCode::UPGRADE_REQUIRED,
+            "Sec-WebSocket-Version must be 13.\n",
+        );
         let version = HeaderValue::from_static("13");
         answer
             .headers_mut()

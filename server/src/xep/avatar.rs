@@ -155,7 +155,9 @@ impl Avatars {
         }
         let stored = match self.storage.vcard_get(id).await {
             Ok(stored) => stored,
-            Err(error) => return tracing::warn!(%account, %error, "cannot copy the avatar to the vCard"),
+            Err(error) => {
+                return tracing::warn!(%account, %error, "cannot copy the avatar to the vCard");
+            }
         };
         let card = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
         let card = vcard::with_photo(card.unwrap_or_else(vcard::empty), photo.as_ref());

@@ -385,7 +385,9 @@ impl Pep {
                         to.mailbox.push_when_room(Delivery::copy(addressed)).await;
                     }
                 }
-                Err(error) => tracing::warn!(%service, %error, "cannot send the last published PEP items"),
+                Err(error) => {
+                    tracing::warn!(%service, %error, "cannot send the last published PEP items")
+                }
             }
         }
     }
@@ -403,7 +405,9 @@ impl Pep {
         let call = self.call(account, &from, true);
         match self.parts.engine.contact_changed(&call, contact).await {
             Ok(answer) => self.send(answer.notices).await,
-            Err(error) => tracing::warn!(%account, %error, "cannot update PEP subscriptions after a roster change"),
+            Err(error) => {
+                tracing::warn!(%account, %error, "cannot update PEP subscriptions after a roster change")
+            }
         }
         let peers = &self.parts.sessions.peers;
         match peers.remote_slot(&contact.to_jid()) {

@@ -142,7 +142,8 @@ mod tests {
         let page = std::fs::read_to_string(format!("{ROOT}/docs/specifications.md")).unwrap();
         let (_, rest) = page.split_once("<!-- specs:begin -->\n").unwrap();
         let (written, _) = rest.split_once("<!-- specs:end -->").unwrap();
-        let hint = "is stale; replace the text between its markers with the output of: eider config specs";
+        let hint =
+            "is stale; replace the text between its markers with the output of: eider config specs";
         assert!(written == table(), "docs/specifications.md {hint}");
     }
 

@@ -107,7 +107,10 @@ fn failure(error: &Error) -> StanzaError {
         Error::Missing(_) => refuse(StanzaCondition::RegistrationRequired),
         Error::Storage(error) => storage_error(error),
         Error::Failed(what) => {
-            tracing::error!(error = what, "cannot create or change an account through in-band registration");
+            tracing::error!(
+                error = what,
+                "cannot create or change an account through in-band registration"
+            );
             refuse(StanzaCondition::InternalServerError)
         }
     }
@@ -227,8 +230,9 @@ impl Registration {
         let Wanted::Set { username, password } = wanted else {
             return Err(refuse(StanzaCondition::UnexpectedRequest));
         };
-        let jid = BareJid::new(Some(&username), host)
-            .map_err(|_| refuse(StanzaCondition::NotAcceptable).text("this is not a valid user name"))?;
+        let jid = BareJid::new(Some(&username), host).map_err(|_| {
+            refuse(StanzaCondition::NotAcceptable).text("this is not a valid user name")
+        })?;
         let localpart = jid.localpart().unwrap_or_default().to_owned();
         if config.registration.reserved.contains(&localpart) {
             return Err(refuse(StanzaCondition::Conflict));

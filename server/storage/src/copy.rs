@@ -345,7 +345,11 @@ async fn check_target(target: &mut Side, from: &str) -> Result<(), Error> {
         });
     match mark {
         Some(mark) if mark == from.as_bytes() => return Ok(()),
-        Some(_) => return Err(Error::Conflict("the target contains an unfinished copy from another source")),
+        Some(_) => {
+            return Err(Error::Conflict(
+                "the target contains an unfinished copy from another source",
+            ));
+        }
         None => {}
     }
     for table in TABLES.iter().filter(|table| table.name != "meta") {

@@ -104,7 +104,10 @@ mod tests {
         for (dsn, what) in [
             ("postgres://u:hunter2@a,/db", "comma"),
             ("postgres://u:hunter2@a,:5432/db", "comma"),
-            ("postgres://u:hunter2@a,b/db?port=1,2,3", "numbers of hosts and ports"),
+            (
+                "postgres://u:hunter2@a,b/db?port=1,2,3",
+                "numbers of hosts and ports",
+            ),
         ] {
             let told = split_dsn(dsn).unwrap_err();
             assert!(told.contains(what) && !told.contains("hunter2"), "{told}");

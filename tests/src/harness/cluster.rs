@@ -31,10 +31,16 @@ const DOMAIN_SLOTS: u64 = eider::cluster::slots::DOMAIN_SLOTS as u64;
 /// Digits in a member's name.
 const MEMBER_DIGITS: usize = 16;
 
-/// What a member's log says about who serves the accounts.
-const HERE: &str = "this member serves the accounts";
-const ELSEWHERE: &str = "another member serves the accounts";
-const NOWHERE: &str = "no member serves the accounts";
+/// What a member's log says about the keeper.
+const HERE: &str = "this member is the keeper";
+const ELSEWHERE: &str = "another member is the keeper";
+const NOWHERE: &str = "no keeper is available";
+/// The same three lines in release 5b4d526.
+const OLD_LINES: [(&str, &str); 3] = [
+    ("this member serves the accounts", HERE),
+    ("another member serves the accounts", ELSEWHERE),
+    ("no member serves the accounts", NOWHERE),
+];
 
 /// A running cluster. It is killed, and all it kept removed, when this value goes.
 pub struct Cluster {
@@ -162,7 +168,7 @@ impl Cluster {
         })
     }
 
-    /// The members that say that they serve the accounts.
+    /// The members that say that they are the keeper.
     pub fn homes(&self) -> Vec<usize> {
         let all = 0..self.members.len();
         all.filter(|member| view(&self.members[*member]) == Some(HERE))
@@ -301,9 +307,11 @@ fn view(member: &Server) -> Option<&'static str> {
         return None;
     }
     let log = member.log_of_run();
-    let told = |text: &'static str| log.rfind(text).map(|at| (at, text));
+    let told = |(text, view): (&str, &'static str)| log.rfind(text).map(|at| (at, view));
     let last = [HERE, ELSEWHERE, NOWHERE]
+        .map(|text| (text, text))
         .into_iter()
+        .chain(OLD_LINES)
         .filter_map(told)
         .max();
     Some(last.map_or(NOWHERE, |(_, text)| text))

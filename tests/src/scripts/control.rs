@@ -4,7 +4,7 @@
 use crate::harness::{Kind, Server};
 use anyhow::{Context, Result, bail};
 use eider::admin::protocol::{NameHome, Password, Reply, Request};
-use eider::admin::socket::Asking;
+use eider::admin::socket::ControlClient;
 use serde_json::Value;
 use std::path::PathBuf;
 
@@ -13,7 +13,7 @@ fn socket(server: &Server) -> PathBuf {
 }
 
 async fn request(server: &Server, request: &Request) -> Result<Value> {
-    let asking = Asking::start(&socket(server), request).await?;
+    let asking = ControlClient::start(&socket(server), request).await?;
     let mut asking = asking.context("the server is not running")?;
     loop {
         match asking.next().await?.context("the server has exited")? {

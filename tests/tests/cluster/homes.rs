@@ -195,15 +195,20 @@ async fn clients_are_led_to_a_pinned_home() -> Result<()> {
     let (user, second) = (at_home(&cluster, 0, 1).await?, id_of(&cluster, 1).await?);
     let (here, jid) = (&cluster.members[0], [format!("{}@localhost", user[0])]);
     here.add_accounts(&user, PASSWORD).await?;
-    refuses(here, &format!("cluster pin {} 00ff", jid[0]), "no member").await?;
+    refuses(
+        here,
+        &format!("cluster pin {} 00ff", jid[0]),
+        "is down or does not exist",
+    )
+    .await?;
     refuses(
         here,
         &format!("cluster pin localhost {second}"),
-        "no account and no room",
+        "not an account, a room or a remote domain",
     )
     .await?;
     let service = format!("cluster pin news@pubsub.localhost {second}");
-    refuses(here, &service, "do not move").await?;
+    refuses(here, &service, "cannot be pinned").await?;
     pin(&cluster, &jid[0], 1).await?;
     let status = command(here, "cluster status", "").await?;
     ensure!(status.contains(&jid[0]), "{status}");
@@ -489,7 +494,7 @@ fn no_client_is_cut_with_a_link_that_heals_as_root() -> Result<()> {
             all.notice_nothing(breaks).await?;
         }
         let log = cluster.members[0].log_of_run();
-        ensure!(log.contains("goes on where it stopped"), "no link broke");
+        ensure!(log.contains("resumed the link"), "no link broke");
         Ok(())
     })
 }

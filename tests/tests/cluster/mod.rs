@@ -246,9 +246,9 @@ async fn new_machines_take_a_lost_clusters_place() -> Result<()> {
     std::fs::rename(disk(three), &kept)?;
     three.begin()?;
 
-    waits(two, "a new cluster begins with").await?;
+    waits(two, "create a new cluster with").await?;
     let made = command(two, "cluster recover", "").await?;
-    ensure!(made.contains("begins here"), "{made}");
+    ensure!(made.contains("other waiting machines join it"), "{made}");
     for member in &cluster.members {
         block_in_place(|| member.await_readiness())?;
     }
@@ -371,7 +371,7 @@ async fn is_shut_out(server: &Server, user: &str) -> Result<bool> {
     let auth = format!("<auth xmlns='{SASL}' mechanism='SCRAM-SHA-256'>{first}</auth>");
     client.send(auth.as_bytes()).await?;
     let answer = client.until(|node| node.ns == SASL).await?;
-    let is_refused = answer.to_string().contains("too many tries");
+    let is_refused = answer.to_string().contains("too many login attempts");
     ensure!(is_refused || answer.name == "challenge", "{answer}");
     Ok(is_refused)
 }

@@ -99,10 +99,7 @@ impl World {
                     }
                 };
                 if let Err(wait) = attempt.turn(now) {
-                    let left = person
-                        .patience
-                        .min(TURN_TIMEOUT)
-                        .checked_sub(now - since);
+                    let left = person.patience.min(TURN_TIMEOUT).checked_sub(now - since);
                     if left.is_none_or(|left| wait > left) {
                         return Some(person.gap);
                     }

@@ -194,7 +194,7 @@ impl Presence {
                 Ok(_stay) if self.show(&contact.jid, viewer, own, Before::Nothing) => {}
                 Ok(_) => unknown.push(&contact.jid),
                 Err(slot) => {
-                    asked.push(self.show_apart(slot, &contact.jid, viewer, Before::Nothing))
+                    asked.push(self.show_cross_member(slot, &contact.jid, viewer, Before::Nothing))
                 }
             }
             viewer.mailbox.taken().await;
@@ -218,12 +218,12 @@ impl Presence {
         match self.sessions.peers.enter(&contact.to_jid()) {
             Ok(_stay) if self.show(contact, viewer, own, before) => {}
             Ok(_stay) => self.load_and_show(contact, viewer, own, before).await,
-            Err(slot) => handled([self.show_apart(slot, contact, viewer, before)]).await,
+            Err(slot) => handled([self.show_cross_member(slot, contact, viewer, before)]).await,
         }
     }
 
     /// Asks the home of a contact's slot to show its presence.
-    fn show_apart(
+    fn show_cross_member(
         &self,
         slot: Slot,
         contact: &BareJid,
@@ -385,27 +385,29 @@ impl Presence {
                     to.mailbox.taken().await;
                 }
             }
-            Err(error) => tracing::warn!(%error, "cannot read pending subscription requests; they are not sent to the client"),
+            Err(error) => {
+                tracing::warn!(%error, "cannot read pending subscription requests; they are not sent to the client")
+            }
         }
     }
 
     /// The presence of each available resource of `from`, to the available resources of `to`:
     /// as it is, or, with `gone`, as unavailable. `is_news`: because a subscription has changed.
     pub(super) async fn shown_to(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
-        let shown = || messages::Shown {
+        let shown = || messages::ShowAccount {
             from: from.clone(),
             to: to.clone(),
             gone,
             is_news,
         };
-        match self.ask_apart(&from.to_jid(), shown) {
+        match self.ask_remote_home(&from.to_jid(), shown) {
             Some(answer) => _ = answer.get().await,
-            None => self.shown_here(from, to, gone, is_news).await,
+            None => self.shown_locally(from, to, gone, is_news).await,
         }
     }
 
     /// The same at the home of `from`.
-    pub async fn shown_here(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
+    pub async fn shown_locally(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
         handled(self.show_account(from, to, gone)).await;
         for watcher in self.watchers().iter().filter(|_| is_news) {
             watcher.subscription_changed(from, to, !gone).await;

@@ -14,7 +14,7 @@ use crate::sessions::SessionHandle;
 
 impl Presence {
     /// Sends a parcel to the home of an address, where that is another one.
-    pub(super) fn ask_apart<M: PeerMessage>(
+    pub(super) fn ask_remote_home<M: PeerMessage>(
         &self,
         to: &Jid,
         message: impl FnOnce() -> M,
@@ -24,7 +24,7 @@ impl Presence {
     }
 
     /// Of somebody elsewhere only the block list matters here.
-    async fn of_guest(&self, session: &SessionHandle) -> Own {
+    async fn of_remote_session(&self, session: &SessionHandle) -> Own {
         Own {
             facts: self.facts.load(&session.bare).await.unwrap_or_default(),
             ..Own::default()
@@ -32,7 +32,7 @@ impl Presence {
     }
 
     /// Delivers presence that another member broadcast to a contact whose home is this member.
-    pub async fn tell_here(&self, to: &BareJid, stanza: &Stanza) {
+    pub async fn tell_locally(&self, to: &BareJid, stanza: &Stanza) {
         if let Some(from) = stanza.from()
             && !self.tell(to, from, stanza, None)
         {
@@ -41,11 +41,16 @@ impl Presence {
     }
 
     /// Sends the presence of a contact on this member to a session on another member.
-    pub async fn show_guest(&self, viewer: &SessionHandle, contact: &BareJid, before: u8) {
+    pub async fn show_to_remote_session(
+        &self,
+        viewer: &SessionHandle,
+        contact: &BareJid,
+        before: u8,
+    ) {
         let before = Before::numbered(before);
         let own = match self.sessions.of(contact.as_str()).is_empty() {
             true => Own::default(),
-            false => self.of_guest(viewer).await,
+            false => self.of_remote_session(viewer).await,
         };
         if !self.show(contact, viewer, &own, before) {
             self.load_and_show(contact, viewer, &own, before).await;
@@ -62,7 +67,7 @@ impl Presence {
     }
 
     /// Applies a subscription stanza from another member to its recipient's roster. The outer `None` means that this failed.
-    pub async fn subscription_here(&self, stanza: &Stanza) -> Option<Option<Follows>> {
+    pub async fn receive_subscription(&self, stanza: &Stanza) -> Option<Option<Follows>> {
         let config = self.config.borrow().clone();
         let request = stanza.presence_type().ok().and_then(super::request_of);
         let (Some(from), Some(to), Some(request)) = (stanza.from(), stanza.to(), request) else {

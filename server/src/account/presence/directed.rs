@@ -54,7 +54,7 @@ impl Presence {
                     who: self.sessions.who(from),
                     stanza: stanza.clone(),
                 };
-                return match self.ask_apart(to, probe) {
+                return match self.ask_remote_home(to, probe) {
                     Some(answer) => {
                         answer.get().await;
                         Ok(())
@@ -111,7 +111,7 @@ impl Presence {
         }
         let peers = &self.sessions.peers;
         match peers.enter(to) {
-            Ok(_stay) => self.deliver_here(to, stanza).await,
+            Ok(_stay) => self.deliver_locally(to, stanza).await,
             Err(slot) => {
                 let (to, stanza) = (to.clone(), stanza.clone());
                 let answer = peers.ask(slot, &messages::Directed { to, stanza });
@@ -121,7 +121,7 @@ impl Presence {
     }
 
     /// The same at the home of the account.
-    pub async fn deliver_here(&self, to: &Jid, stanza: &Stanza) {
+    pub async fn deliver_locally(&self, to: &Jid, stanza: &Stanza) {
         if self.sessions.with(to.bare_str(), |entry| entry.is_none()) {
             return;
         }

@@ -84,7 +84,14 @@ const FORBIDDEN: Kind = Kind {
 };
 
 /// The kinds of finding that this module reports.
-pub const KINDS: &[&Kind] = &[&FAILED, &CA_UNREACHABLE, &NO_ADDRESS, &CLOSED, &WRONG_SERVER, &FORBIDDEN];
+pub const KINDS: &[&Kind] = &[
+    &FAILED,
+    &CA_UNREACHABLE,
+    &NO_ADDRESS,
+    &CLOSED,
+    &WRONG_SERVER,
+    &FORBIDDEN,
+];
 
 /// What the running server says of orders that failed.
 pub fn check_orders(all: &[CertificateInfo]) -> Vec<Finding> {

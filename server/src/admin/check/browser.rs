@@ -43,7 +43,9 @@ impl Browser<'_> {
     /// # Errors
     /// What a browser would say in its console.
     pub async fn get(&self, address: &str) -> Result<Vec<Answer>, String> {
-        let mut address: Uri = address.parse().map_err(|_| "the URL is invalid".to_owned())?;
+        let mut address: Uri = address
+            .parse()
+            .map_err(|_| "the URL is invalid".to_owned())?;
         let mut answers = Vec::new();
         while answers.len() <= REDIRECTS {
             let answer = self.ask(Method::GET, &address, &[], "").await?;
@@ -66,7 +68,9 @@ impl Browser<'_> {
     /// # Errors
     /// As [`Browser::get`].
     pub async fn may_post(&self, address: &str) -> Result<Answer, String> {
-        let address: Uri = address.parse().map_err(|_| "the URL is invalid".to_owned())?;
+        let address: Uri = address
+            .parse()
+            .map_err(|_| "the URL is invalid".to_owned())?;
         let wish = [
             (header::ACCESS_CONTROL_REQUEST_METHOD, "POST"),
             (header::ACCESS_CONTROL_REQUEST_HEADERS, "content-type"),
@@ -85,7 +89,9 @@ impl Browser<'_> {
         headers: &[(header::HeaderName, &str)],
         body: &str,
     ) -> Result<Answer, String> {
-        let address: Uri = address.parse().map_err(|_| "the URL is invalid".to_owned())?;
+        let address: Uri = address
+            .parse()
+            .map_err(|_| "the URL is invalid".to_owned())?;
         self.ask(method.clone(), &address, headers, body).await
     }
 
@@ -113,9 +119,7 @@ impl Browser<'_> {
         let request = request.map_err(|error| error.to_string())?;
         let port = address.port_u16().unwrap_or(HTTPS);
         let answered = timeout(REQUEST_TIMEOUT, self.exchange(host, port, request));
-        answered
-            .await
-            .unwrap_or_else(|_| Err("timeout".to_owned()))
+        answered.await.unwrap_or_else(|_| Err("timeout".to_owned()))
     }
 
     async fn exchange(

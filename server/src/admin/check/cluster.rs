@@ -120,7 +120,10 @@ pub const KINDS: &[&Kind] = &[
 pub fn check_configuration(config: &Config) -> Vec<Finding> {
     let no_files = config.upload_place().is_none();
     let no_files = no_files.then(|| NO_FILES.found(&[]));
-    loopback_address(config).into_iter().chain(no_files).collect()
+    loopback_address(config)
+        .into_iter()
+        .chain(no_files)
+        .collect()
 }
 
 /// Whether the others are elsewhere, and told an address that leads them to themselves.

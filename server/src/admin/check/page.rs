@@ -45,7 +45,10 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("key", "RSA 2048"),
     ("latency", "30"),
     ("limit", "1024"),
-    ("line", "_xmpp-client._tcp.example.org. 3600 IN SRV 0 5 5222 example.org."),
+    (
+        "line",
+        "_xmpp-client._tcp.example.org. 3600 IN SRV 0 5 5222 example.org.",
+    ),
     ("max", "100"),
     ("mechanisms", "SCRAM-SHA-512"),
     ("member", "3f2a"),
@@ -83,7 +86,11 @@ const HOST_META_FILE: &str = r#"{"links": [...]}"#;
 /// Examples that take precedence for one kind: its id, the placeholder and the value.
 const OVERRIDES: &[(&str, &str, &str)] = &[
     ("authority-unreachable", "authority", CA),
-    ("certificate-directory-unreadable", "directory", CERTIFICATES),
+    (
+        "certificate-directory-unreadable",
+        "directory",
+        CERTIFICATES,
+    ),
     ("certificate-ends-soon", "directory", CERTIFICATES),
     ("certificate-expired", "directory", CERTIFICATES),
     ("certificate-key-weak", "key", "RSA 1024"),
@@ -93,17 +100,41 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
     ("configuration-file-readable", "file", "eider.toml"),
     ("cors-header-not-once", "address", WEB),
     ("cors-header-repeated", "address", WEB),
-    ("cors-header-repeated", "header", "access-control-allow-methods"),
+    (
+        "cors-header-repeated",
+        "header",
+        "access-control-allow-methods",
+    ),
     ("database-engine", "effect", "queries may fail"),
     ("database-engine", "problem", "PostgreSQL 14 is too old"),
     ("database-engine", "remedy", "upgrade PostgreSQL"),
     ("database-schema-newer", "schema", "9"),
-    ("dns-srv-direct-missing", "line", "_xmpps-client._tcp.example.org. 3600 IN SRV 0 5 5223 example.org."),
-    ("dns-srv-direct-missing", "record", "`_xmpps-client._tcp.example.org`"),
+    (
+        "dns-srv-direct-missing",
+        "line",
+        "_xmpps-client._tcp.example.org. 3600 IN SRV 0 5 5223 example.org.",
+    ),
+    (
+        "dns-srv-direct-missing",
+        "record",
+        "`_xmpps-client._tcp.example.org`",
+    ),
     ("dns-srv-port-wrong", "port", "5333"),
-    ("dns-srv-server-missing", "line", "_xmpp-server._tcp.example.org. 3600 IN SRV 0 5 5269 example.org."),
-    ("dns-srv-server-missing", "record", "`_xmpp-server._tcp.example.org`"),
-    ("dns-srv-service-missing", "line", "_xmpp-server._tcp.conference.example.org. 3600 IN SRV 0 5 5269 example.org."),
+    (
+        "dns-srv-server-missing",
+        "line",
+        "_xmpp-server._tcp.example.org. 3600 IN SRV 0 5 5269 example.org.",
+    ),
+    (
+        "dns-srv-server-missing",
+        "record",
+        "`_xmpp-server._tcp.example.org`",
+    ),
+    (
+        "dns-srv-service-missing",
+        "line",
+        "_xmpp-server._tcp.conference.example.org. 3600 IN SRV 0 5 5269 example.org.",
+    ),
     ("dns-srv-service-missing", "name", "conference.example.org"),
     ("file-limit", "wanted", "100256"),
     ("file-refused", "address", "https://example.org:5443"),
@@ -132,7 +163,11 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
     ("proof-port-closed", "port", "80"),
     ("proxy-header-unset", "port", "5443"),
     ("server-port-taken", "port", "5269"),
-    ("service-certificate-missing", "name", "conference.example.org"),
+    (
+        "service-certificate-missing",
+        "name",
+        "conference.example.org",
+    ),
     ("setting-ignored", "key", "storage.reader_staleness_ms"),
     ("setting-ignored", "reason", "storage.reader_dsn is not set"),
     ("web-elsewhere", "address", WEB),
@@ -169,7 +204,11 @@ fn entry(kind: &Kind) -> String {
     let example = kind.found(&values);
     let what = example.what.trim_end_matches(": ");
     // A name or path at the start keeps its case.
-    let is_name = what.split(' ').next().unwrap_or_default().contains(['.', '/']);
+    let is_name = what
+        .split(' ')
+        .next()
+        .unwrap_or_default()
+        .contains(['.', '/']);
     let what = match is_name {
         true => what.to_owned(),
         false => upper_first(what),
@@ -213,7 +252,8 @@ mod tests {
     use super::*;
 
     /// The words in capitals that may appear outside code spans. Any other is probably a placeholder.
-    const ACRONYMS: &str = "AAAA CA CAA CN CORS CPU DNS ECDSA HTTP IP RSA SCRAM SHA SRV TCP TLS URL XMPP";
+    const ACRONYMS: &str =
+        "AAAA CA CAA CN CORS CPU DNS ECDSA HTTP IP RSA SCRAM SHA SRV TCP TLS URL XMPP";
 
     /// Why an entry does not read as plain sentences, if it does not.
     fn flaw(entry: &str) -> Option<String> {
@@ -235,7 +275,8 @@ mod tests {
             return Some("the fix is a bare command".to_owned());
         }
         let mut words = prose.split(|c: char| !c.is_ascii_alphanumeric());
-        let is_capitals = |word: &str| word.len() > 1 && word.chars().all(|c| c.is_ascii_uppercase());
+        let is_capitals =
+            |word: &str| word.len() > 1 && word.chars().all(|c| c.is_ascii_uppercase());
         let is_known = |word: &str| ACRONYMS.split(' ').any(|known| known == word);
         let word = words.find(|word| is_capitals(word) && !is_known(word))?;
         Some(format!("{word} looks like a placeholder"))

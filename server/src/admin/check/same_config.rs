@@ -201,7 +201,10 @@ fn clocks(all: &[Member<'_>]) -> Vec<Finding> {
             CLOCK.found(&[
                 ("members", &member.name),
                 ("seconds", &seconds(offset.unsigned_abs())),
-                ("direction", if offset > 0 { &"ahead of" } else { &"behind" }),
+                (
+                    "direction",
+                    if offset > 0 { &"ahead of" } else { &"behind" },
+                ),
                 ("within", &seconds(within)),
             ])
         })
@@ -276,7 +279,9 @@ mod tests {
                 format!(
                     "the clock of {who} is 4.0 s behind the other clocks (accurate to {within} s)"
                 ),
-                format!("the configuration of {who} differs from the other members in these sections: limits"),
+                format!(
+                    "the configuration of {who} differs from the other members in these sections: limits"
+                ),
                 format!(
                     "the certificate for example.org differs between members: it is valid until 2025 on {who}, \
                      but valid until 2026 on the others"

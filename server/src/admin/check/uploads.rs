@@ -193,7 +193,11 @@ impl Exchange<'_> {
         }
         match got.body == CONTENT {
             true => Ok(()),
-            false => Err(self.refused(&Method::GET, &address, "the downloaded content differs from the upload")),
+            false => Err(self.refused(
+                &Method::GET,
+                &address,
+                "the downloaded content differs from the upload",
+            )),
         }
     }
 

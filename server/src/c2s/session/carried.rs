@@ -63,7 +63,8 @@ impl Session {
         }
         self.meter = Some(Box::new(wire.meter().clone()));
         let (is_managed, is_resumable) = (self.sm.is_some(), self.is_resumable());
-        let sm = (self.sm).get_or_insert_with(|| Box::new(StreamManagement::new(None, TRANSFER_TIMEOUT)));
+        let sm = (self.sm)
+            .get_or_insert_with(|| Box::new(StreamManagement::new(None, TRANSFER_TIMEOUT)));
         let session = sm.id.get_or_insert_with(|| {
             sm.resume = TRANSFER_TIMEOUT;
             let (now, watch) = (crate::clock::timestamp(), self.handle.resends.lock());

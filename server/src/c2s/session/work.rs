@@ -155,7 +155,7 @@ fn poll_entry(entry: &mut Entry, cx: &mut Context<'_>) -> Poll<Completion> {
         }),
         State::Running(future) => future.as_mut().poll(cx).map(|after| match after {
             After::Done => Completion::Handled,
-            After::Again => Completion::Again,
+            After::Reroute => Completion::Again,
         }),
     }
 }

@@ -10,7 +10,7 @@ use raft_store::{Channel, Peer, Role};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::super::link::{Carrier, Link};
-use super::{Home, KeeperElection, STORE_TIMEOUT, RETRY, spawn_essential};
+use super::{Home, KeeperElection, RETRY, STORE_TIMEOUT, spawn_essential};
 
 /// The name of the Raft store's channel that carries links.
 const CHANNEL: &str = "wires";
@@ -77,7 +77,9 @@ impl KeeperElection {
             None => "it was removed",
             Some(known) if known.role == Role::Removed => "it was removed",
             Some(known) if known.run.is_some_and(|(now, _)| now != run) => "it was restarted",
-            _ if self.links.borrow().contains_key(&member) => "its lease expired; it seems to be frozen",
+            _ if self.links.borrow().contains_key(&member) => {
+                "its lease expired; it seems to be frozen"
+            }
             _ => "its lease expired; it has exited or is unreachable",
         }
     }

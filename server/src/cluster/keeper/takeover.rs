@@ -8,7 +8,7 @@ use raft_store::ids::{Incarnation, Revision};
 use raft_store::{Expect, WriteOutcome};
 use tokio::time::{Instant, timeout};
 
-use super::{KEY, KeeperElection, STORE_TIMEOUT, Record, State};
+use super::{KEY, KeeperElection, Record, STORE_TIMEOUT, State};
 
 /// A home that has been silent on the database for this long, while others can reach the database, cannot serve and is replaced.
 const CUT_OFF_TIMEOUT: Duration = Duration::from_secs(10);

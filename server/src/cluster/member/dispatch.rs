@@ -174,7 +174,7 @@ impl Dispatcher {
     fn send_outward(&self, stanza: &Stanza) {
         let Err(error) = self
             .remote_domains
-            .deliver_here(Outbound::fleeting(stanza.clone()))
+            .deliver_locally(Outbound::fleeting(stanza.clone()))
         else {
             return;
         };

@@ -17,7 +17,7 @@ use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
 use crate::access::Policy;
-use crate::admin::commands::{HomeCommands, Replies};
+use crate::admin::commands::{CommandForwarder, Replies};
 use crate::admin::protocol::{Failure, FailureKind, Reply, Request};
 use crate::cluster::peers::Peers;
 use crate::cluster::{KeeperElection, KeeperLocation, WireEnd};
@@ -151,7 +151,7 @@ impl AtHome {
 }
 
 #[async_trait]
-impl HomeCommands for AtHome {
+impl CommandForwarder for AtHome {
     async fn ask(&self, request: &Request, replies: &Replies) -> bool {
         let way = match request {
             Request::Trace { account } => self.to_home(account),

@@ -56,7 +56,7 @@ use open_slots::{Doors, State};
 use protocol::Route;
 use receiving::{Ask, Reading, Rejections};
 use reply::Reply;
-use slot_queues::{Gates, GateOutput, Waiter, Waiting};
+use slot_queues::{GateOutput, Gates, Waiter, Waiting};
 use traffic::Talkers;
 
 /// The limit for all unanswered messages. Beyond it, new messages fail.

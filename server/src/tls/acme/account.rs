@@ -89,7 +89,8 @@ impl Identity {
     pub async fn register(&self, config: &Acme, http: &Http) -> Result<String, Refusal> {
         let directory = Directory::read(config, http).await?;
         let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &self.pkcs8());
-        let key = key.map_err(|error| Refusal::away(format!("invalid ACME account key: {error}")))?;
+        let key =
+            key.map_err(|error| Refusal::away(format!("invalid ACME account key: {error}")))?;
         let (x, y) = key.public_key().as_ref()[1..].split_at(32);
         let public = json!({
             "crv": "P-256", "kty": "EC", "x": BASE64_URL.encode(x), "y": BASE64_URL.encode(y),

@@ -46,7 +46,8 @@ pub async fn change(config: &Acme, change: Change, answers: &[Answer]) -> Result
 async fn attempt(config: &Acme, change: Change, record: &str, text: &str) -> Result<(), String> {
     match &config.dns_zone {
         Some(zone) => {
-            let changed = timeout(CHANGE_TIMEOUT, records::change(zone, change, record, text)).await;
+            let changed =
+                timeout(CHANGE_TIMEOUT, records::change(zone, change, record, text)).await;
             changed.unwrap_or_else(|_| Err(format!("timeout after {} s", CHANGE_TIMEOUT.as_secs())))
         }
         None => {

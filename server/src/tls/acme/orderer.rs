@@ -513,7 +513,9 @@ impl Host {
                 );
             }
             newest.renewed_at = moment;
-            seconds = interval.as_secs().clamp(RENEWAL_INFO_SECONDS.0, RENEWAL_INFO_SECONDS.1);
+            seconds = interval
+                .as_secs()
+                .clamp(RENEWAL_INFO_SECONDS.0, RENEWAL_INFO_SECONDS.1);
         }
         newest.asked_at = Pause {
             began: now,

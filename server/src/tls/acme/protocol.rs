@@ -54,7 +54,8 @@ pub fn leaf(issued: &Issued) -> Option<CertificateDer<'static>> {
 /// The certificate that the authority has given, to be renewed when its time comes.
 pub fn issued(chain: String, key: String, now: u64) -> Result<Issued, Refusal> {
     let leaf = CertificateDer::from_pem_slice(chain.as_bytes());
-    let leaf = leaf.map_err(|error| Refusal::away(format!("the CA sent an invalid certificate: {error}")))?;
+    let leaf = leaf
+        .map_err(|error| Refusal::away(format!("the CA sent an invalid certificate: {error}")))?;
     let facts = CertificateInfo::read(&leaf).map_err(Refusal::away)?;
     let (begins, ends) = (seconds(facts.not_before), seconds(facts.not_after));
     Ok(Issued {
@@ -116,7 +117,9 @@ fn proven<'a>(
         AuthorizationStatus::Valid => return Proven::Yes,
         AuthorizationStatus::Pending => {}
         _ => {
-            return Proven::No(error.unwrap_or_else(|| "the CA rejected the authorization".to_owned()));
+            return Proven::No(
+                error.unwrap_or_else(|| "the CA rejected the authorization".to_owned()),
+            );
         }
     }
     let Some(challenge) = one.challenge(challenge(proof)) else {

@@ -252,7 +252,10 @@ fn a_new_certificate_without_its_key_is_a_fault() {
     ]);
     let told = folder.passed_over();
     let (reason, is_fault) = &told["new.crt"];
-    assert!(reason.contains("no private key matches") && *is_fault, "{reason}");
+    assert!(
+        reason.contains("no private key matches") && *is_fault,
+        "{reason}"
+    );
 }
 
 #[test]

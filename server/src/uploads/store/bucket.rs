@@ -116,7 +116,11 @@ impl Bucket {
             .behavior_version(BehaviorVersion::latest())
             .region(Region::new(settings.region.clone()))
             // An address is good for no longer than the keys that have signed it, and those of a machine change.
-            .identity_cache(IdentityCache::lazy().buffer_time(DOWNLOAD_URL_LIFETIME).build())
+            .identity_cache(
+                IdentityCache::lazy()
+                    .buffer_time(DOWNLOAD_URL_LIFETIME)
+                    .build(),
+            )
             // Else addresses to put a file to would be signed with the checksum of an empty one.
             .request_checksum_calculation(RequestChecksumCalculation::WhenRequired)
             .response_checksum_validation(ResponseChecksumValidation::WhenRequired)
@@ -397,7 +401,10 @@ where
     match tokio::time::timeout(time_limit, request).await {
         Ok(answer) => answer.map_err(said),
         Err(_) => {
-            let what = format!("the bucket did not answer within {} s", time_limit.as_secs());
+            let what = format!(
+                "the bucket did not answer within {} s",
+                time_limit.as_secs()
+            );
             Err(io::Error::new(io::ErrorKind::TimedOut, what))
         }
     }

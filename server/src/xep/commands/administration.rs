@@ -252,7 +252,9 @@ impl AdminCommand {
         let field = form.field(ACCOUNTS);
         let texts = field.map_or(&[][..], |field| field.values.as_slice());
         if texts.is_empty() || texts.len() > MAX_USERS {
-            return Err(Outcome::Failed(format!("enter between 1 and {MAX_USERS} accounts")));
+            return Err(Outcome::Failed(format!(
+                "enter between 1 and {MAX_USERS} accounts"
+            )));
         }
         let mut users: Vec<(Jid, Account)> = Vec::new();
         for text in texts {

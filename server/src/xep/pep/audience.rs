@@ -29,7 +29,7 @@ pub struct Accounts {
 impl Accounts {
     /// The available resources of an account whose home is here.
     pub fn available(&self, account: &BareJid) -> Vec<Jid> {
-        let all = resources_here(&self.sessions, &self.remote_domains, account, "");
+        let all = local_resources(&self.sessions, &self.remote_domains, account, "");
         all.into_iter().map(|(resource, _)| resource).collect()
     }
 
@@ -46,7 +46,7 @@ impl Accounts {
 }
 
 /// The available resources of `entity` that this member knows, each with whether it wants notifications from `node`.
-pub fn resources_here(
+pub fn local_resources(
     sessions: &Sessions,
     remote_domains: &RemoteDomains,
     entity: &BareJid,
@@ -115,7 +115,7 @@ impl Audience for Accounts {
     async fn resources(&self, entity: &BareJid, node: &str) -> Vec<(Jid, bool)> {
         let peers = &self.sessions.peers;
         let Some(slot) = peers.remote_slot(&entity.to_jid()) else {
-            return resources_here(&self.sessions, &self.remote_domains, entity, node);
+            return local_resources(&self.sessions, &self.remote_domains, entity, node);
         };
         let (account, node) = (entity.clone(), node.to_owned());
         let asked = peers.ask(slot, &messages::Resources { account, node });

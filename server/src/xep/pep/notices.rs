@@ -4,7 +4,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
 
 use super::Pep;
-use super::audience::resources_here;
+use super::audience::local_resources;
 use crate::account::cache::CachedAccount;
 use crate::cluster::peers::{handled, messages};
 use crate::pubsub::Notice;
@@ -38,7 +38,7 @@ impl Pep {
 
     /// Answers another member's [`messages::Resources`]: the account's available resources, and whether each wants `node`.
     pub fn resources(&self, account: &BareJid, node: &str) -> Vec<(Jid, bool)> {
-        resources_here(
+        local_resources(
             &self.parts.sessions,
             &self.parts.remote_domains,
             account,

@@ -80,7 +80,12 @@ impl Setup {
             Some(value @ ("off" | "local" | "remote_write" | "on" | "remote_apply")) => {
                 settings.push_str(&format!("SET synchronous_commit = {value};"));
             }
-            Some(_) => return Err(Error::Other("synchronous_commit must be off, local, remote_write, on or remote_apply".into())),
+            Some(_) => {
+                return Err(Error::Other(
+                    "synchronous_commit must be off, local, remote_write, on or remote_apply"
+                        .into(),
+                ));
+            }
             // Weaker than `on` would break the promise that what is acknowledged is kept.
             None => settings.push_str(
                 "SELECT set_config('synchronous_commit', 'on', false)

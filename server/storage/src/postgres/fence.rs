@@ -64,7 +64,8 @@ impl Membership {
         let rows = script(connection, sql).await?;
         if !is_true(rows.first())? {
             let holder = lock::holder(connection, lock::DATABASE).await?;
-            let gone = || Error::Unavailable("another server has just released the database lock".into());
+            let gone =
+                || Error::Unavailable("another server has just released the database lock".into());
             return Err(holder.map_or_else(gone, Error::InUse));
         }
         if self.run.is_none() {
@@ -78,7 +79,9 @@ impl Membership {
         if is_locked {
             return Ok(());
         }
-        Err(Error::Unavailable("the fencing lock of this member is held by another connection".into()))
+        Err(Error::Unavailable(
+            "the fencing lock of this member is held by another connection".into(),
+        ))
     }
 }
 

@@ -124,7 +124,8 @@ impl Hosts {
             let host = options.get_host().trim_matches(['[', ']']).to_owned();
             Ok(prepare(options.host(&host)))
         };
-        let each = split_dsn(dsn).map_err(|what| Error::Other(format!("the database address {what}")))?;
+        let each =
+            split_dsn(dsn).map_err(|what| Error::Other(format!("the database address {what}")))?;
         let all: Result<Vec<_>, sqlx::Error> = each.iter().map(parse).collect();
         let all = all.map_err(|e| Error::Other(e.to_string()))?;
         Ok(Arc::new(Hosts {

@@ -45,9 +45,9 @@ impl Maintenance for Postgres {
     async fn meta_init(&self, key: &str, value: &[u8]) -> Result<Vec<u8>, Error> {
         let sql = "INSERT INTO meta (key, value) VALUES ($1, $2) ON CONFLICT (key) DO NOTHING";
         self.write(sqlx::query(sql).bind(key).bind(value)).await?;
-        self.meta_get(key)
-            .await?
-            .ok_or_else(|| Error::Other("a server value was deleted while it was being read".into()))
+        self.meta_get(key).await?.ok_or_else(|| {
+            Error::Other("a server value was deleted while it was being read".into())
+        })
     }
 
     async fn meta_set(&self, key: &str, value: &[u8]) -> Result<(), Error> {

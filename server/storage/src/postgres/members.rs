@@ -234,7 +234,9 @@ impl Members {
         let select = || sqlx::query(sqlx::AssertSqlSafe(sql.clone()));
         let rows = self.rows(Repeat::Always, select).await?;
         let row = rows.first();
-        let row = row.ok_or_else(|| Error::Corrupt("the query for the database time returned no row".into()))?;
+        let row = row.ok_or_else(|| {
+            Error::Corrupt("the query for the database time returned no row".into())
+        })?;
         Ok(Timestamp(get(row, 0)?))
     }
 

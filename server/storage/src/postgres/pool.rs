@@ -92,8 +92,12 @@ impl Pool {
         self.waiting.fetch_add(1, Ordering::Relaxed);
         let leased = timeout_at(soon, self.lease()).await;
         self.waiting.fetch_sub(1, Ordering::Relaxed);
-        let mut lease = leased
-            .map_err(|_| Error::Unavailable(format!("timed out waiting for a connection from the {} pool", self.name)))??;
+        let mut lease = leased.map_err(|_| {
+            Error::Unavailable(format!(
+                "timed out waiting for a connection from the {} pool",
+                self.name
+            ))
+        })??;
         lease.deadline = deadline + began.elapsed().min(extension);
         Ok(lease)
     }

@@ -245,7 +245,9 @@ async fn publish(
         let statement = sqlx::query(sql).bind(key).bind(&item.id);
         let others = lease.optional(statement.bind(&item.publisher)).await?;
         if others.is_some() {
-            return Err(Error::Conflict("the pubsub item belongs to another publisher"));
+            return Err(Error::Conflict(
+                "the pubsub item belongs to another publisher",
+            ));
         }
     }
     let sql = "DELETE FROM pubsub_item WHERE node = $1 AND id = $2";

@@ -34,7 +34,9 @@ pub(super) async fn rearrange(
         let sql = "DELETE FROM pubsub_child WHERE node = $1 RETURNING collection";
         let left: Option<i64> = scalar(lease.optional(sqlx::query(sql).bind(one.node)).await?)?;
         if left != one.from.as_ref().map(|(from, _)| *from) {
-            return Err(Error::Conflict("the pubsub node has been moved in the meantime"));
+            return Err(Error::Conflict(
+                "the pubsub node has been moved in the meantime",
+            ));
         }
         if let Some((to, _)) = &one.to {
             let sql = "INSERT INTO pubsub_child (node, collection) VALUES ($1, $2)";

@@ -350,7 +350,10 @@ impl Task {
     ) -> Result<Vec<Position>, CommitError> {
         if self.setup.is_members() && !self.claimed {
             // Taking the lock now would block the member that owns these archives.
-            return Err(Error::Unavailable("this member does not hold the archive writer's lock".into()).into());
+            return Err(Error::Unavailable(
+                "this member does not hold the archive writer's lock".into(),
+            )
+            .into());
         }
         loop {
             let failure = match self.attempt(batch, ticket, deadline).await {

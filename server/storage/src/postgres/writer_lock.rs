@@ -119,8 +119,10 @@ impl Locker {
         if !self.claimed {
             tracing::warn!("waiting for another server to release the database lock");
         } else if self.taken_by.lock().replace(holder.to_owned()).is_none() {
-            tracing::error!("another server has taken the database ({holder}): messages cannot be stored until one of the two is \
-             stopped");
+            tracing::error!(
+                "another server has taken the database ({holder}): messages cannot be stored until one of the two is \
+             stopped"
+            );
         }
     }
 }

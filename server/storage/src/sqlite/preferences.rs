@@ -64,8 +64,8 @@ impl Preferences for Sqlite {
     ) -> Result<BlockList, Error> {
         let jids = jids.to_vec();
         self.write(move |connection| {
-            let mut list =
-                block_list(connection, account)?.ok_or(Error::Conflict("the account no longer exists"))?;
+            let mut list = block_list(connection, account)?
+                .ok_or(Error::Conflict("the account no longer exists"))?;
             if add_sorted(&mut list.jids, &jids) {
                 if list.jids.len() > blocked_max as usize {
                     return Err(Error::Conflict("the block list is full"));

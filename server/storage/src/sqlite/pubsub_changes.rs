@@ -180,7 +180,8 @@ pub(super) fn publish(
     let sql =
         "UPDATE pubsub_node SET item_seq = item_seq + 1 WHERE id = ?1 RETURNING item_seq, version";
     let row = optional(connection, sql, [key], |row| Ok((row.get(0)?, row.get(1)?)))?;
-    let (seq, version): (i64, i64) = row.ok_or(Error::Conflict("the pubsub node no longer exists"))?;
+    let (seq, version): (i64, i64) =
+        row.ok_or(Error::Conflict("the pubsub node no longer exists"))?;
     if !terms.replaces_others {
         let sql = "SELECT 1 FROM pubsub_item WHERE node = ?1 AND id = ?2
                    AND substr(publisher, 1, instr(publisher || '/', '/') - 1)
@@ -188,7 +189,9 @@ pub(super) fn publish(
         let values = params![key, item.id, item.publisher];
         let others: Option<i64> = optional(connection, sql, values, |row| row.get(0))?;
         if others.is_some() {
-            return Err(Error::Conflict("the pubsub item belongs to another publisher"));
+            return Err(Error::Conflict(
+                "the pubsub item belongs to another publisher",
+            ));
         }
     }
     let sql = "DELETE FROM pubsub_item WHERE node = ?1 AND id = ?2";

@@ -38,7 +38,9 @@ pub(super) fn rearrange(
         let sql = "DELETE FROM pubsub_child WHERE node = ?1 RETURNING collection";
         let left: Option<i64> = optional(connection, sql, [one.node], |row| row.get(0))?;
         if left != one.from.as_ref().map(|(from, _)| *from) {
-            return Err(Error::Conflict("the pubsub node has been moved in the meantime"));
+            return Err(Error::Conflict(
+                "the pubsub node has been moved in the meantime",
+            ));
         }
         if let Some((to, _)) = &one.to {
             let sql = "INSERT INTO pubsub_child (node, collection) VALUES (?1, ?2)";

@@ -16,7 +16,11 @@ fn cell(value: ValueRef<'_>) -> Result<Cell, Error> {
         ValueRef::Integer(value) => Cell::Integer(value),
         ValueRef::Text(value) => Cell::Text(String::from_utf8_lossy(value).into_owned()),
         ValueRef::Blob(value) => Cell::Bytes(value.to_vec()),
-        ValueRef::Real(_) => return Err(Error::Corrupt("a column contains a non-integer number".into())),
+        ValueRef::Real(_) => {
+            return Err(Error::Corrupt(
+                "a column contains a non-integer number".into(),
+            ));
+        }
     })
 }
 

@@ -82,7 +82,9 @@ impl Error {
         let error = error.application(specific);
         match self {
             Error::Words => error.text("a search needs a letter or a digit"),
-            Error::Conflict => error.text("a search for words cannot be combined with a request for all entries"),
+            Error::Conflict => {
+                error.text("a search for words cannot be combined with a request for all entries")
+            }
             _ => error,
         }
     }

@@ -61,7 +61,7 @@ impl Handle<Dispatcher> for messages::SessionStanza {
         let (router, stanza) = (&home.parts.router, self.stanza);
         let from = home.parts.sessions.guest(source.run, self.who);
         if stanza.kind() != Kind::Presence {
-            router.answer_guest(from, stanza, receipt);
+            router.answer_remote_session(from, stanza, receipt);
         } else if stanza.presence_type() == Ok(PresenceType::Probe) {
             let presence = home.parts.presence.clone();
             spawn_handler(
@@ -69,7 +69,7 @@ impl Handle<Dispatcher> for messages::SessionStanza {
                 async move { presence.probed(&from, &stanza).await },
             );
         } else {
-            let handled = router.rooms().presence_here(&from, stanza).await;
+            let handled = router.rooms().presence_locally(&from, stanza).await;
             tokio::spawn(async move {
                 let _ = handled.await;
                 receipt.done();
@@ -80,14 +80,17 @@ impl Handle<Dispatcher> for messages::SessionStanza {
 
 impl Handle<Dispatcher> for messages::Bounce {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.parts.router.bounce_here(&self.error);
+        home.parts.router.bounce_locally(&self.error);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Presence {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.parts.presence.tell_here(&self.to, &self.stanza).await;
+        home.parts
+            .presence
+            .tell_locally(&self.to, &self.stanza)
+            .await;
         receipt.done();
     }
 }
@@ -95,7 +98,7 @@ impl Handle<Dispatcher> for messages::Presence {
 impl Handle<Dispatcher> for messages::Directed {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let presence = &home.parts.presence;
-        presence.deliver_here(&self.to, &self.stanza).await;
+        presence.deliver_locally(&self.to, &self.stanza).await;
         receipt.done();
     }
 }
@@ -105,7 +108,7 @@ impl Handle<Dispatcher> for messages::Show {
         let viewer = home.parts.sessions.guest(source.run, self.viewer);
         let presence = &home.parts.presence;
         presence
-            .show_guest(&viewer, &self.contact, self.before)
+            .show_to_remote_session(&viewer, &self.contact, self.before)
             .await;
         receipt.done();
     }
@@ -113,18 +116,20 @@ impl Handle<Dispatcher> for messages::Show {
 
 impl Handle<Dispatcher> for messages::Subscription {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        if let Some(follows) = home.parts.presence.subscription_here(&self.stanza).await {
+        if let Some(follows) = home.parts.presence.receive_subscription(&self.stanza).await {
             receipt.answer(follows);
         }
     }
 }
 
-impl Handle<Dispatcher> for messages::Shown {
+impl Handle<Dispatcher> for messages::ShowAccount {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let presence = home.parts.presence.clone();
         spawn_handler(receipt, async move {
             let (from, to) = (&self.from, &self.to);
-            presence.shown_here(from, to, self.gone, self.is_news).await;
+            presence
+                .shown_locally(from, to, self.gone, self.is_news)
+                .await;
             Some(())
         });
     }
@@ -167,7 +172,7 @@ impl Handle<Dispatcher> for messages::Awake {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         let remote = home.parts.sessions.guest(source.run, self.who);
         let rooms = home.parts.router.rooms();
-        rooms.awake_here(&remote, &self.room).await;
+        rooms.awake_locally(&remote, &self.room).await;
         receipt.done();
     }
 }
@@ -186,7 +191,11 @@ impl Handle<Dispatcher> for messages::Change {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let (changes, config) = (home.changes.clone(), home.parts.config.borrow().clone());
         spawn_handler(receipt, async move {
-            Some(changes.asked(config, &self.account, self.change).await)
+            Some(
+                changes
+                    .change_for_member(config, &self.account, self.change)
+                    .await,
+            )
         });
     }
 }
@@ -195,7 +204,7 @@ impl Handle<Dispatcher> for messages::Kick {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let changes = home.changes.clone();
         spawn_handler(receipt, async move {
-            Some(changes.kick_here(&self.jid, Kick::Administrator).await)
+            Some(changes.kick_locally(&self.jid, Kick::Administrator).await)
         });
     }
 }
@@ -205,7 +214,9 @@ impl Handle<Dispatcher> for messages::Arrived {
         // Awaited in the lane, because a broken stream and its successor may both have delivered this stanza.
         let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
         let router = &home.parts.router;
-        router.arrive_apart(self.stanza, source.run, doubt).await;
+        router
+            .arrive_from_member(self.stanza, source.run, doubt)
+            .await;
         receipt.done();
     }
 }
@@ -213,7 +224,7 @@ impl Handle<Dispatcher> for messages::Arrived {
 impl Handle<Dispatcher> for messages::Outward {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         if self.is_kept {
-            return home.remote_domains.keep_here(self.stanza, receipt);
+            return home.remote_domains.keep_locally(self.stanza, receipt);
         }
         home.send_outward(&self.stanza);
         receipt.done();
@@ -222,7 +233,7 @@ impl Handle<Dispatcher> for messages::Outward {
 
 impl Handle<Dispatcher> for messages::Returned {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(home.parts.router.keep_here(&self.error).await);
+        receipt.answer(home.parts.router.keep_locally(&self.error).await);
     }
 }
 
@@ -260,7 +271,7 @@ impl Handle<Dispatcher> for messages::NotTold {
 
 impl Handle<Dispatcher> for messages::FactsChanged {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.facts.forget_here(self.account.as_str());
+        home.facts.forget_locally(self.account.as_str());
         home.parts.sessions.remote_sessions.may_block(&self.account);
         receipt.done();
     }
@@ -268,7 +279,7 @@ impl Handle<Dispatcher> for messages::FactsChanged {
 
 impl Handle<Dispatcher> for messages::RosterChanged {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.rosters.forget_here(AccountId(self.account));
+        home.rosters.forget_locally(AccountId(self.account));
         receipt.done();
     }
 }
@@ -276,7 +287,7 @@ impl Handle<Dispatcher> for messages::RosterChanged {
 impl Handle<Dispatcher> for messages::AccountGone {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let rooms = home.parts.router.rooms();
-        rooms.account_gone_here(&self.account).await;
+        rooms.account_gone_locally(&self.account).await;
         receipt.done();
     }
 }
@@ -284,7 +295,7 @@ impl Handle<Dispatcher> for messages::AccountGone {
 impl Handle<Dispatcher> for messages::ComponentsChanged {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         if let Some(reloader) = &home.reloader
-            && let Err(error) = components::take_up(&*home.parts.storage, reloader).await
+            && let Err(error) = components::load_added(&*home.parts.storage, reloader).await
         {
             tracing::warn!(%error, "cannot load the components that were added on another member");
         }
@@ -304,7 +315,7 @@ impl Handle<Dispatcher> for messages::BanList {
 impl Handle<Dispatcher> for messages::Sessions {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let account = self.account.as_deref();
-        receipt.answer(sessions::here(&home.parts.sessions, account));
+        receipt.answer(sessions::local(&home.parts.sessions, account));
     }
 }
 
@@ -383,7 +394,7 @@ impl Handle<Dispatcher> for messages::Anonymous {
 
 impl Handle<Dispatcher> for messages::Federation {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(federation::here(&home.servers, &self.request));
+        receipt.answer(federation::local(&home.servers, &self.request));
     }
 }
 

@@ -271,7 +271,7 @@ fn addresses_of_databases_are_looked_at() {
         ("postgres://u:hunter2/x@h:5432/db", "%2F for /"),
         ("postgres://u:hunter2@h:54321234/db", "has an invalid port"),
         ("postgres://u:hunter2@h:5432,i:x/db", "has an invalid port"),
-        ("postgres://u:hunter2@h:5432,/db", "a comma without"),
+        ("postgres://u:hunter2@h:5432,/db", "an empty entry"),
     ] {
         let told = load("postgres", bad).unwrap_err().to_string();
         assert!(told.contains(what), "{told}");

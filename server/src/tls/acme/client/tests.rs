@@ -85,16 +85,16 @@ async fn an_answer_without_end_is_not_read() {
     let length = body.len();
     let answer = format!("HTTP/1.1 200 OK\r\nContent-Length: {length}\r\n\r\n{body}");
     let refusal = refusal("long", answer).await;
-    assert!(refusal.what.contains("cannot read the response"), "{refusal}");
+    assert!(
+        refusal.what.contains("cannot read the response"),
+        "{refusal}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_authority_that_hangs_is_left() {
     let refusal = refusal("hangs", String::new()).await;
-    assert!(
-        refusal.what.contains("did not respond within"),
-        "{refusal}"
-    );
+    assert!(refusal.what.contains("did not respond within"), "{refusal}");
     assert_eq!(refusal.kind, None);
 }
 
