@@ -225,7 +225,7 @@ pub struct AccountCache {
 }
 
 impl AccountCache {
-    /// An empty cache of at most `limits.facts_cache_entries`.
+    /// An empty cache of at most `limits.account_cache_entries`.
     pub fn new(storage: Arc<dyn Storage>, config: ConfigWatch, peers: Peers) -> AccountCache {
         let entries = config.borrow().limits.facts_cache_entries as usize;
         AccountCache {

@@ -124,7 +124,7 @@ fn advice(end: &StreamEnd) -> &'static str {
             "; listeners.component accepts only XEP-0114 components"
         }
         StreamCondition::InvalidFrom => {
-            "; list each additional domain under further_names in its [[components]] section"
+            "; list each additional domain under additional_names in its [[components]] section"
         }
         StreamCondition::Conflict => {
             "; to run several connections, set instances in its [[components]] section"

@@ -319,7 +319,7 @@ impl<'a> Writing<'a> {
         }
         if self.answers == Some(true) || self.gateway.answers_pings() {
             return Err(too_slow(
-                "a ping was not answered within federation.answer_seconds",
+                "a ping was not answered within federation.ping_timeout_seconds",
             ));
         }
         // It may be one that answers none: then it counts that all was written.

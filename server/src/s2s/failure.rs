@@ -68,8 +68,8 @@ impl Cause {
                 "contact its operator; if it only supports an older TLS version, lower min_version in [[federation.rules]]"
             }
             Cause::Certificate => {
-                "ask its operator for a valid certificate; add its private CA to federation.authorities, or skip the check \
-                 with proof = \"unproven-dialback\" in [[federation.rules]]"
+                "ask its operator for a valid certificate; add its private CA to federation.ca_file, or skip the check \
+                 with authentication = \"unproven-dialback\" in [[federation.rules]]"
             }
             Cause::NotBelieved | Cause::WayBack => {
                 "run eider check to test this server's certificate, SRV records and port 5269"

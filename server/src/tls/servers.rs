@@ -133,7 +133,7 @@ impl TlsContext {
 /// Whom certificates of other servers may be from.
 pub struct ServerAuthorities {
     roots: RootCertStore,
-    /// The certificates in `federation.authorities`. A server may present one of them as its own.
+    /// The certificates in `federation.ca_file`. A server may present one of them as its own.
     named: Vec<CertificateDer<'static>>,
     algorithms: WebPkiSupportedAlgorithms,
 }
@@ -145,7 +145,7 @@ impl fmt::Debug for ServerAuthorities {
 }
 
 impl ServerAuthorities {
-    /// Those that the system trusts, or public ones where it knows none, and those of `federation.authorities`.
+    /// Those that the system trusts, or public ones where it knows none, and those of `federation.ca_file`.
     pub(super) fn load(config: &Config) -> Result<Self, Error> {
         let mut roots = RootCertStore::empty();
         let mut named = Vec::new();

@@ -40,7 +40,7 @@ const CA_UNREACHABLE: Kind = Kind {
     symptom: Symptom::Certificates,
     what: "the CA at {authority} cannot be reached: {reason}",
     effect: "none while the current certificates are valid",
-    remedy: "check acme.authority, and test the connection with `curl {authority}`",
+    remedy: "check acme.directory_url, and test the connection with `curl {authority}`",
 };
 
 const NO_ADDRESS: Kind = Kind {
@@ -49,7 +49,7 @@ const NO_ADDRESS: Kind = Kind {
     symptom: Symptom::Certificates,
     what: "{name} has no A or AAAA record, so the CA cannot validate it and the certificate will not include it",
     effect: "clients that use this name refuse to connect",
-    remedy: "remove the name from its host's further_names if it is not needed, or else add this DNS record: {name}. 3600 IN A \
+    remedy: "remove the name from its host's additional_names if it is not needed, or else add this DNS record: {name}. 3600 IN A \
              SERVER_IP",
 };
 
@@ -59,7 +59,7 @@ const CLOSED: Kind = Kind {
     symptom: Symptom::Certificates,
     what: "port {port} of {name} ({address}), which the CA needs for validation, cannot be reached from this machine: {reason}",
     effect: "the CA issues no certificate for {name}",
-    remedy: "open port {port} in the firewall, or choose another challenge type with acme.proof; if you have just added the \
+    remedy: "open port {port} in the firewall, or choose another challenge type with acme.challenge; if you have just added the \
              `[acme]` section, run `eider reload`",
 };
 
@@ -70,7 +70,7 @@ const WRONG_SERVER: Kind = Kind {
     what: "{name} resolves to {address}, where something other than this server answers on port {port}",
     effect: "the CA issues no certificate for {name}",
     remedy: "make the proxy or website there forward or redirect /.well-known/acme-challenge/ to this server (listeners.web or \
-             listeners.plain), or set `acme.proof = \"dns-01\"`; if {name} should point to this machine, correct its A and \
+             listeners.plain), or set `acme.challenge = \"dns-01\"`; if {name} should point to this machine, correct its A and \
              AAAA records",
 };
 

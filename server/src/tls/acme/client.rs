@@ -84,7 +84,7 @@ impl Http {
             None => https::public_authorities(),
             Some(path) => authorities(path).map_err(|why| {
                 let path = path.display();
-                Refusal::away(format!("acme.trusted_authorities, {path}: {why}"))
+                Refusal::away(format!("acme.ca_file, {path}: {why}"))
             })?,
         };
         let https = Https::new(roots, REQUEST_TIMEOUT, false).map_err(Refusal::away)?;
