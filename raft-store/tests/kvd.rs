@@ -249,6 +249,13 @@ fn exits_on_fatal() {
     let mut daemon = Daemon::start(&directory);
     let mut client = daemon.connect();
     assert!(client.ask("put key value").starts_with("written "));
+    // The log prepares its next segment in the background. If that fails, the store reports a full disk and keeps running.
+    let spare = directory.0.join("member/log/0000000000000002.segment");
+    let began = Instant::now();
+    while !spare.exists() {
+        assert!(began.elapsed() < Duration::from_secs(60), "no {spare:?}");
+        std::thread::sleep(Duration::from_millis(20));
+    }
     // Every write to a file fails from here on.
     let limit = rustix::process::Rlimit {
         current: Some(0),
