@@ -101,10 +101,12 @@ impl Global {
 
     fn read(&self, sources: &Sources) -> Result<Config, Failure> {
         sources.load().map_err(|e| {
-            Failure::new(FailureKind::Configuration, e.to_string()).hint(format!(
-                "`{} config example` shows all options",
-                self.program()
-            ))
+            let hint = if matches!(e, crate::config::Error::Read { .. }) {
+                "check the path, and that this user can read the file and its directory".to_owned()
+            } else {
+                format!("`{} config example` shows all options", self.program())
+            };
+            Failure::new(FailureKind::Configuration, e.to_string()).hint(hint)
         })
     }
 

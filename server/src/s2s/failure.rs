@@ -3,7 +3,10 @@
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError, StreamCondition};
 
 use super::channel::StreamEnd;
-use super::resolve::NotFound;
+use super::resolve::{NOT_PUBLIC, NotFound};
+
+/// Precedes a reason that the remote server gave, in the text of a failure.
+pub const REMOTE_ERROR: &str = "the remote server reported an error";
 
 /// Where the way ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,8 +64,8 @@ impl Cause {
                 "check /etc/resolv.conf, or set the server's address in [[federation.domains]]"
             }
             Cause::Connection | Cause::Silence => {
-                "check that no firewall blocks outgoing connections to that port, and that federation.networks includes the \
-                 address if it is private; otherwise the remote server is down: contact its operator"
+                "check that no firewall blocks outgoing connections to that port; otherwise the remote server is \
+                 down: contact its operator"
             }
             Cause::Tls => {
                 "contact its operator; if it only supports an older TLS version, lower min_version in [[federation.rules]]"
@@ -95,6 +98,19 @@ impl Failure {
         Failure {
             cause,
             text: text.to_string(),
+        }
+    }
+
+    /// Advice for the operator: that of the cause, unless the text shows a more specific reason.
+    pub fn remedy(&self) -> &'static str {
+        // Checked first, because a remote Eider's reason can contain `NOT_PUBLIC` too.
+        if self.text.contains(REMOTE_ERROR) {
+            "this reason comes from the remote server, so any option that it names is set by that server's operator; \
+             run eider check to test this server's certificate, SRV records and port 5269"
+        } else if self.text.contains(NOT_PUBLIC) {
+            "add the address to federation.networks, or set it in [[federation.domains]], then run: eider reload"
+        } else {
+            self.cause.remedy()
         }
     }
 

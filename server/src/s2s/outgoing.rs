@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::Shared;
 use super::channel::{Channel, StreamEnd};
 use super::dialback::written;
-use super::failure::{Cause, Failure};
+use super::failure::{Cause, Failure, REMOTE_ERROR};
 use super::resolve::Target;
 use super::rules::{self, Terms};
 use super::stream::Stream;
@@ -271,10 +271,7 @@ async fn prove_by_key(
 
 fn refusal(error: &StanzaError) -> String {
     let text = error.text.as_deref().unwrap_or("dialback failed");
-    format!(
-        "the remote server reported an error: {}, {text}",
-        error.condition.as_str()
-    )
+    format!("{REMOTE_ERROR}: {}, {text}", error.condition.as_str())
 }
 
 /// Waits for the answer to this very question; others are nobody's.

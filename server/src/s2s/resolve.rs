@@ -38,6 +38,8 @@ const OTHER_FAMILY: Duration = Duration::from_millis(50);
 const NEXT_ADDRESS: Duration = Duration::from_millis(250);
 /// How long a server may take to accept; others of the list wait for that.
 const ACCEPT: Duration = Duration::from_secs(10);
+/// Follows the address in the error for a server in a private network.
+pub const NOT_PUBLIC: &str = "is not a public address, and is not in federation.networks";
 
 /// A server to try.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -208,8 +210,7 @@ impl Finder {
         let may = |ip: &IpAddr| target.is_named || is_open(*ip, networks);
         let allowed: Vec<_> = found.iter().copied().filter(may).collect();
         if let (true, Some(first)) = (allowed.is_empty(), found.first()) {
-            let what = "is not a public address, and is not in federation.networks";
-            return Err(NotFound::Unknown(format!("{first} {what}")));
+            return Err(NotFound::Unknown(format!("{first} {NOT_PUBLIC}")));
         }
         let connected = timeout(ACCEPT, race(in_turns(allowed, target.port))).await;
         let connected = connected.unwrap_or_else(|_| Err("no answer".to_owned()));

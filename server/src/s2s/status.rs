@@ -33,7 +33,7 @@ impl Step {
         Step {
             what: what.into(),
             ok: done.is_ok(),
-            remedy: (done.as_ref().err()).map(|failure| failure.cause.remedy().to_owned()),
+            remedy: (done.as_ref().err()).map(|failure| failure.remedy().to_owned()),
             found: match done {
                 Ok(_) => found.to_owned(),
                 Err(failure) => failure.text.clone(),
