@@ -139,7 +139,12 @@ impl Config {
             let key = current_key(&key);
             Some(Ignored { key, reason })
         });
-        unmet.chain(self.ignored_in_lists()).collect()
+        let overridden = self.overridden_secrets.iter().map(|key| Ignored {
+            key: key.clone(),
+            reason: "the same option with _file is also set, and takes precedence",
+        });
+        let all = unmet.chain(overridden).chain(self.ignored_in_lists());
+        all.collect()
     }
 
     /// The same for entries of lists, which depend on other keys of the same entry.
@@ -218,6 +223,22 @@ mod tests {
             let found: Vec<_> = config.ignored().into_iter().map(|one| one.key).collect();
             assert_eq!(found, keys, "{text}");
         }
+    }
+
+    #[test]
+    fn a_secret_beside_its_file_is_reported() {
+        let file = std::env::temp_dir().join(format!("eider-dsn-{}", std::process::id()));
+        std::fs::write(&file, "postgres://file/eider").unwrap();
+        let text = format!("[storage]\nengine = 'postgres'\ndsn_file = {file:?}\n");
+        let alone = from_text("eider.toml".as_ref(), &text).unwrap();
+        let text = text + "dsn = 'postgres://direct/eider'";
+        let both = from_text("eider.toml".as_ref(), &text).unwrap();
+        std::fs::remove_file(file).unwrap();
+
+        assert_eq!(alone.ignored(), []);
+        assert_eq!(both.storage.dsn, alone.storage.dsn);
+        let found: Vec<_> = both.ignored().into_iter().map(|one| one.key).collect();
+        assert_eq!(found, ["storage.dsn"]);
     }
 
     #[test]

@@ -23,6 +23,8 @@ pub(super) struct Layer {
     pub values: Dict,
     /// Everything wrong with it.
     pub problems: Vec<Problem>,
+    /// The keys of secrets that it sets both directly and with `_file`.
+    pub overridden_secrets: Vec<String>,
     writing: Writing,
     /// The text of the file, to find lines in; empty for other layers.
     text: String,
@@ -37,6 +39,7 @@ impl Layer {
             writing,
             values: Dict::new(),
             problems: Vec::new(),
+            overridden_secrets: Vec::new(),
             text: String::new(),
             base: None,
         }
@@ -174,7 +177,9 @@ impl Layer {
         };
         match read_text(&self.path(path)) {
             Ok(text) => {
-                into.insert(secret.to_owned(), text.trim_end().into());
+                let direct = into.insert(secret.to_owned(), text.trim_end().into());
+                let key = direct.and(key.strip_suffix("_file"));
+                self.overridden_secrets.extend(key.map(str::to_owned));
             }
             Err(_) if path.contains("://") || path.contains('=') => {
                 let what =

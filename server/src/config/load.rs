@@ -164,6 +164,8 @@ fn merge(layers: Vec<Layer>, credentials: Option<&Path>) -> Result<Config, Error
         Error::Problems(problems)
     })?;
     config.spell();
+    let overridden = layers.iter().flat_map(|layer| &layer.overridden_secrets);
+    config.overridden_secrets = overridden.cloned().collect();
     if let Some(directory) = credentials {
         config.read_component_secrets(directory);
     }

@@ -154,6 +154,10 @@ section! {
         /// Graceful shutdown on SIGTERM.
         pub shutdown: Shutdown = Shutdown::default(),
     }
+    derived {
+        /// The keys of secrets that one source sets both directly and with `_file`. The file's value is used.
+        pub overridden_secrets: Vec<String>,
+    }
 }
 
 impl Config {

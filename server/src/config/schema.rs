@@ -150,24 +150,26 @@ pub fn join_doc(lines: &[&str]) -> String {
 }
 
 /// Declares a section of the configuration: a struct whose every field has documentation and a
-/// default, refusing unknown keys, describing itself.
+/// default, refusing unknown keys, describing itself. Fields under `derived` are not options: the loader fills them in.
 macro_rules! section {
     (
         $(#[doc = $doc:expr])*
         pub struct $name:ident {
             $( $(#[doc = $field_doc:expr])+ pub $field:ident : $ty:ty = $default:expr ),* $(,)?
         }
+        $( derived { $(#[doc = $derived_doc:expr])+ pub $derived:ident : $derived_ty:ty, } )?
     ) => {
         $(#[doc = $doc])*
         #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
         #[serde(default, deny_unknown_fields)]
         pub struct $name {
             $( $(#[doc = $field_doc])+ pub $field: $ty, )*
+            $( $(#[doc = $derived_doc])+ #[serde(skip)] pub $derived: $derived_ty, )?
         }
 
         impl Default for $name {
             fn default() -> Self {
-                Self { $( $field: $default, )* }
+                Self { $( $field: $default, )* $( $derived: Default::default(), )? }
             }
         }
 
