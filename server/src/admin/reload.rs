@@ -31,6 +31,8 @@ pub struct Reloader {
     added: Mutex<Vec<ExternalComponent>>,
     /// One reload after another: else the older file could be installed last.
     turn: Mutex<()>,
+    /// Whether federation was enabled at startup. If not, `listeners.s2s` were never opened.
+    opened_s2s: bool,
 }
 
 impl Reloader {
@@ -38,6 +40,7 @@ impl Reloader {
     pub fn new(sources: Sources, config: Config, log: LogControl) -> Self {
         Self {
             sources,
+            opened_s2s: config.federation.enabled,
             config: watch::Sender::new(Arc::new(config)),
             log,
             before: Mutex::default(),
@@ -94,7 +97,10 @@ impl Reloader {
         }
         let new = with_components(new, &self.added.lock());
         let running = self.current();
-        let changes = Changes::between(&running, &new);
+        let mut changes = Changes::between(&running, &new);
+        if new.federation.enabled && !self.opened_s2s {
+            changes.restart.push("listeners.s2s".to_owned());
+        }
         let new = new.followed_by(&running);
         self.log.configure(&new.logging);
         let findings = self.install(new);
@@ -154,6 +160,27 @@ fn with_components(mut config: Config, added: &[ExternalComponent]) -> Config {
 mod tests {
     use super::*;
     use crate::admin::log;
+
+    #[test]
+    fn enabling_federation_needs_a_restart_only_if_it_was_off_at_startup() {
+        let path = std::env::temp_dir().join(format!("eider-s2s-{}.toml", std::process::id()));
+        let set = |on: bool| std::fs::write(&path, format!("federation.enabled = {on}")).unwrap();
+        for (at_startup, restart) in [(false, vec!["listeners.s2s"]), (true, vec![])] {
+            set(at_startup);
+            let sources = Sources {
+                file: Some(path.clone()),
+                ..Sources::default()
+            };
+            let config = sources.load().unwrap();
+            let log = log::start(&config.logging);
+            let reloader = Reloader::new(sources, config, log);
+            set(false);
+            assert!(reloader.reload().unwrap().changes.restart.is_empty());
+            set(true);
+            assert_eq!(reloader.reload().unwrap().changes.restart, restart);
+        }
+        std::fs::remove_file(path).unwrap();
+    }
 
     #[test]
     fn a_bad_file_changes_nothing_a_good_one_all() {
