@@ -311,7 +311,7 @@ impl AccountCache {
 
 impl std::fmt::Debug for AccountCache {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("AccountFacts")
+        f.debug_struct("AccountCache")
             .field("entries", &self.cache.len())
             .finish()
     }

@@ -408,10 +408,21 @@ impl Presence {
 
     /// The same at the home of `from`.
     pub async fn shown_locally(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
+        // An approval that was delayed by an outage can be overtaken by the cancellation that followed it.
+        if is_news && !gone && self.is_subscriber(from, to).await == Some(false) {
+            return;
+        }
         handled(self.show_account(from, to, gone)).await;
         for watcher in self.watchers().iter().filter(|_| is_news) {
             watcher.subscription_changed(from, to, !gone).await;
         }
+    }
+
+    /// Whether `contact` is subscribed to the presence of `account`. `None` if the roster cannot be read.
+    async fn is_subscriber(&self, account: &BareJid, contact: &BareJid) -> Option<bool> {
+        let id = self.facts.load(account).await.ok()??.id;
+        let entry = self.rosters.entry(id, contact).await.ok()?;
+        Some(entry.state.from())
     }
 
     fn show_account(&self, from: &BareJid, to: &BareJid, gone: bool) -> Vec<Answer> {

@@ -317,9 +317,11 @@ impl Presence {
         let this = self.clone();
         tokio::spawn(async move {
             match reply.await {
-                Some(Some(follows)) => {
+                Some(Some((reply, shown))) => {
+                    // `unsubscribed` only confirms an `unsubscribe`. This late, it could cancel a newer request.
+                    let reply = reply.filter(|reply| *reply != Request::Unsubscribed);
                     let mut effects = Effects::default();
-                    effects.follow(&from, &to, follows);
+                    effects.follow(&from, &to, (reply, shown));
                     let config = this.config.borrow().clone();
                     this.carry_out(&config, effects).await;
                 }
