@@ -255,7 +255,8 @@ pub(super) fn departed(address: &FullJid) -> RoomOccupant {
     RoomOccupant {
         jid: address.as_str().to_owned(),
         nick: address.resource().to_owned(),
-        role: Role::Participant.as_str().to_owned(),
+        // No role, so that `presencebroadcast` cannot hide the departure of somebody whose presence was broadcast.
+        role: String::new(),
         presence: Bytes::new(),
         heard: Position::default(),
         live: true,
