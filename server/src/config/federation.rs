@@ -328,7 +328,7 @@ mod tests {
         let mut found = problems(wrong);
         found.sort();
         let expected = [
-            "federation.attempt_seconds",
+            "federation.connect_timeout_seconds",
             "federation.domains.0.address",
             "federation.domains.0.name",
             "federation.domains.0.port",

@@ -102,8 +102,8 @@ mod tests {
     #[test]
     fn what_names_no_server_is_refused() {
         for (dsn, what) in [
-            ("postgres://u:hunter2@a,/db", "comma"),
-            ("postgres://u:hunter2@a,:5432/db", "comma"),
+            ("postgres://u:hunter2@a,/db", "empty entry"),
+            ("postgres://u:hunter2@a,:5432/db", "empty entry"),
             (
                 "postgres://u:hunter2@a,b/db?port=1,2,3",
                 "numbers of hosts and ports",

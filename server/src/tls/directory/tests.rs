@@ -291,20 +291,20 @@ const CAUSES: &[(&str, &str, bool)] = &[
         "no private key matches its certificate for chat.example",
         true,
     ),
-    ("a.key", "no certificate here fits its key", true),
+    ("a.key", "no certificate matches its private key", true),
     ("encrypted.key", "openssl pkey", true),
     ("old.key", "openssl pkey", true),
-    ("half.pem", "damaged", true),
+    ("half.pem", "corrupt", true),
     ("a.pfx", "openssl pkcs12", true),
     ("wide.crt", "UTF-16", true),
     (
         "cert.pem",
-        "../../archive/cert1.pem, which is not there",
+        "../../archive/cert1.pem, which does not exist",
         true,
     ),
-    ("a.pem~", "leftover", false),
+    ("a.pem~", "backup or temporary", false),
     ("a.csr", "CERTIFICATE REQUEST", false),
-    ("film.mkv", "longer", false),
+    ("film.mkv", "too large", false),
 ];
 
 #[test]

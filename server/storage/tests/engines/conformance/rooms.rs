@@ -100,6 +100,17 @@ pub async fn room_life(bench: &mut Bench) {
     assert_eq!(found.rows, []);
 }
 
+fn occupant(jid: &str) -> RoomOccupant {
+    RoomOccupant {
+        jid: jid.into(),
+        nick: "secondwitch".into(),
+        role: "visitor".into(),
+        presence: Bytes::from_static(b"<presence/>"),
+        heard: Position(7),
+        live: true,
+    }
+}
+
 pub async fn changes_are_whole(bench: &mut Bench) {
     let s = &bench.storage;
     let coven = make(s, "coven", "alice@example.org").await;
@@ -135,14 +146,6 @@ pub async fn changes_are_whole(bench: &mut Bench) {
         .unwrap();
     let vcard = s.room_vcard(coven).await.unwrap();
     assert_eq!(vcard.as_deref(), Some("<vCard/>"));
-    let occupant = |jid: &str| RoomOccupant {
-        jid: jid.into(),
-        nick: "secondwitch".into(),
-        role: "visitor".into(),
-        presence: Bytes::from_static(b"<presence/>"),
-        heard: Position(7),
-        live: true,
-    };
     let inside = ["alice@example.org/a", "bob@example.org/b"].map(occupant);
     s.room_occupants_set(coven, &inside).await.unwrap();
     assert_eq!(there(s, "coven").await.2, inside);
