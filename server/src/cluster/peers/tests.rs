@@ -374,12 +374,14 @@ async fn presence_outlasts_an_outage_in_which_requests_time_out() {
     let (_world, [(peers, _), (other, slot)]) = two_homes().await;
     other.close(&Slots::from([slot]), TIMEOUT).await;
     let stanza = presence(&peers, |_| true);
-    let request = peers.ask(slot, &subscription(stanza.clone()));
     let to = stanza.from().expect("a sender").clone();
+    let request = peers.ask(slot, &messages::Kick { jid: to.clone() });
+    let mut subscribed = peers.ask(slot, &subscription(stanza.clone())).reply;
     let mut reply = peers.ask(slot, &messages::Directed { to, stanza }).reply;
     assert!(request.get().await.is_none());
     tokio::time::sleep(Duration::from_secs(600)).await;
     assert!(reply.try_recv().is_err(), "the presence has timed out");
+    assert!(subscribed.try_recv().is_err(), "it has timed out");
     assert_eq!(
         peers
             .0
@@ -389,7 +391,7 @@ async fn presence_outlasts_an_outage_in_which_requests_time_out() {
             .lock()
             .untaken(u64::MAX)
             .count(),
-        1
+        2
     );
 }
 
