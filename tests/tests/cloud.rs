@@ -152,7 +152,7 @@ async fn a_member_leaves_with_its_machine() -> Result<()> {
     }
     cluster.stands_a_death()?;
 
-    // The one that serves the accounts has the most to give away.
+    // The keeper has the most to give away.
     let home = cluster.agreed()?;
     clouds[home].end();
     let member = &cluster.members[home];

@@ -86,7 +86,7 @@ fn nothing_is_lost_on_the_way_to_another_server() {
     ]));
 }
 
-/// The member that serves the accounts reaches its clients alone, and another goes on.
+/// The keeper reaches its clients alone, and another goes on.
 #[test]
 fn nothing_is_lost_when_the_home_is_cut_off_as_root() {
     assert!(

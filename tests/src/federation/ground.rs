@@ -18,7 +18,7 @@ use crate::load::process::{Guard, listens};
 /// Where the DNS answers.
 const DNS: Ipv4Addr = Ipv4Addr::LOCALHOST;
 
-/// See the module's documentation.
+/// The DNS server, certificates and directory that the federating servers share.
 pub struct Ground {
     /// Everything that servers keep.
     pub directory: PathBuf,

@@ -56,7 +56,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts so many members at the same moment, on a PostgreSQL of their own, and waits until one serves the accounts.
+    /// Starts so many members at the same moment, on a PostgreSQL of their own, and waits until one is the keeper.
     /// `extra` is laid over the configuration of each.
     pub fn start(members: u8, extra: &str) -> Result<Self> {
         let database = Postgres::start(&DATABASE)?;

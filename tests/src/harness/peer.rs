@@ -22,7 +22,7 @@ use super::temporary_directory;
 /// How long a step of joining may take, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// See the module's documentation.
+/// A cluster member without a server, whose messages a test controls.
 pub struct Peer {
     store: Store,
     directory: PathBuf,

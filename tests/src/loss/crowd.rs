@@ -66,7 +66,7 @@ fn recipients(options: &Options) -> Vec<u32> {
     pairs.flat_map(|(one, other)| [one, other]).collect()
 }
 
-/// See the module's documentation.
+/// All clients of a run of the loss test.
 pub struct Crowd {
     accounts: Accounts,
     record: Record,

@@ -53,7 +53,7 @@ pub enum Moment {
     Database,
     /// The standby of PostgreSQL is promoted.
     Promotion,
-    /// The member that serves the accounts is killed.
+    /// The keeper is killed.
     Home,
     /// A member that only holds sockets is killed.
     Other,

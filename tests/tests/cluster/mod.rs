@@ -181,7 +181,7 @@ async fn one_survivor_makes_a_new_cluster() -> Result<()> {
     let saved = command(third, "cluster save", "").await?;
     refuses(left, "cluster recover", "the server is running").await?;
     left.kill();
-    // Whoever serves the accounts would not know of it.
+    // The account's home would not know of it.
     refuses(left, "user remove anna@localhost", "other members").await?;
     refuses(left, "cluster recover", "other members").await?;
     second.kill();

@@ -19,7 +19,7 @@ use crate::load::transport::Way;
 /// So many run at first: any of them may die.
 const RUNNING: u8 = 3;
 
-/// See the module's documentation.
+/// The members of a cluster under load, and their database.
 pub struct Members {
     /// The members themselves; those behind the first ones can join later.
     pub cluster: Cluster,

@@ -26,7 +26,7 @@ const NS: &str = "http://jabber.org/protocol/httpbind";
 /// A connection that can be used again, and the answer that came by it.
 type Answer = BoxFuture<'static, Result<(Http, Vec<u8>)>>;
 
-/// See the module's documentation.
+/// A client's BOSH session.
 pub struct Bosh {
     tls: Arc<ClientConfig>,
     port: u16,

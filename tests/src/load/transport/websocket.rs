@@ -23,7 +23,7 @@ const FRAMING: &str = "urn:ietf:params:xml:ns:xmpp-framing";
 /// Thousands of clients are in one process.
 const BUFFER_BYTES: usize = 4 * 1024;
 
-/// See the module's documentation.
+/// A client's WebSocket connection.
 pub struct WebSocket {
     socket: WebSocketStream<TlsStream<TcpStream>>,
     /// Of the last message, not read yet.
