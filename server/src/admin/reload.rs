@@ -161,19 +161,23 @@ mod tests {
     use super::*;
     use crate::admin::log;
 
+    fn reloader_of(file: &std::path::Path) -> Reloader {
+        let sources = Sources {
+            file: Some(file.to_owned()),
+            ..Sources::default()
+        };
+        let config = sources.load().unwrap();
+        let log = log::start(&config.logging);
+        Reloader::new(sources, config, log)
+    }
+
     #[test]
     fn enabling_federation_needs_a_restart_only_if_it_was_off_at_startup() {
         let path = std::env::temp_dir().join(format!("eider-s2s-{}.toml", std::process::id()));
         let set = |on: bool| std::fs::write(&path, format!("federation.enabled = {on}")).unwrap();
         for (at_startup, restart) in [(false, vec!["listeners.s2s"]), (true, vec![])] {
             set(at_startup);
-            let sources = Sources {
-                file: Some(path.clone()),
-                ..Sources::default()
-            };
-            let config = sources.load().unwrap();
-            let log = log::start(&config.logging);
-            let reloader = Reloader::new(sources, config, log);
+            let reloader = reloader_of(&path);
             set(false);
             assert!(reloader.reload().unwrap().changes.restart.is_empty());
             set(true);
@@ -186,13 +190,7 @@ mod tests {
     fn a_bad_file_changes_nothing_a_good_one_all() {
         let path = std::env::temp_dir().join(format!("eider-reload-{}.toml", std::process::id()));
         std::fs::write(&path, "[archive]\nretention_days = 1\n").unwrap();
-        let sources = Sources {
-            file: Some(path.clone()),
-            ..Sources::default()
-        };
-        let config = sources.load().unwrap();
-        let log = log::start(&config.logging);
-        let reloader = Reloader::new(sources, config, log);
+        let reloader = reloader_of(&path);
         let mut watch = reloader.watch();
         assert!(!watch.has_changed().unwrap());
 
