@@ -21,7 +21,7 @@ const MESSAGE_SECONDS: (&str, &str) = ("EIDER_FEDERATION__MESSAGE_SECONDS", "15"
 /// Where it listens: for clients, for servers with STARTTLS and with direct TLS.
 const PORTS: [u16; 3] = [5222, 5269, 5270];
 
-/// A server process that a test starts, stops and restarts. It ends with this value.
+/// A server process that a test starts, stops and restarts. It is stopped when dropped.
 pub struct Service {
     /// Whose it is.
     pub place: Place,

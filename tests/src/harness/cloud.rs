@@ -32,7 +32,7 @@ struct Kept {
     told: Vec<String>,
 }
 
-/// A stand-in for the AWS services that a machine uses. It records the requests that it receives. It answers as long as this value is there.
+/// A stand-in for the AWS services that a machine uses. It records its requests, and stops when dropped.
 pub struct Cloud {
     place: SocketAddr,
     kept: Arc<Mutex<Kept>>,

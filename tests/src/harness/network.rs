@@ -108,7 +108,7 @@ pub fn enter() -> Result<()> {
     Ok(())
 }
 
-/// A private network with one host per member, whose links a test can cut. What this program does itself stands between the hosts.
+/// A private network with one host per member, whose links a test can cut. The test process runs between the hosts.
 #[derive(Default)]
 pub struct Network {
     hosts: Vec<Host>,
