@@ -113,20 +113,23 @@ async fn a_session_outlives_its_homes() -> Result<()> {
         client
             .until(|node| node.is("a", SM) && node.attr("h") == Some(handled))
             .await?;
-        let home = cluster
-            .homes_of(std::slice::from_ref(&jid))
-            .await?
-            .remove(0);
-        let mut at = 0;
-        while id_of(&cluster, at).await? != home {
-            at += 1;
+        first.kill();
+        // Until the survivor has noticed the crash, it forwards new streams to the dead home, and later disconnects them too.
+        loop {
+            match client.read(PATIENCE).await? {
+                Received::Cut => break,
+                Received::Node(_) => {}
+                other => anyhow::bail!("round {round}: the stream is not cut: {other:?}"),
+            }
         }
-        cluster.members[at].kill();
-        let other = &cluster.members[cluster.other_than(at)];
-        let (back, h) = resumed(other, &user[0], &client).await?;
+        let (back, h) = resumed(second, &user[0], &client).await?;
         ensure!(h == handled, "round {round}: {h} are handled");
-        block_in_place(|| cluster.run(&[at]).and_then(|()| cluster.spread()))?;
-        // Its slot has gone back meanwhile, and its stream with that.
+        block_in_place(|| cluster.run(&[0]).and_then(|()| cluster.spread()))?;
+        // The slot goes back, and the stream follows it.
+        let (id, began) = (id_of(&cluster, 0).await?, Instant::now());
+        while cluster.homes_of(std::slice::from_ref(&jid)).await?[0] != id {
+            ensure!(began.elapsed() < PATIENCE, "the slot does not go back");
+        }
         client = back;
     }
     Ok(())
