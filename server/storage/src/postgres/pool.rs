@@ -18,6 +18,8 @@ use crate::{Error, PoolState};
 
 /// A connection idle for longer is asked before it is used.
 const TRUSTED_IDLE: Duration = Duration::from_secs(1);
+/// With a distant server a connection is trusted for this many round trips longer, so that checks take a small share of the time.
+const TRUSTED_ROUND_TRIPS: u32 = 20;
 /// How long an idle connection may take to show that it lives. A server that is gone without a word never answers.
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Round trips of logging in and setting up a connection.
@@ -143,7 +145,7 @@ impl Pool {
             if !is_newest || !idle.place.is_current() {
                 continue;
             }
-            let trusted = idle.since.elapsed() < TRUSTED_IDLE;
+            let trusted = idle.since.elapsed() < TRUSTED_IDLE + self.extension(TRUSTED_ROUND_TRIPS);
             if trusted || self.lives(&mut idle.connection).await {
                 return Ok(self.lend(idle.connection, idle.place, permit));
             }

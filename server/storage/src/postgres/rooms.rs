@@ -1,5 +1,7 @@
 //! Rooms on PostgreSQL.
 
+use std::collections::BTreeMap;
+
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
@@ -116,37 +118,39 @@ async fn create(
     Ok(AccountId(id))
 }
 
+/// Uses one statement for any number of affiliations, because the room handles nothing else until the change is stored.
 async fn change(
     lease: &mut Lease,
     room: i64,
     settings: Option<&RoomSettings>,
     affiliations: &[RoomAffiliation],
 ) -> Result<(), Error> {
-    let there = "SELECT id FROM room WHERE id = $1 FOR NO KEY UPDATE";
-    let there = lease.optional(sqlx::query(there).bind(room)).await?;
-    there.ok_or(NO_ROOM)?;
-    if let Some(new) = settings {
-        set(lease, room, new).await?;
+    // A statement may change a row only once, so the last entry for each JID wins.
+    let last: BTreeMap<_, _> = affiliations.iter().map(|new| (&new.jid, new)).collect();
+    let (gone, kept): (Vec<_>, Vec<_>) = last.into_values().partition(|new| new.is_none());
+    let column = |of: fn(&RoomAffiliation) -> Option<&str>| -> Vec<_> {
+        kept.iter().map(|new| of(new)).collect()
+    };
+    let sql = "WITH there AS (SELECT id FROM room WHERE id = $1 FOR NO KEY UPDATE),
+               gone AS (DELETE FROM room_affiliation a USING there WHERE a.room = there.id AND a.jid = ANY ($2)),
+               kept AS (INSERT INTO room_affiliation (room, jid, affiliation, nick, reason, hats)
+                        SELECT there.id, u.* FROM there, unnest($3::text[], $4::text[], $5::text[], $6::text[], $7::text[]) u
+                        ON CONFLICT (room, jid) DO UPDATE SET affiliation = excluded.affiliation, nick = excluded.nick,
+                        reason = excluded.reason, hats = excluded.hats)
+               SELECT id FROM there";
+    let statement = sqlx::query(sql)
+        .bind(room)
+        .bind(gone.iter().map(|new| &*new.jid).collect::<Vec<_>>())
+        .bind(column(|new| Some(&new.jid)))
+        .bind(column(|new| Some(&new.affiliation)))
+        .bind(column(|new| new.nick.as_deref()))
+        .bind(column(|new| new.reason.as_deref()))
+        .bind(column(|new| Some(&new.hats)));
+    lease.optional(statement).await?.ok_or(NO_ROOM)?;
+    match settings {
+        Some(new) => set(lease, room, new).await,
+        None => Ok(()),
     }
-    for new in affiliations {
-        let statement = if new.is_none() {
-            let sql = "DELETE FROM room_affiliation WHERE room = $1 AND jid = $2";
-            sqlx::query(sql).bind(room).bind(&new.jid)
-        } else {
-            let sql = "INSERT INTO room_affiliation (room, jid, affiliation, nick, reason, hats) VALUES ($1, $2, $3, $4, $5, $6)
-                       ON CONFLICT (room, jid) DO UPDATE SET affiliation = excluded.affiliation, nick = excluded.nick,
-                       reason = excluded.reason, hats = excluded.hats";
-            sqlx::query(sql)
-                .bind(room)
-                .bind(&new.jid)
-                .bind(&new.affiliation)
-                .bind(&new.nick)
-                .bind(&new.reason)
-                .bind(&new.hats)
-        };
-        lease.execute(statement).await?;
-    }
-    Ok(())
 }
 
 async fn set(lease: &mut Lease, room: i64, new: &RoomSettings) -> Result<(), Error> {

@@ -133,6 +133,15 @@ pub async fn changes_are_whole(bench: &mut Bench) {
     let changed = s.room_change(coven, None, std::slice::from_ref(&admin));
     changed.await.unwrap();
     assert_eq!(there(s, "coven").await.1[0], admin);
+    // The last entry for a JID wins.
+    let repeated = [
+        affiliated("bob@example.org", "none", None),
+        affiliated("bob@example.org", "member", None),
+        affiliated("elsewhere.example", "member", None),
+        affiliated("elsewhere.example", "none", None),
+    ];
+    s.room_change(coven, None, &repeated).await.unwrap();
+    assert_eq!(there(s, "coven").await.1, repeated[1..2]);
     // Who wears something is known without an affiliation.
     let worn = RoomAffiliation {
         hats: "scribe".into(),
