@@ -269,11 +269,13 @@ impl Presence {
         from.set_hides_avatar(vcard::parse_update(update.as_ref()) == vcard::Update::NoPhoto);
         let stamped = self.stamped(config, from, stanza).await;
         let stamped = stamped.rewrite().no_to().build();
+        let has_record = from.priority().is_none() && self.record_arrival(from, &before).await;
         let initial = self.sessions.with(from.bare.as_str(), |_| {
             let initial = from.priority().is_none();
             from.set_presence(Some((stamped.clone(), priority)));
             initial
         });
+        from.set_arriving(false);
         // Read again: who was approved meanwhile either finds the presence set or stands here.
         let own = self.own(&from.bare).await;
         self.to_own(from, &stamped);
@@ -285,9 +287,9 @@ impl Presence {
             let own = own.unwrap_or(before);
             let mut seers = own.contacts.iter().filter(|contact| contact.state.from());
             // In a cluster every contact may outlive this home.
-            if self.sessions.peers.is_member()
-                || seers.any(|contact| config.host(contact.jid.domain()).is_none())
-            {
+            let may_be_seen = self.sessions.peers.is_member()
+                || seers.any(|contact| config.host(contact.jid.domain()).is_none());
+            if may_be_seen && !has_record {
                 self.records.note(from);
             }
             self.introduce(from, &own).await;

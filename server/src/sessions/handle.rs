@@ -74,6 +74,7 @@ pub struct SessionHandle {
     blocking_interest: AtomicBool,
     may_block: AtomicBool,
     is_recorded: AtomicBool,
+    is_arriving: AtomicBool,
     hides_avatar: AtomicBool,
     presence: Mutex<Option<Stanza>>,
     /// The recipients of directed presence, sorted and unique. Most sessions have few or none.
@@ -133,6 +134,7 @@ impl SessionHandle {
             blocking_interest: AtomicBool::new(false),
             may_block: AtomicBool::new(true),
             is_recorded: AtomicBool::new(false),
+            is_arriving: AtomicBool::new(false),
             hides_avatar: AtomicBool::new(false),
             presence: Mutex::new(None),
             directed: Mutex::default(),
@@ -338,6 +340,16 @@ impl SessionHandle {
     /// Notes that storage may have a record of this session.
     pub fn set_recorded(&self) {
         self.is_recorded.store(true, Ordering::Release);
+    }
+
+    /// Whether the session's initial presence is waiting for its record to be stored.
+    pub fn is_arriving(&self) -> bool {
+        self.is_arriving.load(Ordering::Acquire)
+    }
+
+    /// Sets [`SessionHandle::is_arriving`].
+    pub fn set_arriving(&self, is_arriving: bool) {
+        self.is_arriving.store(is_arriving, Ordering::Release);
     }
 
     /// RFC 6121 §4.6: the recipients of this resource's directed presence.

@@ -10,7 +10,7 @@ use tokio::task::block_in_place;
 use tokio::time::timeout;
 
 use super::homes::{at_home, pin};
-use super::log_in;
+use super::{authenticated, log_in};
 
 /// Logs in a new account at each of two different members, which is also its home.
 async fn log_in_at_homes(cluster: &Cluster, members: [usize; 2]) -> Result<[Client; 2]> {
@@ -28,6 +28,43 @@ async fn log_in_at_homes(cluster: &Cluster, members: [usize; 2]) -> Result<[Clie
 
 fn bare_jid(client: &Client) -> String {
     client.jid.split('/').next().unwrap_or_default().to_owned()
+}
+
+/// Subscribes `viewer` to the presence of `contact`, which becomes available.
+async fn subscribe(viewer: &mut Client, contact: &mut Client) -> Result<()> {
+    let request = format!("<presence type='subscribe' to='{}'/>", bare_jid(contact));
+    let approval = format!("<presence type='subscribed' to='{}'/>", bare_jid(viewer));
+    contact.send(b"<presence/>").await?;
+    contact.barrier().await?;
+    viewer.send(request.as_bytes()).await?;
+    contact
+        .until(|node| node.attr("type") == Some("subscribe"))
+        .await?;
+    contact.send(approval.as_bytes()).await?;
+    contact.barrier().await
+}
+
+/// Without the record, a crash of the contact's home would leave the contact online for the viewer.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn initial_presence_is_shown_only_after_its_session_record_is_stored() -> Result<()> {
+    let cluster = Cluster::start(2, "")?;
+    let [mut viewer, mut contact] = log_in_at_homes(&cluster, [0, 1]).await?;
+    subscribe(&mut viewer, &mut contact).await?;
+    viewer.send(b"<presence/>").await?;
+    viewer.barrier().await?;
+    let database = cluster.dsn.rsplit('/').next().context("no database")?;
+    let sql = |sql: &str| block_in_place(|| cluster.database.sql(database, sql));
+    sql("CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(1); RETURN NEW; END';
+         CREATE TRIGGER slow BEFORE INSERT ON session_record FOR EACH ROW EXECUTE FUNCTION slow()")?;
+    let (user, _) = contact.jid.split_once('@').context("no localpart")?;
+    let mut second = authenticated(&cluster.members[1], user, PASSWORD).await?;
+    second.bind("second").await?;
+    second.send(b"<presence/>").await?;
+    let from = Some(second.jid.as_str());
+    viewer.until(|node| node.attr("from") == from).await?;
+    let records = sql("SELECT count(*) FROM session_record WHERE resource = 'second'")?;
+    ensure!(records.trim() == "1", "{records} records");
+    Ok(())
 }
 
 /// The room's home dies with the newcomer's session, normally before it has stored the occupants.
@@ -81,16 +118,7 @@ async fn initial_presence_shows_a_contact_that_is_moving() -> Result<()> {
     block_in_place(|| cluster.spread())?;
     let [mut viewer, mut contact] = log_in_at_homes(&cluster, [0, 1]).await?;
     let account = bare_jid(&contact);
-    let request = format!("<presence type='subscribe' to='{account}'/>");
-    let approval = format!("<presence type='subscribed' to='{}'/>", bare_jid(&viewer));
-    contact.send(b"<presence/>").await?;
-    contact.barrier().await?;
-    viewer.send(request.as_bytes()).await?;
-    contact
-        .until(|node| node.attr("type") == Some("subscribe"))
-        .await?;
-    contact.send(approval.as_bytes()).await?;
-    contact.barrier().await?;
+    subscribe(&mut viewer, &mut contact).await?;
     let mut moves = Box::pin(async {
         for member in [0, 1, 0, 1] {
             pin(&cluster, &account, member).await?;

@@ -2,7 +2,8 @@
 //!
 //! Those contacts and rooms outlive a crash of this server, so after the restart they are sent unavailable presence for the
 //! clients that do not return. In a cluster, the same applies to contacts with another home. Only sessions that such a contact
-//! or room sees have a record. Records are written in the background, with the session's state at the time of writing.
+//! or room sees have a record. Records are written in the background, with the session's state at the time of writing. Only
+//! initial presence waits for its record.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,16 +12,20 @@ use std::time::Duration;
 use eider_storage::{AccountId, SessionRecord, Timestamp};
 use eider_xmpp::jid::Jid;
 use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::{Presence, unavailable_of};
+use super::{Own, Presence, unavailable_of};
 use crate::cluster::peers::messages;
 use crate::cluster::slots::Slots;
 use crate::sessions::{Entry, SessionHandle};
 
 /// Between two commits.
 const GATHER: Duration = Duration::from_millis(250);
+/// The same while a session waits for its record.
+const GATHER_AWAITED: Duration = Duration::from_millis(10);
+/// How long initial presence waits for a database that neither answers nor fails.
+const WAIT_MAX: Duration = Duration::from_secs(15);
 /// After this time a database that did not answer is asked again.
 const RETRY: Duration = Duration::from_secs(2);
 /// Slots that are given to this home within this time have their records read together.
@@ -35,6 +40,8 @@ const PAGE: usize = 1_000;
 pub(super) struct Records {
     changed: Mutex<HashMap<Jid, AccountId>>,
     news: Notify,
+    /// Sessions that wait for the next commit, which drops their senders. Closed or `None` while no task writes records.
+    waiters: Mutex<Option<mpsc::UnboundedSender<oneshot::Sender<()>>>>,
     /// Slots that were given to this home, whose records are not read yet.
     unread: Mutex<Slots>,
     /// How many read what a dead home has left: the record of a client that comes anew would take the place of its last one.
@@ -55,12 +62,39 @@ impl Records {
         self.changed.lock().insert(jid, account);
         self.news.notify_one();
     }
+
+    /// Waits until the changes scheduled so far are stored, or an attempt to store them has failed.
+    async fn stored(&self) {
+        let (waiter, stored) = oneshot::channel();
+        match &*self.waiters.lock() {
+            Some(waiters) => drop(waiters.send(waiter)),
+            None => return,
+        }
+        self.news.notify_one();
+        let _ = timeout(WAIT_MAX, stored).await;
+    }
 }
 
 impl Presence {
     /// Whether somebody who is shown a presence may outlive this home, and does not find out by itself, as our rooms do.
     pub(super) fn may_outlive(&self, to: &Jid) -> bool {
         self.remote_domains.has(to) || (self.sessions.peers.is_member() && !self.is_room(to))
+    }
+
+    /// Stores a session's record before its initial presence is shown, if a viewer may outlive this home. Otherwise a crash
+    /// between the two would leave the session online for that viewer. Returns whether the record was needed; the caller must
+    /// then clear [`SessionHandle::is_arriving`] once the presence is set.
+    pub(super) async fn record_arrival(&self, session: &SessionHandle, own: &Own) -> bool {
+        let mut subscribers = own.contacts.iter().filter(|contact| contact.state.from());
+        let has_siblings = || self.sessions.of(session.bare.as_str()).len() > 1;
+        let is_needed = subscribers.any(|contact| self.may_outlive(&contact.jid.to_jid()))
+            || (self.sessions.peers.is_member() && has_siblings());
+        if is_needed {
+            session.set_arriving(true);
+            self.records.note(session);
+            self.records.stored().await;
+        }
+        is_needed
     }
 
     /// A session has come from another home.
@@ -147,8 +181,13 @@ impl Presence {
 
     /// Writes records as they change.
     pub(super) async fn write_records(&self) {
+        let (waiters, mut arriving) = mpsc::unbounded_channel();
+        *self.records.waiters.lock() = Some(waiters);
+        let mut waiting = Vec::new();
         loop {
             self.records.news.notified().await;
+            // Waiters are taken before the changes, so that this round includes the records of all of them.
+            waiting.extend(std::iter::from_fn(|| arriving.try_recv().ok()));
             let changed: Vec<_> = self.records.changed.lock().drain().collect();
             for some in changed.chunks(PAGE) {
                 let mut readers = self.records.readers.subscribe();
@@ -173,10 +212,15 @@ impl Presence {
                 }
                 while let Err(error) = self.storage.session_records_set(&kept, &removed).await {
                     tracing::warn!(%error, "cannot write session records; retrying");
-                    sleep(RETRY).await;
+                    waiting.clear();
+                    let release = async { while arriving.recv().await.is_some() {} };
+                    let _ = timeout(RETRY, release).await;
                 }
             }
-            sleep(GATHER).await;
+            waiting.clear();
+            sleep(GATHER_AWAITED).await;
+            let first = timeout(GATHER - GATHER_AWAITED, arriving.recv()).await;
+            waiting.extend(first.ok().flatten());
         }
     }
 
@@ -198,7 +242,9 @@ impl Presence {
             bare: jid.bare_str().to_owned(),
             directed: directed.map(|to| to.as_str().to_owned()).collect(),
         };
-        let is_available = session.as_ref().is_some_and(|one| one.presence().is_some());
+        // In this order, because the flag is cleared after the presence is set.
+        let is_available =
+            (session.as_ref()).is_some_and(|one| one.is_arriving() || one.presence().is_some());
         let is_seen = is_available || !record.directed.is_empty();
         if let Some(session) = session.filter(|_| is_seen) {
             session.set_recorded();
