@@ -325,9 +325,12 @@ fn a_server_ends_whose_database_another_has_taken() -> Result<()> {
     })?;
     first.freeze(false)?;
     says(&first, "shutting down: another server uses this database")?;
-    // Told to stop before that, it would end at once, with another code.
-    says(&first, " stopped")?;
-    let code = first.terminate()?;
+    let began = Instant::now();
+    while !first.has_ended()? {
+        ensure!(began.elapsed() < PATIENCE, "the server does not exit");
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    let code = first.ended()?;
     ensure!(code == Some(7), "{code:?}");
     Ok(())
 }
