@@ -284,6 +284,20 @@ pub fn tell_systemd_ready(
     });
 }
 
+/// Keeps systemd's watchdog content during work that follows the hard stop and has its own time limit.
+pub async fn with_watchdog<T>(work: impl Future<Output = T>) -> T {
+    let Some(interval) = systemd::watchdog() else {
+        return work.await;
+    };
+    let mut work = std::pin::pin!(work);
+    loop {
+        systemd::tell("WATCHDOG=1");
+        if let Ok(done) = tokio::time::timeout(interval / 4, &mut work).await {
+            return done;
+        }
+    }
+}
+
 /// Whether it beats, now or in a moment: where the whole process was paused, whoever looks first sees it stand still.
 async fn beats_soon(beats: &impl Fn() -> bool, moment: Duration) -> bool {
     if beats() {
@@ -327,10 +341,20 @@ fn prepare_data_directory(path: &std::path::Path) -> std::io::Result<()> {
             .create(path);
     }
     let mode = path.metadata()?.permissions().mode();
-    if mode & 0o077 != 0 {
-        std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode & 0o700))?;
+    if mode & 0o077 == 0 {
+        return Ok(());
     }
-    Ok(())
+    match std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode & 0o700)) {
+        // A container's volume can belong to another user. The files in it are private anyway.
+        Err(e) if e.kind() == std::io::ErrorKind::PermissionDenied => {
+            tracing::warn!(
+                "the data directory {} belongs to another user, so it cannot be closed to others",
+                path.display()
+            );
+            Ok(())
+        }
+        narrowed => narrowed,
+    }
 }
 
 /// Raises the limit on open files to the hard limit. Returns the limit that holds now; `None` without one.

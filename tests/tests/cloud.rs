@@ -140,6 +140,7 @@ async fn a_member_leaves_with_its_machine() -> Result<()> {
         .map(|_| Cloud::start())
         .collect::<Result<_>>()?;
     for (member, cloud) in cluster.members.iter().zip(&clouds) {
+        cloud.open_hooks_late();
         member.environment(cloud.environment());
         member.change_config("[cluster]\nmachine = 'aws'\nmachine_group = 'chat'")?;
     }

@@ -62,7 +62,7 @@ impl Group {
     pub async fn go_on(&self, hook: &str) -> Result<bool, String> {
         let more = [("LifecycleActionResult", "CONTINUE")];
         match self.tell("CompleteLifecycleAction", hook, &more).await {
-            // After a restart of the server alone.
+            // The hook is not open yet, or was completed earlier.
             Err(refusal) if refusal.contains("No active Lifecycle Action") => Ok(false),
             told => told.map(|()| true),
         }

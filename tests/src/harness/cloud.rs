@@ -1,7 +1,7 @@
 //! A machine's place in a cloud: its own data, the group that it belongs to, secrets and a zone of the DNS. It answers what Amazon documents of these,
 //! for there is no program that does, and keeps what it was asked.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::process::Command;
 use std::sync::{Arc, Mutex};
@@ -25,6 +25,10 @@ struct Kept {
     ends: bool,
     /// Whether the group knows nothing of the machine's hooks.
     refuses: bool,
+    /// Whether hooks open only after the first attempt to complete them.
+    opens_late: bool,
+    /// The attempts that were too early.
+    too_early: BTreeSet<String>,
     secrets: BTreeMap<String, String>,
     /// The domain of its zone, and the command that puts records into a DNS.
     zone: Option<(String, Vec<String>)>,
@@ -94,6 +98,12 @@ impl Cloud {
         kept.refuses = refuses;
     }
 
+    /// Has each hook open only after the first attempt to complete it.
+    pub fn open_hooks_late(&self) {
+        let mut kept = self.kept.lock().expect("nobody panics with it locked");
+        kept.opens_late = true;
+    }
+
     /// Wants the machine gone.
     pub fn end(&self) {
         self.kept.lock().expect("nobody panics with it locked").ends = true;
@@ -157,6 +167,14 @@ async fn answer(
         }
         _ if kept.refuses => {
             let why = "<Error><Code>ValidationError</Code><Message>No hook of this name</Message></Error>";
+            (StatusCode::BAD_REQUEST, why).into_response()
+        }
+        _ if kept.opens_late
+            && body.contains("Action=CompleteLifecycleAction")
+            && !kept.too_early.contains(&body) =>
+        {
+            kept.too_early.insert(body);
+            let why = "<Error><Code>ValidationError</Code><Message>No active Lifecycle Action found</Message></Error>";
             (StatusCode::BAD_REQUEST, why).into_response()
         }
         _ => {

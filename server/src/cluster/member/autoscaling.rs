@@ -13,12 +13,13 @@ use tokio::time::{sleep, timeout};
 use crate::admin::commands::ClusterCommands;
 use crate::aws::group::{BEGINS, ENDS, Group};
 use crate::config::{Cloud, Cluster};
-use crate::lifecycle::Lifecycle;
+use crate::lifecycle::{self, Lifecycle};
 
 /// Between two tries to reach the cloud, and two looks whether it wants the machine gone.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// How long the last word to the cloud is tried: the machine ends in any case once its hook's time is over.
-const COMPLETE_HOOK_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a hook is answered again while AWS says that it is not open. AWS can open the launch hook after the member is ready,
+/// and opens the termination hook only after the load balancer has deregistered the instance.
+const HOOK_OPENS_WITHIN: Duration = Duration::from_secs(600);
 
 /// Tracks whether the Auto Scaling group is terminating this instance.
 pub(super) struct Machine {
@@ -41,12 +42,19 @@ impl Machine {
             let lifecycle = lifecycle.clone();
             tokio::spawn(async move {
                 let group = until_told(|| Group::of_this_machine(&name)).await;
-                if until_told(|| group.go_on(BEGINS)).await {
-                    tracing::info!(
-                        "reported this instance as ready to the Auto Scaling group {name}"
-                    );
+                let launch = async {
+                    // After a restart of only the server, the hook never opens.
+                    if complete(&group, BEGINS).await {
+                        tracing::info!(
+                            "reported this instance as ready to the Auto Scaling group {name}"
+                        );
+                    }
+                    std::future::pending().await
+                };
+                tokio::select! {
+                    () = launch => {}
+                    () = until_it_ends(&group) => {}
                 }
-                until_it_ends(&group).await;
                 tracing::info!(
                     "the Auto Scaling group is terminating this instance: leaving the cluster"
                 );
@@ -66,11 +74,26 @@ impl Machine {
     /// Lets the group end the machine, where it wants to. To be called once all is drained.
     pub async fn let_go(&self) {
         let ends = self.ends.borrow().clone();
-        if let Some(group) = ends {
-            let told = until_told(|| group.go_on(ENDS));
-            let _ = timeout(COMPLETE_HOOK_TIMEOUT, told).await;
+        let Some(group) = ends else { return };
+        let completed = timeout(HOOK_OPENS_WITHIN, complete(&group, ENDS));
+        if lifecycle::with_watchdog(completed).await != Ok(true) {
+            tracing::warn!(
+                "the Auto Scaling group has not accepted the completion of its termination hook"
+            );
         }
     }
+}
+
+/// Completes a lifecycle hook as soon as it is open. Returns false if it does not open in time.
+async fn complete(group: &Group, hook: &str) -> bool {
+    let began = Instant::now();
+    while !until_told(|| group.go_on(hook)).await {
+        if began.elapsed() >= HOOK_OPENS_WITHIN {
+            return false;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    true
 }
 
 /// Has the group keep a new machine whose member waits for a person. It would take that away, and each that comes after it.
