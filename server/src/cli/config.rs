@@ -16,6 +16,8 @@ pub enum Config {
     Unit,
     /// Print the option reference as Markdown
     Reference,
+    /// Print the JSON Schema of the configuration file
+    Schema,
     /// Print the command reference as Markdown
     Commands,
     /// Print the supported RFCs and XEPs as Markdown
@@ -25,7 +27,11 @@ pub enum Config {
     /// Print the supported RFCs and XEPs as a DOAP file
     Doap,
     /// Validate the configuration, and list the options that differ from their defaults
-    Check,
+    Check {
+        /// Do not read secrets from files, credentials or AWS; a credential only has to exist
+        #[arg(long)]
+        no_files: bool,
+    },
 }
 
 /// The systemd unit, including the sandbox settings. Every way of installing Eider uses this one file.
@@ -40,17 +46,21 @@ pub fn run(global: &Global, command: &Config) -> Result<(), Failure> {
         Config::Example => output::text(format_args!("{}", render::example())),
         Config::Unit => output::text(UNIT),
         Config::Reference => output::text(format_args!("{}", render::reference())),
+        Config::Schema => output::text(crate::config::json_schema()),
         Config::Commands => output::text(manual::markdown()),
         Config::Metrics => output::text(crate::metrics::reference()),
         Config::Specs => output::text(published::table()),
         Config::Doap => output::text(published::doap()),
-        Config::Check => check(global)?,
+        Config::Check { no_files } => check(global, *no_files)?,
     }
     Ok(())
 }
 
-fn check(global: &Global) -> Result<(), Failure> {
-    let config = global.load()?;
+fn check(global: &Global, no_files: bool) -> Result<(), Failure> {
+    let config = match no_files {
+        true => global.load_without_files()?,
+        false => global.load()?,
+    };
     config.ignored().iter().for_each(output::warn);
     let mut defaults = crate::config::Config::default();
     if config.listeners.c2s != defaults.listeners.c2s {

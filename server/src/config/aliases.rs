@@ -8,7 +8,7 @@ use super::layers::join;
 use super::schema::{Describe, Field, Shape};
 
 /// Each old key and its new key, without list indexes. Only the last part may differ, and secrets and sections cannot be
-/// renamed. `nix/service.nix` parses this table.
+/// renamed.
 pub(super) const RENAMED: &[(&str, &str)] = &[
     ("acme.authority", "acme.directory_url"),
     ("acme.proof", "acme.challenge"),

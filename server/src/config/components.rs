@@ -7,7 +7,7 @@ use eider_xmpp::ns;
 use serde_json::Value;
 
 use super::federation::Fault;
-use super::layers::read_text;
+use super::layers::ReadSecret;
 use super::schema::{choice, section};
 use super::spelling::domain_fault;
 use super::{Config, Host, Secret, is_within};
@@ -166,11 +166,11 @@ impl Config {
 
     /// Components without a secret of their own may have one among the credentials: `components.NAME.secret`. One that cannot
     /// be read is missed by whoever looks for faults.
-    pub(super) fn read_component_secrets(&mut self, directory: &Path) {
+    pub(super) fn read_component_secrets(&mut self, directory: &Path, read: ReadSecret) {
         let lacking = self.components.iter_mut();
         for component in lacking.filter(|component| component.secret.is_none()) {
             let file = directory.join(format!("components.{}.secret", component.name));
-            let text = read_text(&file).ok();
+            let text = read(&file).ok().filter(|_| file.exists());
             component.secret = text.map(|text| Secret::new(text.trim_end()));
         }
     }

@@ -15,6 +15,9 @@ use super::secret::HIDDEN;
 use super::{syntax, values};
 use crate::{aws, text};
 
+/// Reads the file of a secret: [`read_text`] or [`leave_unread`].
+pub(super) type ReadSecret = fn(&Path) -> Result<String, String>;
+
 /// One layer: values and what is wrong with them.
 pub(super) struct Layer {
     /// What it is called in messages.
@@ -26,6 +29,7 @@ pub(super) struct Layer {
     /// The keys of secrets that it sets both directly and with `_file`.
     pub overridden_secrets: Vec<String>,
     writing: Writing,
+    read: ReadSecret,
     /// The text of the file, to find lines in; empty for other layers.
     text: String,
     /// What relative paths are relative to.
@@ -33,10 +37,11 @@ pub(super) struct Layer {
 }
 
 impl Layer {
-    fn new(name: &str, writing: Writing) -> Self {
+    fn new(name: &str, writing: Writing, read: ReadSecret) -> Self {
         Self {
             name: name.to_owned(),
             writing,
+            read,
             values: Dict::new(),
             problems: Vec::new(),
             overridden_secrets: Vec::new(),
@@ -175,7 +180,7 @@ impl Layer {
                 "must be a path, in quotes".to_owned(),
             );
         };
-        match read_text(&self.path(path)) {
+        match (self.read)(&self.path(path)) {
             Ok(text) => {
                 let direct = into.insert(secret.to_owned(), text.trim_end().into());
                 let key = direct.and(key.strip_suffix("_file"));
@@ -211,8 +216,8 @@ fn set_twice(field: &Field) -> String {
 }
 
 /// The layer of a TOML file.
-pub(super) fn file(path: &Path, text: &str) -> Layer {
-    let mut layer = Layer::new(&path.display().to_string(), Writing::Toml);
+pub(super) fn file(path: &Path, text: &str, read: ReadSecret) -> Layer {
+    let mut layer = Layer::new(&path.display().to_string(), Writing::Toml, read);
     layer.text = text.to_owned();
     layer.base = path
         .parent()
@@ -238,7 +243,7 @@ pub(super) fn file(path: &Path, text: &str) -> Layer {
 
 /// The layer of the environment. A variable counts where `__` parts section and key, or where it names
 /// a key of the root; others that begin with `EIDER_` (as Kubernetes sets for services) do not.
-pub(super) fn environment(variables: &[(String, String)]) -> Layer {
+pub(super) fn environment(variables: &[(String, String)], read: ReadSecret) -> Layer {
     let fields = fields();
     let pairs = variables.iter().filter_map(|(name, value)| {
         let key = name
@@ -248,30 +253,30 @@ pub(super) fn environment(variables: &[(String, String)]) -> Layer {
         let counts = key.contains('.') || fields.iter().any(|f| f.name == key);
         counts.then(|| (key, value.clone()))
     });
-    from_pairs("environment", Writing::Environment, pairs, &fields)
+    from_pairs("environment", Writing::Environment, pairs, read)
 }
 
 /// The layer of `--set KEY=VALUE`.
-pub(super) fn commandline(overrides: &[(String, String)]) -> Layer {
+pub(super) fn commandline(overrides: &[(String, String)], read: ReadSecret) -> Layer {
     let pairs = overrides.iter().cloned();
-    from_pairs("command line", Writing::CommandLine, pairs, &fields())
+    from_pairs("command line", Writing::CommandLine, pairs, read)
 }
 
 /// The layer of a directory of credentials: files named as the keys of secrets.
-pub(super) fn credentials(directory: &Path) -> Layer {
+pub(super) fn credentials(directory: &Path, read: ReadSecret) -> Layer {
     let fields = fields();
     let mut pairs = Vec::new();
     let mut faults = Vec::new();
     for key in secrets("", &fields) {
         let file = directory.join(&key);
-        match file.exists().then(|| read_text(&file)) {
+        match file.exists().then(|| read(&file)) {
             Some(Ok(text)) => pairs.push((key, text.trim_end().to_owned())),
             Some(Err(what)) => faults.push((key, what)),
             None => {}
         }
     }
     let name = format!("credentials in {}", directory.display());
-    let mut layer = from_pairs(&name, Writing::Toml, pairs.into_iter(), &fields);
+    let mut layer = from_pairs(&name, Writing::Toml, pairs.into_iter(), read);
     for (key, what) in faults {
         layer.problem(&key, "", what);
     }
@@ -287,13 +292,18 @@ pub(super) fn read_text(path: &Path) -> Result<String, String> {
     text::decode(bytes).map_err(|e| format!("cannot be read: {e}"))
 }
 
+/// Stands in for [`read_text`]. It returns an unresolved reference, whose value no check looks at.
+pub(super) fn leave_unread(_: &Path) -> Result<String, String> {
+    Ok(format!("{}unread", aws::secrets::REFERENCE))
+}
+
 fn from_pairs(
     name: &str,
     writing: Writing,
     pairs: impl Iterator<Item = (String, String)>,
-    fields: &[Field],
+    read: ReadSecret,
 ) -> Layer {
-    let mut layer = Layer::new(name, writing);
+    let (mut layer, fields) = (Layer::new(name, writing, read), &fields());
     let mut values = Dict::new();
     for (key, text) in pairs {
         let value = match shape_of(&key, fields) {

@@ -8,7 +8,9 @@ use figment::value::{Dict, Map, Value};
 use figment::{Figment, Metadata, Profile, Provider};
 
 use super::aliases::current_key;
-use super::layers::{Layer, commandline, credentials, environment, file};
+use super::layers::{
+    Layer, ReadSecret, commandline, credentials, environment, file, leave_unread, read_text,
+};
 use super::{Config, validate};
 use crate::text;
 
@@ -81,6 +83,8 @@ pub struct Sources {
     pub overrides: Vec<(String, String)>,
     /// Secrets that are kept elsewhere are not asked for: whoever reads on does not need them.
     pub leaves_secrets: bool,
+    /// Secrets in files and credentials are not read either. Requires `leaves_secrets`.
+    pub leaves_secret_files: bool,
 }
 
 impl Sources {
@@ -94,13 +98,16 @@ impl Sources {
                 .collect(),
             credentials: std::env::var_os("CREDENTIALS_DIRECTORY").map(PathBuf::from),
             overrides,
-            leaves_secrets: false,
+            ..Self::default()
         }
     }
 
     /// Whether a file, the environment or the command line says where the server's data is.
     pub fn locate_data(&self) -> bool {
-        let layers = [environment(&self.environment), commandline(&self.overrides)];
+        let layers = [
+            environment(&self.environment, leave_unread),
+            commandline(&self.overrides, leave_unread),
+        ];
         let locates = |layer: &Layer| layer.sets("data_directory") || layer.sets("storage.engine");
         self.file.is_some() || layers.iter().any(locates)
     }
@@ -111,7 +118,12 @@ impl Sources {
     /// [`Error::Read`] where the file cannot be read, else every problem found.
     pub fn load(&self) -> Result<Config, Error> {
         let mut layers = Vec::new();
-        layers.extend(self.credentials.as_deref().map(credentials));
+        let read: ReadSecret = match self.leaves_secret_files {
+            true => leave_unread,
+            false => read_text,
+        };
+        let directory = self.credentials.as_deref();
+        layers.extend(directory.map(|directory| credentials(directory, read)));
         if let Some(path) = &self.file {
             let bytes = std::fs::read(path).map_err(|source| Error::Read {
                 path: path.clone(),
@@ -125,14 +137,14 @@ impl Sources {
                     what,
                 }])
             })?;
-            layers.push(file(path, &text));
+            layers.push(file(path, &text, read));
         }
-        layers.push(environment(&self.environment));
-        layers.push(commandline(&self.overrides));
+        layers.push(environment(&self.environment, read));
+        layers.push(commandline(&self.overrides, read));
         if !self.leaves_secrets {
             layers.iter_mut().for_each(Layer::ask_for_secrets);
         }
-        merge(layers, self.credentials.as_deref())
+        merge(layers, directory, read)
     }
 }
 
@@ -141,10 +153,14 @@ impl Sources {
 /// # Errors
 /// Every problem found.
 pub fn from_text(path: &Path, text: &str) -> Result<Config, Error> {
-    merge(vec![file(path, text)], None)
+    merge(vec![file(path, text, read_text)], None, read_text)
 }
 
-fn merge(layers: Vec<Layer>, credentials: Option<&Path>) -> Result<Config, Error> {
+fn merge(
+    layers: Vec<Layer>,
+    credentials: Option<&Path>,
+    read: ReadSecret,
+) -> Result<Config, Error> {
     let problems: Vec<_> = layers
         .iter()
         .flat_map(|l| l.problems.iter().cloned())
@@ -167,7 +183,7 @@ fn merge(layers: Vec<Layer>, credentials: Option<&Path>) -> Result<Config, Error
     let overridden = layers.iter().flat_map(|layer| &layer.overridden_secrets);
     config.overridden_secrets = overridden.cloned().collect();
     if let Some(directory) = credentials {
-        config.read_component_secrets(directory);
+        config.read_component_secrets(directory, read);
     }
     let problems = validate::problems(&config, |key| place(&layers, key));
     if problems.is_empty() {

@@ -16,6 +16,7 @@ pub mod federation;
 pub mod first_account;
 pub mod hosts;
 mod ignored;
+mod json_schema;
 pub mod keepalive;
 mod layers;
 pub mod limits;
@@ -65,6 +66,7 @@ pub use hosts::{
     RoomDefaults, RoomService, ban_list,
 };
 pub use ignored::Ignored;
+pub use json_schema::json_schema;
 pub use keepalive::{Keepalive, ProbeKind};
 pub use layers::secret_keys;
 pub use limits::Limits;

@@ -188,7 +188,7 @@ fn row(out: &mut String, path: &str, field: &Field) {
 }
 
 /// The "Restart" column. `name` is the option's serialised name.
-fn restart(path: &str, name: &str) -> &'static str {
+pub(super) fn restart(path: &str, name: &str) -> &'static str {
     // A reload reports the keys of a listener with that listener's address before the name.
     let key = match path.starts_with("listeners.") {
         true => format!("{path}.*.{name}"),

@@ -9,8 +9,7 @@ use super::{
     Secret, Tls, Uploads, WebListener,
 };
 
-/// Serialised keys that are read only at startup, when files, sockets and connections are opened. `nix/service.nix` parses this
-/// list and the next one.
+/// Serialised keys that are read only at startup, when files, sockets and connections are opened.
 const AT_START: &[&str] = &[
     "data_directory",
     "worker_threads",

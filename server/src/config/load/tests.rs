@@ -54,7 +54,7 @@ fn later_layers_win() {
             ("logging.level", "trace"),
             ("logging.modules.eider", "debug"),
         ]),
-        leaves_secrets: false,
+        ..Sources::default()
     };
     let config = sources.load().unwrap();
     assert_eq!(config.logging.level, Level::Trace);
