@@ -1,9 +1,13 @@
 //! Tests the command line as people and scripts use it: they run the built binary, with and without a running server.
 
+#[path = "cli/backup.rs"]
+mod backup;
 #[path = "../../tests/src/harness/directory.rs"]
 mod directory;
 #[path = "../../tests/src/harness/environment.rs"]
 mod environment;
+#[path = "cli/init.rs"]
+mod init;
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::PermissionsExt;
@@ -29,7 +33,7 @@ impl Place {
         Self { folder, config }
     }
 
-    fn eider(&self, arguments: &[&str], input: &str) -> Output {
+    fn eider(&self, arguments: &[&str], input: impl AsRef<[u8]>) -> Output {
         let mut child = command(&self.config)
             .args(arguments)
             .stdin(Stdio::piped())
@@ -38,12 +42,12 @@ impl Place {
             .spawn()
             .unwrap();
         // A command that does not read its input may be gone by now.
-        let _ = child.stdin.take().unwrap().write_all(input.as_bytes());
+        let _ = child.stdin.take().unwrap().write_all(input.as_ref());
         child.wait_with_output().unwrap()
     }
 
     /// Runs a command that must succeed; the lines it printed as JSON.
-    fn json(&self, arguments: &[&str], input: &str) -> Vec<Value> {
+    fn json(&self, arguments: &[&str], input: impl AsRef<[u8]>) -> Vec<Value> {
         let output = self.eider(&[arguments, &["--json"]].concat(), input);
         let text = String::from_utf8(output.stdout).unwrap();
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -54,7 +58,7 @@ impl Place {
     }
 
     /// Runs a command that must fail; its exit code and what it said.
-    fn failure(&self, arguments: &[&str], input: &str) -> (i32, String) {
+    fn failure(&self, arguments: &[&str], input: impl AsRef<[u8]>) -> (i32, String) {
         let output = self.eider(arguments, input);
         (
             output.status.code().unwrap(),
@@ -342,52 +346,6 @@ fn a_killed_server_leaves_nothing_to_repair() {
 }
 
 #[test]
-fn backups_are_written_with_and_without_a_server() {
-    let place = Place::new("backup");
-    place.json(&["user", "add", "anna@localhost"], "pencil\n");
-    let file = |name: &str| place.folder.join(name).to_string_lossy().into_owned();
-    let offline = place.json(&["backup", &file("offline")], "");
-    let server = place.serve();
-    let online = place.json(&["backup", &file("online")], "");
-    for name in ["offline", "online", "data/eider.sqlite"] {
-        let mode = place
-            .folder
-            .join(name)
-            .metadata()
-            .unwrap()
-            .permissions()
-            .mode();
-        assert_eq!(mode & 0o777, 0o600, "{name}");
-    }
-    let accounts = |tables: &Value| {
-        let tables = tables["tables"].as_array().unwrap().clone();
-        tables
-            .into_iter()
-            .find(|t| t["table"] == "account")
-            .unwrap()
-    };
-    assert_eq!(accounts(&offline[0])["rows"], 1);
-    assert_eq!(accounts(&offline[0]), accounts(&online[0]));
-    assert_eq!(place.failure(&["backup", &file("online")], "").0, 4);
-    let (code, said) = place.failure(&["restore", &file("online")], "");
-    assert_eq!(code, 1);
-    assert!(said.contains("must be stopped"), "{said}");
-    assert_eq!(server.terminate(), Some(0));
-
-    let (code, said) = place.failure(&["restore", &file("online")], "");
-    assert_eq!(code, 4);
-    assert!(said.contains("mv "), "{said}");
-    assert_eq!(place.failure(&["restore", &file("nothing")], "").0, 3);
-    std::fs::remove_dir_all(place.folder.join("data")).unwrap();
-    let restored = place.json(&["restore", &file("online")], "");
-    assert_eq!(accounts(&restored[0]), accounts(&online[0]));
-    assert_eq!(
-        place.json(&["user", "list"], "")[0]["account"],
-        "anna@localhost"
-    );
-}
-
-#[test]
 fn a_database_is_copied_to_another() {
     let place = Place::new("copy");
     place.json(&["user", "add", "anna@localhost"], "pencil\n");
@@ -427,6 +385,18 @@ fn configuration_is_checked_and_shown() {
     let example = place.eider(&["config", "example"], "");
     let example = String::from_utf8(example.stdout).unwrap();
     assert!(example.contains("[storage]"), "{example}");
+}
+
+#[test]
+fn a_configuration_is_checked_without_its_secrets() {
+    let place = Place::new("no-files");
+    let text = "[storage]\nengine = 'postgres'\ndsn_file = '/nonexistent/dsn'\n";
+    std::fs::write(&place.config, text).unwrap();
+    assert_eq!(place.failure(&["config", "check"], "").0, 6);
+    place.json(&["config", "check", "--no-files"], "");
+    std::fs::write(&place.config, format!("{text}engin = 'x'\n")).unwrap();
+    let (code, said) = place.failure(&["config", "check", "--no-files"], "");
+    assert!(code == 6 && said.contains("storage.engin"), "{said}");
 }
 
 #[test]

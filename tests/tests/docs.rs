@@ -274,7 +274,7 @@ fn eider_command(words: &[&str]) -> Option<Vec<String>> {
         }
         ["sudo", "-u", _, rest @ ..] => eider_command(rest),
         ["sudo" | "env", rest @ ..] => eider_command(rest),
-        ["podman" | "docker", "exec", rest @ ..] => {
+        ["podman" | "docker", "exec", rest @ ..] | ["docker", "compose", "exec", rest @ ..] => {
             let container = rest.iter().position(|word| !word.starts_with('-'))?;
             eider_command(&rest[container + 1..])
         }

@@ -72,7 +72,7 @@ const IMPORTS: [(&str, &str); 29] = [
         "server",
         "access account admin aws uploads c2s cluster services config listener peers pubsub router s2s sessions slots stream tls web xep",
     ),
-    ("cli", "admin config dns s2s server xep"),
+    ("cli", "admin config dns s2s server uploads xep"),
     ("lib", ""),
 ];
 /// Modules that are stored with their feature, but belong to another layer of [`IMPORTS`] than their top directory.

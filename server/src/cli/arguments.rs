@@ -26,6 +26,12 @@ pub struct Cli {
 enum Command {
     /// Run the server in the foreground
     Serve,
+    /// Set up a new server: write its configuration and create its administrator
+    ///
+    /// Asks for whatever the options leave open, and prints the DNS records and ports that the server needs. The file is
+    /// the one given with --config, else /etc/eider/eider.toml if /etc/eider exists, else ./eider.toml. Options given with
+    /// --set are written into it.
+    Init(cli::init::Init),
     /// Manage user accounts
     #[command(subcommand)]
     User(cli::user::User),
@@ -68,7 +74,7 @@ enum Command {
     /// Write a verified backup of the database; the server may be running
     Backup(cli::backup::Backup),
     /// Restore a backup into an empty database; the server must be stopped
-    Restore(cli::backup::Restore),
+    Restore(cli::restore::Restore),
     /// Move the data to another database
     #[command(subcommand)]
     Storage(cli::storage::Storage),
@@ -81,6 +87,8 @@ enum Command {
         /// The account, for example anna@example.org
         account: String,
     },
+    /// Wait until stopped, to keep a container alive for commands that need a stopped server
+    Idle,
     /// Print the completion script for a shell
     Completions {
         /// The shell that will load the script
@@ -97,9 +105,9 @@ impl Command {
     /// Whether the command needs the configuration of an existing server.
     fn is_about_a_server(&self) -> bool {
         match self {
-            Command::Serve | Command::Dev(_) => false,
-            Command::Completions { .. } | Command::Man { .. } => false,
-            Command::Config(command) => matches!(command, cli::config::Config::Check),
+            Command::Serve | Command::Init(_) | Command::Dev(_) => false,
+            Command::Idle | Command::Completions { .. } | Command::Man { .. } => false,
+            Command::Config(command) => matches!(command, cli::config::Config::Check { .. }),
             _ => true,
         }
     }
@@ -121,6 +129,7 @@ pub fn main() -> ExitCode {
     }
     let result = match command {
         Command::Serve => cli::serve::run(&global),
+        Command::Idle => cli::idle::run(),
         Command::Config(command) => cli::config::run(&global, &command),
         Command::Completions { shell } => {
             cli::output::text(cli::manual::completions(shell));
@@ -143,6 +152,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
         lifecycle::end_on_signals()
             .map_err(|e| Failure::new(FailureKind::Failed, e.to_string()))?;
         match command {
+            Command::Init(command) => cli::init::run(global, command).await,
             Command::User(command) => cli::user::run(global, command).await,
             Command::Session(command) => cli::session::run(global, command).await,
             Command::Room(command) => cli::room::run(global, command).await,
@@ -157,11 +167,12 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Status => cli::status::run(global).await,
             Command::Reload => cli::status::reload(global).await,
             Command::Backup(command) => cli::backup::run(global, command).await,
-            Command::Restore(command) => cli::backup::restore(global, command).await,
+            Command::Restore(command) => cli::restore::run(global, command).await,
             Command::Storage(command) => cli::storage::run(global, command).await,
             Command::Log(command) => cli::log::run(global, command).await,
             Command::Trace { account } => cli::trace::run(global, account).await,
             Command::Serve
+            | Command::Idle
             | Command::Config(_)
             | Command::Completions { .. }
             | Command::Man { .. } => Ok(()),

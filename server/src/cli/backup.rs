@@ -1,78 +1,166 @@
-//! `eider backup` writes a consistent copy of the database, whether or not the server is running. `eider restore` loads such a
-//! copy into an empty database.
+//! `eider backup` writes a consistent copy of the database to a file or to standard output, whether or not the server is
+//! running. `restore.rs` reads it.
 
-use std::path::PathBuf;
+pub(super) mod archive;
+pub(super) mod rotation;
+
+use std::fs::File;
+use std::io::{self, BufWriter, IsTerminal as _};
+use std::num::NonZeroUsize;
+use std::os::fd::AsFd as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
-use parking_lot::Mutex;
+use eider_storage::BackupFile;
+use serde::Serialize;
 
-use super::locate::announce_if_new;
-use super::output::Progress;
-use super::request::{ask, own_data_directory};
+use super::request::ask;
 use super::{Global, output};
 use crate::admin::commands::{new_file, running};
 use crate::admin::protocol::{Failure, FailureKind, Request, Tables};
 use crate::admin::socket::ControlClient;
-use crate::config::{Config, Engine};
-use crate::lifecycle::patiently;
+use crate::config::{Config, Engine, UploadPlace};
+use crate::uploads::store::{Folder, new_id};
 
-/// A backup.
+/// The file name that stands for standard output or input.
+pub(super) const STREAM: &str = "-";
+/// The beginning of the names of temporary backups.
+const TEMPORARY: &str = "eider-backup.tmp-";
+/// A temporary backup of this age was left by a command that was killed.
+const TEMPORARY_MAX_AGE: Duration = Duration::from_secs(24 * 3_600);
+
+/// The arguments of `eider backup`.
 #[derive(Debug, Clone, Args)]
 pub struct Backup {
-    /// The file to write; it must not exist
+    /// The file to write, which must not exist, or - for standard output
     file: PathBuf,
+    /// Include the uploaded files of the local directory; the backup is then a tar archive
+    #[arg(long)]
+    uploads: bool,
+    /// Treat FILE as a directory: write a backup there that is named after the time, and keep only the newest N
+    #[arg(long, value_name = "N")]
+    keep: Option<NonZeroUsize>,
+    /// Where the server first writes the database's backup, with -, --uploads or --keep [default: the data directory]
+    #[arg(long, value_name = "DIR")]
+    temp_dir: Option<PathBuf>,
 }
 
-/// Writes the backup; what is reported was read back from the file.
+/// Writes the backup. The reported rows were read back from it.
 ///
 /// # Errors
 /// Why it was not done.
 pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
-    let target = new_file(&backup.file)?;
-    let tables: Tables = ask(
-        global,
-        Request::Backup {
-            target: target.clone(),
-        },
-    )
-    .await?;
-    report(
-        global,
-        &tables,
-        &format!("{} written and verified", target.display()),
-    );
-    Ok(())
+    let name = rotation::new_name();
+    let target = match backup.keep {
+        None if backup.file == Path::new(STREAM) => return to_stdout(global, &backup).await,
+        None => new_file(&backup.file)?,
+        Some(_) if backup.file.is_dir() => new_file(&backup.file.join(&name))?,
+        Some(_) => {
+            let what = format!(
+                "--keep needs an existing directory, and {} is none",
+                backup.file.display()
+            );
+            return Err(Failure::new(FailureKind::Usage, what));
+        }
+    };
+    // With --keep, the directory may be mounted only in this command's container, and not in the server's.
+    let summary = if backup.uploads || backup.keep.is_some() {
+        let file = BackupFile::new(&target)?;
+        let open = File::create_new(file.path()).map_err(|e| cannot_write(&target, &e))?;
+        let summary = write(global, &backup, open).await?;
+        file.finish()?;
+        summary
+    } else {
+        let target = target.clone();
+        Summary::from(ask::<Tables>(global, Request::Backup { target }).await?)
+    };
+    let done = format!("{} written and verified", target.display());
+    summary.print(global, &done);
+    let pruned = backup
+        .keep
+        .map(|keep| rotation::prune(&backup.file, &name, keep.get()));
+    pruned.unwrap_or(Ok(())).map_err(|e| {
+        let what = format!(
+            "cannot delete old backups in {}: {e}",
+            backup.file.display()
+        );
+        Failure::new(FailureKind::Failed, what)
+    })
 }
 
-/// A backup to fill the database from.
-#[derive(Debug, Clone, Args)]
-pub struct Restore {
-    /// The file that `eider backup` wrote; it may come from SQLite or from PostgreSQL
-    file: PathBuf,
-}
-
-/// Fills the configured database, which must be empty, and compares it with the backup. An interrupted
-/// restore goes on where it stopped.
-///
-/// # Errors
-/// Why it was not done.
-pub async fn restore(global: &Global, restore: Restore) -> Result<(), Failure> {
-    if !restore.file.exists() {
-        let what = format!("{}: no such file", restore.file.display());
-        return Err(Failure::new(FailureKind::NotFound, what));
+async fn to_stdout(global: &Global, backup: &Backup) -> Result<(), Failure> {
+    let usage = |what, hint| Err(Failure::new(FailureKind::Usage, what).hint(hint));
+    if global.json {
+        let what = "standard output cannot take both the backup and JSON";
+        return usage(what, "leave out --json");
     }
-    let config = global.load()?;
-    stopped(&config, "restoring a backup").await?;
-    announce_if_new(&config).await?;
-    let _directory = own_data_directory(&config.data_directory).await?;
-    let progress = Mutex::new(Progress::new(global));
-    let show = |table: &str, rows: u64| progress.lock().show(table, rows);
-    let database = config.storage_config();
-    let restored = patiently(eider_storage::restore(&restore.file, &database, &show)).await;
-    progress.lock().end();
-    let tables = Tables::from(restored.map_err(|e| not_empty(e, &config))?);
-    report(global, &tables, "restored and verified against the backup");
+    if io::stdout().is_terminal() {
+        let hint =
+            "redirect it to a file, and do not let docker or kubectl allocate a terminal (-t)";
+        return usage(
+            "standard output is a terminal, which would damage the backup",
+            hint,
+        );
+    }
+    let stdout = io::stdout().as_fd().try_clone_to_owned();
+    let stdout = stdout.map_err(|e| cannot_write(&backup.file, &e))?;
+    let summary = write(global, backup, stdout.into()).await?;
+    eprintln!("eider: backup written and verified: {}", summary.totals());
     Ok(())
+}
+
+/// Has the database's backup written to a temporary file, and copies it to `to`, with the uploads if they were asked for.
+async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary, Failure> {
+    let config = global.load_without_secrets()?;
+    let uploads = backup.uploads.then(|| upload_folder(&config)).transpose()?;
+    let directory = backup.temp_dir.as_ref().unwrap_or(&config.data_directory);
+    remove_leftovers(directory, |name| name.starts_with(TEMPORARY));
+    let temporary = new_file(&directory.join(format!("{TEMPORARY}{}", new_id())))?;
+    let target = temporary.clone();
+    let tables = ask(global, Request::Backup { target }).await?;
+    let copy = || {
+        let mut database = File::open(&temporary)?;
+        std::fs::remove_file(&temporary)?;
+        // The files are read after the database, so that every upload that it knows is among them.
+        match &uploads {
+            Some(uploads) => archive::write(&mut database, uploads, BufWriter::new(to)).map(Some),
+            None => io::copy(&mut database, &mut to).map(|_| None),
+        }
+    };
+    let uploads = tokio::task::block_in_place(copy).map_err(|e| cannot_write(&backup.file, &e))?;
+    Ok(Summary { tables, uploads })
+}
+
+fn upload_folder(config: &Config) -> Result<Folder, Failure> {
+    let Some(UploadPlace::Folder(path)) = config.upload_place() else {
+        let what = "this server does not keep uploaded files in a directory";
+        let hint = "leave out --uploads; back up a bucket with its provider's tools";
+        return Err(Failure::new(FailureKind::Usage, what).hint(hint));
+    };
+    let folder = Folder::new(path.clone());
+    if !folder.has_marker() {
+        output::warn(format_args!(
+            "{} has no marker file: either no server has used it yet, or it is not mounted",
+            path.display()
+        ));
+    }
+    Ok(folder)
+}
+
+fn remove_leftovers(directory: &Path, is_temporary: impl Fn(&str) -> bool) {
+    for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
+        let age = || entry.metadata().ok()?.modified().ok()?.elapsed().ok();
+        let is_ours = is_temporary(&entry.file_name().to_string_lossy());
+        if is_ours && age().is_some_and(|age| age > TEMPORARY_MAX_AGE) {
+            let _ = std::fs::remove_file(entry.path());
+        }
+    }
+}
+
+fn cannot_write(target: &Path, error: &io::Error) -> Failure {
+    let what = format!("cannot write the backup to {}: {error}", target.display());
+    Failure::new(FailureKind::Failed, what)
 }
 
 /// Sees that no server uses the database.
@@ -103,18 +191,47 @@ pub fn not_empty(error: eider_storage::Error, config: &Config) -> Failure {
     })
 }
 
-/// Prints what was written.
-pub fn report(global: &Global, tables: &Tables, done: &str) {
-    if global.json {
-        return output::json(tables);
+/// What a backup, a restore or a copy contains.
+#[derive(Serialize)]
+pub struct Summary {
+    /// The tables of the database.
+    #[serde(flatten)]
+    pub tables: Tables,
+    /// The number of uploaded files, if they are included.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uploads: Option<u64>,
+}
+
+impl From<Tables> for Summary {
+    fn from(tables: Tables) -> Summary {
+        let uploads = None;
+        Summary { tables, uploads }
     }
-    let filled = tables.tables.iter().filter(|t| t.rows > 0);
-    let rows: Vec<_> = filled
-        .map(|t| vec![t.table.clone(), t.rows.to_string()])
-        .collect();
-    output::table(&["table", "rows"], &rows, "all tables are empty");
-    for row in tables.tables.iter().flat_map(|table| &table.left_out) {
-        output::line(format_args!("skipped: {row}"));
+}
+
+impl Summary {
+    /// Prints the tables that have rows, and then `done` with the totals.
+    pub fn print(&self, global: &Global, done: &str) {
+        if global.json {
+            return output::json(self);
+        }
+        let tables = &self.tables.tables;
+        let filled = tables.iter().filter(|t| t.rows > 0);
+        let rows: Vec<_> = filled
+            .map(|t| vec![t.table.clone(), t.rows.to_string()])
+            .collect();
+        output::table(&["table", "rows"], &rows, "all tables are empty");
+        for row in tables.iter().flat_map(|table| &table.left_out) {
+            output::line(format_args!("skipped: {row}"));
+        }
+        output::line(format_args!("{done}: {}", self.totals()));
     }
-    output::line(format_args!("{done}: {} rows", tables.rows));
+
+    fn totals(&self) -> String {
+        let rows = self.tables.rows;
+        match self.uploads {
+            Some(files) => format!("{rows} rows, {files} uploaded files"),
+            None => format!("{rows} rows"),
+        }
+    }
 }

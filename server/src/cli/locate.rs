@@ -7,7 +7,7 @@ use crate::admin::protocol::{Failure, FailureKind};
 use crate::config::{Config, Engine};
 
 /// The configuration file of an installed server.
-const SYSTEM_FILE: &str = "/etc/eider/eider.toml";
+pub(super) const SYSTEM_FILE: &str = "/etc/eider/eider.toml";
 
 /// A configuration file that nobody named.
 #[derive(Debug, PartialEq, Eq)]

@@ -10,6 +10,8 @@ pub mod component;
 pub mod config;
 pub mod dev;
 pub mod federation;
+mod idle;
+mod init;
 mod locate;
 pub mod log;
 mod manual;
@@ -18,6 +20,7 @@ pub mod password;
 pub mod pubsub;
 pub mod report;
 pub mod request;
+mod restore;
 pub mod room;
 pub mod serve;
 pub mod session;
@@ -95,6 +98,18 @@ impl Global {
     pub fn load_without_secrets(&self) -> Result<Config, Failure> {
         self.read(&Sources {
             leaves_secrets: true,
+            ..self.sources()
+        })
+    }
+
+    /// The configuration without reading any secret, so that it can be checked where the secrets are not.
+    ///
+    /// # Errors
+    /// Every problem of it.
+    pub fn load_without_files(&self) -> Result<Config, Failure> {
+        self.read(&Sources {
+            leaves_secrets: true,
+            leaves_secret_files: true,
             ..self.sources()
         })
     }

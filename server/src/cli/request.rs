@@ -1,6 +1,7 @@
 //! Sends a request to the running server. If no server is running and the request needs only the database, the command opens
 //! the database and handles the request itself.
 
+use std::fs::Metadata;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -180,8 +181,15 @@ const LOCK_ATTEMPTS: u32 = 50;
 /// # Errors
 /// Where it is another user's, in use, or cannot be made.
 pub async fn own_data_directory(path: &Path) -> Result<DataDirectory, Failure> {
-    match path.metadata() {
-        Ok(meta) if meta.uid() != rustix::process::geteuid().as_raw() => {
+    let user = rustix::process::geteuid();
+    // A container's volume can belong to another user and be writable for all. It is then for whoever uses it first.
+    let is_shared = |meta: &Metadata| meta.mode() & 0o022 != 0 && !user.is_root();
+    let owner = match path.metadata() {
+        Ok(meta) if meta.uid() != user.as_raw() && is_shared(&meta) => path.join("lock").metadata(),
+        other => other,
+    };
+    match owner {
+        Ok(meta) if meta.uid() != user.as_raw() => {
             let what = format!(
                 "the data directory {} belongs to another user",
                 path.display()

@@ -6,7 +6,7 @@ use clap::Subcommand;
 use parking_lot::Mutex;
 
 use super::Global;
-use super::backup::{not_empty, report, stopped};
+use super::backup::{Summary, not_empty, stopped};
 use super::locate::{announce_if_new, require_database};
 use super::output::Progress;
 use super::request::own_data_directory;
@@ -72,6 +72,6 @@ pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
     let copied = patiently(eider_storage::copy(&source, &copy, &show)).await;
     progress.lock().end();
     let tables = Tables::from(copied.map_err(|e| not_empty(e, &target))?);
-    report(global, &tables, "copied and verified");
+    Summary::from(tables).print(global, "copied and verified");
     Ok(())
 }

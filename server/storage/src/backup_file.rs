@@ -7,14 +7,14 @@ use crate::Error;
 
 /// Removes what it wrote unless it was finished.
 #[derive(Debug)]
-pub(crate) struct BackupFile {
+pub struct BackupFile {
     part: PathBuf,
     target: PathBuf,
 }
 
 impl BackupFile {
     /// For a `target` that does not exist. What an interrupted backup left under the other name goes.
-    pub(crate) fn new(target: &Path) -> Result<BackupFile, Error> {
+    pub fn new(target: &Path) -> Result<BackupFile, Error> {
         if target.exists() {
             return Err(Error::Conflict("the backup file already exists"));
         }
@@ -29,12 +29,12 @@ impl BackupFile {
     }
 
     /// Where to write.
-    pub(crate) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         &self.part
     }
 
     /// Gives what is written its name; both are on the disk when this returns.
-    pub(crate) fn finish(self) -> Result<(), Error> {
+    pub fn finish(self) -> Result<(), Error> {
         let directory = match self.target.parent() {
             Some(parent) if !parent.as_os_str().is_empty() => parent,
             _ => Path::new("."),

@@ -42,6 +42,7 @@ pub use archive::{
     NewMessage, OwnerRow, PageRequest, PosRange, Position, ResendKey, Retained, RowFlags, SentRow,
     Tombstone, Unknown, Watermark,
 };
+pub use backup_file::BackupFile;
 pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
 pub use copy::{copy, restore};
 pub use dsn::split_dsn;

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use hickory_resolver::proto::rr::{RData, RecordType};
 
 use super::finding::{Finding, Kind, Severity, Symptom};
-use crate::config::{Config, TlsMode, WebTls};
+use crate::config::{Config, Host, TlsMode, WebTls};
 use crate::dns::{Dns, is_public};
 
 const UNREACHABLE: Kind = Kind {
@@ -158,6 +158,25 @@ pub async fn suggested_target(dns: &Dns, config: &Config, host: &str) -> String 
     target(config, host, &found.unwrap_or_default())
 }
 
+/// All records that a new host needs, as lines of a zone file with a placeholder for the server's address.
+pub fn records_for(config: &Config, host: &Host) -> Vec<String> {
+    let ascii = |name: String| idna::domain_to_ascii(&name).unwrap_or(name);
+    let (domain, target) = (ascii(host.name.clone()), config.server_name(&host.name));
+    let names = [target.clone()].into_iter().chain(host.service_domains());
+    let addresses = names.map(|name| format!("{}. 3600 IN A SERVER_IP", ascii(name)));
+    let mut lines: Vec<_> = addresses.collect();
+    for (service, ..) in SERVICES {
+        let (record, ports) = (format!("{service}.{domain}"), ports(config, service));
+        let ranked = (0..).step_by(10).zip(ports);
+        lines.extend(ranked.map(|(priority, port)| srv_line(&record, priority, port, &target)));
+    }
+    lines
+}
+
+fn srv_line(record: &str, priority: u16, port: u16, target: &str) -> String {
+    format!("{record}. 3600 IN SRV {priority} 5 {port} {target}.")
+}
+
 /// The public name; else where clients are already sent, because the host's own name may be a website's.
 fn target(config: &Config, host: &str, client: &[Srv]) -> String {
     let mut known = client.iter().map(|srv| &srv.target);
@@ -214,7 +233,7 @@ fn judge(config: &Config, host: &str, records: &Records) -> Vec<Finding> {
         let ports = ports(config, service);
         let record = format!("{service}.{host}");
         let best = ports.first().copied().unwrap_or(port);
-        let line = format!("{record}. 3600 IN SRV 0 5 {best} {target}.");
+        let line = srv_line(&record, 0, best, &target);
         let found = records
             .services
             .get(service)

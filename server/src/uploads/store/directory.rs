@@ -15,7 +15,7 @@ use futures_util::stream::{self, BoxStream};
 use rustix::io::{ReadWriteFlags, preadv2};
 use tokio::task::{JoinHandle, spawn_blocking};
 
-use super::{BlobStore, Way, if_there, new_id};
+use super::{BlobStore, MARKER, Way, if_there, is_id, new_id};
 
 /// A file's bytes, in order.
 pub type Content = BoxStream<'static, io::Result<Bytes>>;
@@ -39,7 +39,12 @@ impl Folder {
     }
 
     fn file(&self, id: &str) -> PathBuf {
-        self.path.join(&id[..2]).join(id)
+        self.path.join(Folder::relative_path(id))
+    }
+
+    /// Where a file is, below the directory. The name must satisfy [`Folder::is_name`].
+    pub fn relative_path(name: &str) -> PathBuf {
+        Path::new(&name[..2]).join(name)
     }
 
     /// Begins a file.
@@ -87,6 +92,76 @@ impl Folder {
             }
         });
         Ok(Some(chunks.boxed()))
+    }
+}
+
+/// Blocking access to the whole directory, for backups.
+impl Folder {
+    /// Whether this is the name of an uploaded file.
+    pub fn is_upload(name: &str) -> bool {
+        is_id(name)
+    }
+
+    /// Whether this is the name of an uploaded file or of a marker file.
+    pub fn is_name(name: &str) -> bool {
+        is_id(name.strip_prefix(MARKER).unwrap_or(name))
+    }
+
+    /// Whether a server has marked the directory as the one of its database.
+    pub fn has_marker(&self) -> bool {
+        let markers = std::fs::read_dir(self.path.join(&MARKER[..2]));
+        markers.is_ok_and(|mut markers| markers.next().is_some())
+    }
+
+    /// Calls `visit` with each complete file. A file that is deleted meanwhile is skipped.
+    ///
+    /// # Errors
+    /// The disk's, or the first of `visit`.
+    pub fn for_each(&self, mut visit: impl FnMut(&str, File) -> io::Result<()>) -> io::Result<()> {
+        let lots = (0..=u8::MAX).map(|lot| format!("{lot:02x}"));
+        for lot in lots.chain([MARKER[..2].to_owned()]) {
+            let entries = if_there(std::fs::read_dir(self.path.join(lot)))?;
+            for entry in entries.into_iter().flatten() {
+                let entry = entry?;
+                if let Some(name) = entry
+                    .file_name()
+                    .to_str()
+                    .filter(|name| Folder::is_name(name))
+                    && let Some(file) = if_there(File::open(entry.path()))?
+                {
+                    visit(name, file)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates or replaces a file with what `fill` writes. It is durable only after [`Folder::sync`].
+    ///
+    /// # Errors
+    /// The disk's, or that of `fill`.
+    pub fn put(
+        &self,
+        name: &str,
+        fill: impl FnOnce(&mut File) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let target = self.file(name);
+        let part = target.with_extension(format!("{}.{PART}", new_id()));
+        std::fs::create_dir_all(self.path.join(&name[..2]))?;
+        let filled = fill(&mut File::create_new(&part)?);
+        let kept = filled.and_then(|()| std::fs::rename(&part, target));
+        kept.inspect_err(|_| drop(std::fs::remove_file(&part)))
+    }
+
+    /// Makes all files durable.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn sync(&self) -> io::Result<()> {
+        match if_there(File::open(&self.path))? {
+            Some(directory) => Ok(rustix::fs::syncfs(directory)?),
+            None => Ok(()),
+        }
     }
 }
 

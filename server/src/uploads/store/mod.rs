@@ -21,6 +21,8 @@ pub use directory::{Folder, Part};
 
 /// The key under which the database knows the store that has its files.
 const STORE: &str = "uploads_store";
+/// The name of the empty file that identifies a store is this, followed by an id.
+const MARKER: &str = "mark-";
 
 /// Between two looks whether the store is there.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -87,7 +89,7 @@ async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Result<(), Erro
     let mark = match storage.meta_get(STORE).await? {
         Some(mark) => mark,
         None => {
-            let fresh = format!("mark-{}", new_id());
+            let fresh = format!("{MARKER}{}", new_id());
             store.mark(&fresh).await.map_err(unusable)?;
             let first = storage.meta_init(STORE, fresh.as_bytes()).await?;
             if first != fresh.as_bytes() {
