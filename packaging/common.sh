@@ -40,3 +40,24 @@ architecture_of() {
 
 # The version in Cargo.toml.
 version() { sed --quiet 's/^version = "\(.*\)"$/\1/p' "$ROOT/Cargo.toml"; }
+
+# Exports the time that all files of a release carry: that of the last commit, unless the caller has set one.
+set_source_date() {
+    SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$ROOT" log -1 --format=%ct 2>/dev/null)} ||
+        fail "git cannot tell the time of the last commit; set SOURCE_DATE_EPOCH to the time of the release, in seconds since 1970"
+    [[ $SOURCE_DATE_EPOCH =~ ^[0-9]+$ ]] || fail "SOURCE_DATE_EPOCH is '$SOURCE_DATE_EPOCH', not a number of seconds since 1970"
+    export SOURCE_DATE_EPOCH
+}
+
+# require_compilers ARCHITECTURE: checks for Rust and a C compiler, and adds Rust's standard library if rustup can.
+require_compilers() {
+    local machine target
+    machine=$(machine "$1")
+    target=$machine-unknown-linux-gnu
+    command -v cargo >/dev/null || fail "cargo is not installed; get Rust from https://rustup.rs"
+    require cc build-essential
+    [ "$machine" = "$(uname -m)" ] || require "$machine-linux-gnu-gcc" "gcc-${machine/_/-}-linux-gnu, with libc6-dev-$1-cross"
+    [ ! -d "$(rustc --print target-libdir --target "$target")" ] || return 0
+    command -v rustup >/dev/null || fail "Rust has no standard library for $target (Debian package: libstd-rust-dev:$1)"
+    rustup target add "$target" >&2
+}
