@@ -20,9 +20,12 @@ rustPlatform.buildRustPackage {
       ../Cargo.toml
       ../raft-store
       ../server
-      ../tests
     ];
   };
+  # The source leaves out the system tests, so that changing them does not rebuild the package.
+  postPatch = ''
+    substituteInPlace Cargo.toml --replace-fail ', "tests"]' ']'
+  '';
   cargoLock.lockFile = ../Cargo.lock;
   buildType = "dist";
   cargoBuildFlags = [ "--package=eider" ];
