@@ -1,4 +1,4 @@
-# `services.eider`. What its options come to is in service.nix.
+# The options of `services.eider`. service.nix has the logic behind them.
 {
   config,
   lib,
@@ -6,27 +6,42 @@
   ...
 }:
 let
-  inherit (lib) mkOption types;
+  inherit (lib) mkIf mkOption types;
   options = config.services.eider;
+  hasCertificate = options.useACMEHost != null;
   certificate = config.security.acme.certs.${options.useACMEHost};
-  service = import ./service.nix {
-    inherit (config.networking) domain;
-    inherit (config.security.acme) acceptTerms;
-    inherit (options) settings secrets;
-    certificates = if options.useACMEHost == null then null else certificate.directory;
+  postgresql = {
+    inherit (config.services.postgresql.settings) port;
+    inherit (config.services.postgresql.package) version;
   };
-  # What people type, as `sudo -u eider eider status`: it finds the server's file and secrets.
+  service = import ./service.nix {
+    inherit (config) services;
+    inherit (config.networking) domain;
+    inherit (config.security.acme) acceptTerms certs;
+    inherit (options) settings secrets;
+    acmeHost = options.useACMEHost;
+    certificates = if hasCertificate then certificate.directory else null;
+    behindNginx = options.nginx.enable;
+    localDatabase = if options.database.createLocally then postgresql else null;
+  };
+  program = lib.getExe options.package;
   command = pkgs.writeShellScriptBin "eider" ''
-    export EIDER_CONFIG=/etc/eider/eider.toml CREDENTIALS_DIRECTORY=/run/credentials/eider.service
-    exec ${lib.getExe options.package} "$@"
+    PATH=${lib.makeBinPath [ pkgs.coreutils pkgs.util-linux config.systemd.package ]}:$PATH
+    ${service.command program}
   '';
+  check = pkgs.runCommand "eider-config-check" { } ''
+    ${service.check program "${pkgs.writeText "eider.toml" service.file}"}
+    touch $out
+  '';
+  canRunProgram = pkgs.stdenv.buildPlatform.canExecute pkgs.stdenv.hostPlatform;
+  groups = lib.optional hasCertificate certificate.group;
 in
 {
   options.services.eider = {
     enable = lib.mkEnableOption "Eider, an XMPP server, for `networking.domain`";
     package = mkOption {
       type = types.package;
-      description = "The server's program.";
+      description = "The Eider package.";
     };
     settings = mkOption {
       type = types.attrsOf types.anything;
@@ -42,12 +57,23 @@ in
       example = {
         "storage.dsn" = "/run/keys/eider-dsn";
       };
-      description = "Secret options, each with the file that holds it. Only root has to be able to read that.";
+      description = "Secret options, each with the file that holds it. Only root needs to read the files.";
     };
     useACMEHost = mkOption {
       type = types.nullOr types.str;
       default = null;
-      description = "A certificate of `security.acme.certs` to show. Without one, the server orders its own.";
+      description = "The name of a certificate in `security.acme.certs` to use. Without one, the server orders its own.";
+    };
+    nginx.enable = lib.mkEnableOption "nginx virtual hosts that forward Eider's ACME challenges, so that nginx can keep port 80";
+    database.createLocally = mkOption {
+      type = types.bool;
+      default = false;
+      description = "Whether to run PostgreSQL on this machine, and use a database there instead of SQLite. Existing data is not moved.";
+    };
+    checkConfig = mkOption {
+      type = types.bool;
+      default = true;
+      description = "Whether the server validates `settings` when the system is built.";
     };
     openFirewall = mkOption {
       type = types.bool;
@@ -56,27 +82,47 @@ in
     };
   };
 
-  config = lib.mkIf options.enable {
-    inherit (service) assertions;
+  config = mkIf options.enable {
+    inherit (service) assertions warnings;
     environment.etc."eider/eider.toml".text = service.file;
     environment.systemPackages = [ command ];
-    networking.firewall.allowedTCPPorts = lib.mkIf options.openFirewall service.ports;
-    security.acme.certs = lib.mkIf (options.useACMEHost != null) {
+    networking.firewall.allowedTCPPorts = mkIf options.openFirewall service.ports;
+    security.acme.certs = mkIf hasCertificate {
       ${options.useACMEHost}.reloadServices = [ "eider.service" ];
     };
+    services.nginx = mkIf options.nginx.enable {
+      enable = true;
+      inherit (service) virtualHosts;
+    };
+    services.postgresql = mkIf options.database.createLocally {
+      enable = true;
+      ensureDatabases = [ "eider" ];
+      ensureUsers = [
+        {
+          name = "eider";
+          ensureDBOwnership = true;
+        }
+      ];
+    };
+    system.checks = lib.optional (options.checkConfig && canRunProgram) check;
     systemd.packages = [ options.package ];
     systemd.services.eider = {
       wantedBy = [ "multi-user.target" ];
+      # Not `requires`, which would stop the server whenever one of them stops.
+      wants = service.dependencies;
+      after = service.dependencies;
       reloadTriggers = [ service.file ];
       restartTriggers = [ service.readAtStart ];
       serviceConfig = {
         LoadCredential = service.credentials;
-        SupplementaryGroups = lib.optional (options.useACMEHost != null) certificate.group;
+        # The user has these groups too. Naming them here restarts the server when they change.
+        SupplementaryGroups = groups;
       };
     };
     users.users.eider = {
       isSystemUser = true;
       group = "eider";
+      extraGroups = groups;
     };
     users.groups.eider = { };
   };

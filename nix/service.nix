@@ -1,189 +1,257 @@
-# What the module's options come to: the server's file, credentials, ports, what restarts it. This takes nothing from nixpkgs,
-# so that tests can evaluate it anywhere.
+# Turns the module's options into a configuration file, ports, credentials, dependencies and scripts. It needs nothing from
+# nixpkgs, so that tests can evaluate it anywhere.
 {
-  # The machine's own, served where `settings` names no host.
+  # The machine's domain, which is served if `settings` names no host.
   domain ? null,
   settings ? { },
   # Secret options, each with the name of the file that holds it.
   secrets ? { },
-  # The folder of a certificate that the machine orders itself.
+  # The directory of a certificate that the machine orders itself, and its name in `security.acme.certs`.
   certificates ? null,
+  acmeHost ? null,
   # Whether the machine's owner agrees to the terms of certificate authorities.
   acceptTerms ? false,
+  # Whether nginx forwards the ACME challenges.
+  behindNginx ? false,
+  # The machine's PostgreSQL as { port, version }, if Eider's database is to be created there.
+  localDatabase ? null,
+  # The machine's `services` and `security.acme.certs`, to find conflicts.
+  services ? { },
+  certs ? { },
 }:
 let
   inherit (builtins)
-    all
+    any
     attrNames
-    concatLists
+    attrValues
+    compareVersions
     concatMap
     concatStringsSep
     elem
-    elemAt
     filter
-    foldl'
-    fromJSON
-    hasAttr
+    genList
     isAttrs
     isList
     isString
+    length
     listToAttrs
-    map
     match
     readFile
-    removeAttrs
+    replaceStrings
     split
     toJSON
     ;
+  schema = import ./schema.nix;
 
-  present = attrs: filter (name: attrs.${name} != null) (attrNames attrs);
-  # The value behind a path as storage.dsn, or null.
-  at =
-    path: attrs:
-    foldl' (found: name: if isAttrs found then found.${name} or null else null) attrs (
-      filter isString (split "[.]" path)
+  optionals = condition: values: if condition then values else [ ];
+  byKey =
+    make: list:
+    listToAttrs (
+      map (entry: {
+        name = entry.key;
+        value = make entry;
+      }) list
     );
 
-  # The value of an option that is named by its old key, under whichever name it is set.
-  renamed = filter isList (
-    split "\"([a-z_.]+)\",[[:space:]]*\"([a-z_.]+)\"" (readFile ../server/src/config/aliases.rs)
-  );
-  valueOf =
+  # What the settings say, by keys such as `hosts.0.name`.
+  entries = schema.entries settings;
+  given = byKey (entry: entry.value) entries;
+  count = list: if isList list then length list else 0;
+  sections = key: genList (index: "${key}.${toString index}") (count given.${key} or [ ]);
+  # A list can also be written as one text with commas.
+  texts =
     key:
-    foldl' (
-      found: names: if found == null && elemAt names 0 == key then at (elemAt names 1) complete else found
-    ) (at key complete) renamed;
+    let
+      value = given.${key} or [ ];
+    in
+    if isString value then filter (part: isString part && part != "") (split "[, ]+" value) else value;
+  isOn = key: default: elem (given.${key} or default) [ true "true" ];
 
-  # TOML, each value in one line.
-  value =
-    it:
-    if isAttrs it then
-      "{${concatStringsSep ", " (map (name: "${toJSON name} = ${value it.${name}}") (present it))}}"
-    else if isList it then
-      "[${concatStringsSep ", " (map value it)}]"
+  usesAcme = isOn "acme.agree_terms" (acceptTerms && certificates == null);
+  usesDns = given ? "acme.dns" || texts "acme.dns_command" != [ ];
+  usesHttpChallenge = usesAcme && given."acme.challenge" or (if usesDns then "dns-01" else "http-01") == "http-01";
+  federates = isOn "federation.enabled" true;
+  hasDsn = secrets ? "storage.dsn" || given ? "storage.dsn";
+
+  plain = {
+    address = given."listeners.plain.address" or (if behindNginx then "127.0.0.1" else "*");
+    port = given."listeners.plain.port" or (if behindNginx then 5282 else 80);
+  };
+  # Listeners in the settings replace the default ones of their kind.
+  listenersOf =
+    kind: defaultPorts:
+    if given ? "listeners.${kind}" then
+      map (key: {
+        inherit kind;
+        address = given."${key}.address" or "*";
+        port = given."${key}.port" or (schema.defaultPort kind);
+      }) (sections "listeners.${kind}")
     else
-      toJSON it;
-  lines = it: concatStringsSep "" (map (name: "${name} = ${value it.${name}}\n") (present it));
+      map (port: {
+        inherit kind port;
+        address = "*";
+      }) defaultPorts;
+  listeners =
+    listenersOf "c2s" [ 5222 5223 ]
+    ++ listenersOf "web" [ 5443 ]
+    ++ optionals federates (listenersOf "s2s" [ 5269 5270 ])
+    ++ optionals (isOn "listeners.plain.enabled" usesHttpChallenge) [ (plain // { kind = "plain"; }) ];
+  isReachable = listener: !elem listener.address [ "127.0.0.1" "::1" "localhost" ];
 
-  hasPostgres = secrets ? "storage.dsn" || at "storage.dsn" settings != null;
-  defaults = {
+  # The names that the server asks the CA for.
+  namesOfHost =
+    key:
+    let
+      name = given."${key}.name" or domain;
+      uploads = match "https?://([^:/]+).*" given."${key}.upload_address" or "";
+    in
+    [ name ]
+    ++ texts "${key}.additional_names"
+    ++ optionals (uploads != null) uploads
+    ++ optionals federates [
+      "${given."${key}.rooms.label" or "conference"}.${name}"
+      "${given."${key}.pubsub.label" or "pubsub"}.${name}"
+    ];
+  namesOfComponent = key: texts "${key}.name" ++ texts "${key}.additional_names";
+  forwardedNames = optionals (behindNginx && (domain != null || given ? hosts)) (
+    concatMap namesOfHost (if given ? hosts then sections "hosts" else [ "hosts.0" ])
+    ++ texts "public_name"
+    ++ optionals federates (concatMap namesOfComponent (sections "components"))
+  );
+  webServers = import ./web-servers.nix {
+    inherit listeners forwardedNames services certs;
+    isPlainExplicit = given ? "listeners.plain.enabled";
+  };
+
+  complete = {
     data_directory = "/var/lib/eider";
     hosts = [ { name = domain; } ];
-  };
-  complete =
-    defaults
-    // settings
-    // {
-      acme = {
-        agree_terms = acceptTerms && certificates == null;
-      }
-      // settings.acme or { };
-      storage = {
-        engine = if hasPostgres then "postgres" else "sqlite";
-      }
-      // settings.storage or { };
-      tls = {
-        certificate_directory = certificates;
-      }
-      // settings.tls or { };
-    };
-
-  # Ports that clients and other servers come to. Whoever names listeners replaces the server's own.
-  listeners = settings.listeners or { };
-  isReachable =
-    listener:
-    !elem (listener.address or "*") [
-      "127.0.0.1"
-      "::1"
-      "localhost"
-    ];
-  plain = {
-    enabled = complete.acme.agree_terms && elem (valueOf "acme.proof") [ null "http-01" ];
-    port = 80;
   }
-  // listeners.plain or { };
-  open =
-    listeners.c2s or [
-      { port = 5222; }
-      { port = 5223; }
-    ]
-    ++ listeners.web or [ { port = 5443; } ]
-    ++ (
-      if complete.federation.enabled or true then
-        listeners.s2s or [
-          { port = 5269; }
-          { port = 5270; }
-        ]
-      else
-        [ ]
-    )
-    ++ (if plain.enabled then [ plain ] else [ ]);
+  // settings
+  // {
+    acme = { agree_terms = usesAcme; } // settings.acme or { };
+    storage = {
+      engine = if hasDsn || localDatabase != null then "postgres" else "sqlite";
+      dsn =
+        if localDatabase == null then
+          null
+        else
+          "postgres:///eider?host=/run/postgresql&port=${toString localDatabase.port}&user=eider";
+    }
+    // settings.storage or { };
+    tls = { certificate_directory = certificates; } // settings.tls or { };
+  }
+  // (if behindNginx then { listeners = settings.listeners or { } // { plain = movedPlain; }; } else { });
+  movedPlain = settings.listeners.plain or { } // plain;
 
-  # The server says itself what it reads at its start alone.
-  reload = readFile ../server/src/config/reload.rs;
-  listOf =
-    name:
-    let
-      found = filter isList (split "const ${name}: &[[]&str[]] = &[[]([^]]*)[]]" reload);
-    in
-    if found == [ ] then
-      throw "server/src/config/reload.rs has no list ${name}"
+  # TOML, with each value on one line.
+  present = attrs: filter (name: attrs.${name} != null) (attrNames attrs);
+  isTable = value: isAttrs value && !value ? outPath;
+  toml =
+    value:
+    if isTable value then
+      "{${concatStringsSep ", " (map (name: "${toJSON name} = ${toml value.${name}}") (present value))}}"
+    else if isList value then
+      "[${concatStringsSep ", " (map toml value)}]"
     else
-      concatMap (part: if isList part then part else [ ]) (split "\"([^\"]*)\"" (elemAt (elemAt found 0) 0));
-  withoutLimits = map (listener: removeAttrs listener (listOf "OF_OPEN_LISTENERS"));
-  ofStart = path: {
-    name = path;
-    value =
-      if path == "listeners" then
-        removeAttrs listeners [ "plain" ]
-        // {
-          c2s = withoutLimits listeners.c2s or [ ];
-          web = withoutLimits listeners.web or [ ];
-          s2s = withoutLimits listeners.s2s or [ ];
-        }
-      else
-        valueOf path;
-  };
+      toJSON value;
+  lines = table: names: concatStringsSep "" (map (name: "${name} = ${toml table.${name}}\n") names);
+  section = name: "\n[${name}]\n${lines complete.${name} (present complete.${name})}";
+  isSection = name: isTable complete.${name};
 
-  # The chart's schema has the names of all secret options.
-  secretOptions =
-    (fromJSON (readFile ../helm/values.schema.json)).properties.secrets.propertyNames.enum;
-  # An address of PostgreSQL without a password, as that of a socket, may be read by everyone.
-  isOpen = text: match "postgres(ql)?://[^:/@]*(@.*|/.*)" text != null;
-  isShown = option: at option settings != null && !isOpen (at option settings);
+  # For a list of sections, such as listeners, the number of sections counts as well.
+  needsRestart = option: option.x-restart or false || any needsRestart (attrValues option.items.properties or { });
+  readAtStart = byKey (entry: if entry.schema ? items.properties then count entry.value else entry.value) (
+    filter (entry: needsRestart entry.schema) (schema.entries complete)
+  );
+
+  credentials = map (name: "${name}:${secrets.${name}}") (attrNames secrets);
+  quote = text: "'${replaceStrings [ "'" ] [ "'\\''" ] text}'";
 in
 {
+  inherit credentials;
+  inherit (webServers) warnings;
   file =
-    lines (removeAttrs complete (filter (name: isAttrs complete.${name}) (attrNames complete)))
-    + concatStringsSep "" (
-      map (name: if isAttrs complete.${name} then "\n[${name}]\n${lines complete.${name}}" else "") (
-        attrNames complete
-      )
+    lines complete (filter (name: !isSection name) (present complete))
+    + concatStringsSep "" (map section (filter isSection (present complete)));
+  ports = map (listener: listener.port) (filter isReachable listeners) ++ optionals behindNginx [ 80 ];
+  # If this text changes, the server needs a restart. A reload applies everything else, but cannot open the federation ports.
+  readAtStart = toJSON (readAtStart // { inherit federates; });
+
+  # The units to start first. The ACME unit leaves at least a self-signed certificate. Since NixOS 25.11, the database exists only
+  # once postgresql.target is reached.
+  dependencies =
+    optionals (acmeHost != null) [ "acme-${acmeHost}.service" ]
+    ++ optionals (localDatabase != null) [ "postgresql.service" "postgresql.target" ];
+
+  virtualHosts =
+    let
+      isIpv6 = match ".*:.*" plain.address != null;
+      address = if plain.address == "*" then "127.0.0.1" else if isIpv6 then "[${plain.address}]" else plain.address;
+      upstream = "${address}:${toString plain.port}";
+    in
+    listToAttrs (
+      map (name: {
+        inherit name;
+        # If NixOS orders a certificate for the name too, it writes a location that takes precedence over this one, and that
+        # passes unknown tokens to the fallback host.
+        value.locations."~ ^/[.]well-known/acme-challenge/" = {
+          proxyPass = "http://${upstream}";
+          # The website may deny paths that start with a dot, or ask for a password.
+          priority = 100;
+          extraConfig = "auth_basic off;";
+        };
+        value.acmeFallbackHost = upstream;
+      }) forwardedNames
     );
-  ports = map (listener: listener.port) (filter isReachable open);
-  credentials = map (option: "${option}:${secrets.${option}}") (attrNames secrets);
-  # Another text of this restarts the server; everything else it takes by a reload.
-  readAtStart = toJSON (listToAttrs (map ofStart (listOf "AT_START")));
+
+  # The text of the `eider` command.
+  command = program: ''
+    program=${quote program}
+    credentials=(${concatStringsSep " " (map quote credentials)})
+    ${readFile ./command.sh}'';
+  # A script that has the server validate `file`. It runs in an empty directory and without the secrets.
+  check = program: file: ''
+    for name in ${concatStringsSep " " (map quote (attrNames secrets))}; do touch "./$name"; done
+    CREDENTIALS_DIRECTORY=$PWD ${quote program} --config ${quote file} config check --no-files
+  '';
+
   assertions = [
     {
-      assertion = domain != null || settings ? hosts;
-      message = "services.eider serves networking.domain, which is not set: set it, or services.eider.settings.hosts";
+      assertion = domain != null || given ? hosts;
+      message = "services.eider serves networking.domain, which is not set. Set it, or services.eider.settings.hosts.";
+    }
+    {
+      assertion = behindNginx -> usesHttpChallenge;
+      message = "services.eider.nginx.enable forwards http-01 challenges, but Eider would not get any. It needs security.acme.acceptTerms = true, and neither services.eider.useACMEHost nor another challenge type.";
+    }
+    {
+      assertion = localDatabase != null -> !hasDsn && !given ? "storage.dsn_file" && complete.storage.engine == "postgres";
+      message = "services.eider.database.createLocally selects the database. Remove it, or remove storage.dsn and storage.engine from services.eider.settings and services.eider.secrets.";
+    }
+    {
+      assertion = localDatabase != null -> compareVersions localDatabase.version "15" >= 0;
+      message = "services.eider.database.createLocally needs PostgreSQL 15 or newer. Set services.postgresql.package, and upgrade any existing databases.";
     }
   ]
-  ++ map (option: {
-    assertion = !isShown option;
-    message = "services.eider.settings.${option} would be readable by everyone: name a file with it in services.eider.secrets.\"${option}\"";
-  }) secretOptions
-  ++ concatLists (
-    map (option: [
-      {
-        assertion = elem option secretOptions;
-        message = "services.eider.secrets.\"${option}\" is none of the secret options: ${concatStringsSep ", " secretOptions}";
-      }
-      {
-        assertion = match "/.*" secrets.${option} != null && match "${builtins.storeDir}/.*" secrets.${option} == null;
-        message = "services.eider.secrets.\"${option}\" has to name a file outside of ${builtins.storeDir}, where everyone reads everything";
-      }
-    ]) (attrNames secrets)
-  );
+  # The server checks the values; see `check`.
+  ++ concatMap (entry: [
+    {
+      assertion = entry.schema != null;
+      message = "services.eider.settings.${entry.key} is not an option of Eider. `eider config example` prints all options.";
+    }
+    {
+      assertion = !entry.schema ? properties;
+      message = "services.eider.settings.${entry.key} must be an attribute set.";
+    }
+    {
+      assertion = entry.schema ? items.properties -> isList entry.value;
+      message = "services.eider.settings.${entry.key} must be a list of attribute sets.";
+    }
+  ]) entries
+  ++ import ./secrets.nix {
+    inherit entries secrets;
+    components = map (key: given."${key}.name" or "") (sections "components");
+  }
+  ++ webServers.assertions;
 }

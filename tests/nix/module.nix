@@ -1,61 +1,113 @@
-# The module evaluated by the real `lib` of nixpkgs, with the options of NixOS that it sets, but nothing behind them.
+# The module, evaluated by the real `lib` of nixpkgs. service.nix has the detailed cases.
 { lib }:
 let
-  any = lib.mkOption { type = lib.types.anything; };
-  lists = lib.mkOption {
-    type = lib.types.listOf lib.types.anything;
-    default = [ ];
-  };
-  nixos = {
-    options = {
-      assertions = lists;
-      environment = {
-        etc = any;
-        systemPackages = lists;
-      };
-      networking.domain = any;
-      networking.firewall.allowedTCPPorts = lists;
-      security.acme = any;
-      systemd.packages = lists;
-      systemd.services = any;
-      users = any;
-    };
-    config._module.args.pkgs.writeShellScriptBin = name: text: text;
+  package = derivation {
+    name = "eider";
+    system = "x86_64-linux";
+    builder = "/bin/sh";
   };
   machine =
-    settings:
+    modules:
     (lib.evalModules {
-      modules = [
-        nixos
+      modules = modules ++ [
+        ./nixos.nix
         ../../nix/module.nix
-        settings
+        {
+          networking.domain = "example.org";
+          security.acme.acceptTerms = true;
+          services.eider.enable = true;
+          services.eider.package = package // { meta.mainProgram = "eider"; };
+        }
       ];
     }).config;
-  served = machine {
-    networking.domain = "example.org";
-    security.acme.acceptTerms = true;
-    security.acme.certs."example.org" = {
-      directory = "/var/lib/acme/example.org";
-      group = "acme";
-    };
-    services.eider = {
-      enable = true;
-      package = derivation {
-        name = "eider";
-        system = "x86_64-linux";
-        builder = "/bin/sh";
-        meta.mainProgram = "eider";
-      };
-      secrets."storage.dsn" = "/run/keys/dsn";
-      useACMEHost = "example.org";
+  refusals = config: map (one: one.message) (lib.filter (one: !one.assertion) config.assertions);
+  refuses = text: config: lib.any (lib.hasInfix text) (refusals config);
+  # It also evaluates everything that the module defines.
+  accepts =
+    config:
+    refusals config == [ ]
+    && builtins.deepSeq [
+      config.environment
+      config.networking
+      config.security
+      config.services.nginx
+      config.services.postgresql
+      config.system
+      config.systemd.services
+      config.users
+      config.warnings
+    ] true;
+  fileOf = config: builtins.fromTOML config.environment.etc."eider/eider.toml".text;
+  startsAfter = unit: config: lib.all (key: lib.elem unit config.systemd.services.eider.${key}) [ "after" "wants" ];
+
+  eider = options: machine [ { services.eider = options; } ];
+  website.services.nginx = {
+    enable = true;
+    virtualHosts."example.org" = {
+      enableACME = true;
+      forceSSL = true;
     };
   };
+  sharing = machine [ website { services.eider.useACMEHost = "example.org"; } ];
+  forwarding = machine [ website { services.eider.nginx.enable = true; } ];
+  local = eider { database.createLocally = true; };
+  gateway = eider {
+    settings.components = [ { name = "irc.example.org"; } ];
+    secrets."components.irc.example.org.secret" = "/run/keys/irc";
+  };
+
+  # The manual's examples, except the flake.
+  blocks = lib.concatLists (
+    lib.filter lib.isList (builtins.split "```nix\n([^`]*)```" (builtins.readFile ../../docs/nixos.md))
+  );
+  examples = map (text: import (builtins.toFile "example.nix" "{ ${text} }")) (
+    lib.filter (text: !lib.hasInfix "outputs =" text) blocks
+  );
 in
 {
-  "all options have their types" = builtins.deepSeq served.environment.etc true;
-  "nothing is refused" = builtins.all (one: one.assertion) served.assertions;
-  "its certificate is shown" =
-    lib.hasInfix ''certificate_directory = "/var/lib/acme/example.org"'' served.environment.etc."eider/eider.toml".text;
-  "and readable" = served.systemd.services.eider.serviceConfig.SupplementaryGroups == [ "acme" ];
-  "the firewall is open" = builtins.elem 5222 served.networking.firewall.allowedTCPPorts;
+  "a domain is enough" = accepts (eider { });
+  "the firewall is open, unless that is switched off" =
+    lib.elem 5222 (eider { }).networking.firewall.allowedTCPPorts
+    && (eider { openFirewall = false; }).networking.firewall.allowedTCPPorts == [ ];
+  "the manual's examples work beside a website" =
+    examples != [ ]
+    && lib.all (example: accepts (machine [ example ])) examples
+    && lib.all (example: accepts (machine [ website example ])) (
+      lib.filter (example: example ? services.eider.nginx || example ? services.eider.useACMEHost) examples
+    );
+
+  "Eider does not take port 80 from nginx" = refuses "port 80" (machine [ website ]);
+  "nginx.enable adds to the website's virtual host, and leaves its certificate alone" =
+    accepts forwarding
+    && forwarding.services.nginx.virtualHosts."example.org".acmeFallbackHost == "127.0.0.1:5282"
+    && forwarding.security.acme.certs == (machine [ website ]).security.acme.certs;
+  "useACMEHost presents the website's certificate" =
+    accepts sharing && (fileOf sharing).tls.certificate_directory == "/var/lib/acme/example.org";
+  "useACMEHost starts the server after the certificate's unit" = startsAfter "acme-example.org.service" sharing;
+  "useACMEHost gives its group to the server and to commands" =
+    sharing.systemd.services.eider.serviceConfig.SupplementaryGroups == [ "nginx" ]
+    && sharing.users.users.eider.extraGroups == [ "nginx" ];
+
+  "the command knows where the secrets are while the server is stopped" =
+    lib.hasInfix "components.irc.example.org.secret:/run/keys/irc" (lib.head gateway.environment.systemPackages).text;
+  "a component's credential is accepted" = accepts gateway;
+  "a component's secret is refused" = refuses "readable by everyone" (eider {
+    settings.components = [ { name = "irc.example.org"; secret = "hunter2"; } ];
+  });
+  "a password parameter in a DSN is refused" = refuses "readable by everyone" (eider {
+    settings.storage.dsn = "postgres://eider@database/eider?password=hunter2";
+  });
+
+  "a misspelt setting is refused" = refuses "retention_day" (eider { settings.archive.retention_day = 1; });
+  "the build has the server check the settings, unless that is switched off" =
+    lib.any (check: lib.hasInfix "config check" check.text) (eider { }).system.checks
+    && (eider { checkConfig = false; }).system.checks == [ ];
+  "a listener needs no port" = accepts (eider { settings.listeners.c2s = [ { max_connections = 5; } ]; });
+  "createLocally sets up PostgreSQL, and starts the server after it" =
+    accepts local
+    && local.services.postgresql.enable
+    && local.services.postgresql.ensureDatabases == [ "eider" ]
+    && local.services.postgresql.ensureUsers == [ { name = "eider"; ensureDBOwnership = true; } ]
+    && (fileOf local).storage.engine == "postgres"
+    && startsAfter "postgresql.target" local;
 }

@@ -16,6 +16,49 @@ let
       }
     ];
   };
+  serving = options: service ({ domain = "example.org"; } // options);
+  accepts = options: refusals (serving options) == [ ];
+  fileOf = options: builtins.fromTOML (serving options).file;
+  gateway = attrs: { settings.components = [ ({ name = "irc.example.org"; } // attrs) ]; };
+
+  # A machine whose nginx has these virtual hosts, with the defaults of NixOS.
+  withNginx = nginx: virtualHosts: {
+    acceptTerms = true;
+    services.nginx = {
+      enable = true;
+      config = "";
+      httpConfig = "";
+      defaultListen = [ ];
+      defaultListenAddresses = [ "0.0.0.0" "[::0]" ];
+      defaultHTTPListenPort = 80;
+      defaultSSLListenPort = 443;
+      virtualHosts = builtins.mapAttrs (
+        _: host:
+        {
+          serverName = null;
+          serverAliases = [ ];
+          listen = [ ];
+          listenAddresses = [ ];
+          addSSL = false;
+          forceSSL = false;
+          onlySSL = false;
+          rejectSSL = false;
+        }
+        // host
+      ) virtualHosts;
+    }
+    // nginx;
+  };
+  website = host: withNginx { } { "example.org" = host; };
+  forwarding =
+    virtualHosts:
+    withNginx { } ((serving { behindNginx = true; }).virtualHosts // virtualHosts) // { behindNginx = true; };
+  local = {
+    localDatabase = {
+      port = 5433;
+      version = "17.6";
+    };
+  };
 in
 {
   "a domain is enough" = refusals plain == [ ] && has "example.org" plain.file;
@@ -80,4 +123,123 @@ in
   "so does another port" = startsAnew (limited 5) { listeners.c2s = [ { port = 5229; } ]; };
   "what can be reloaded does not" = !startsAnew { } { archive.retention_days = 365; };
   "nor do limits of a listener" = !startsAnew (limited 5) (limited 6);
+  "adding a listener with only defaults restarts" = startsAnew { } { listeners.web = [ { } ]; };
+  "enabling federation restarts" = startsAnew { federation.enabled = false; } { };
+  "the limits of a component's listener do not" =
+    !startsAnew { listeners.component = [ { } ]; } { listeners.component = [ { max_connections = 5; } ]; };
+
+  "port 80 is refused if nginx has it, and both remedies are named" =
+    refuses "port 80.*nginx.enable.*useACMEHost" (website { forceSSL = true; });
+  "port 80 is found in every way that nginx can be given it" = builtins.all (refuses "port 80") [
+    (website { listen = [ { addr = "192.0.2.1"; port = 80; } ]; })
+    (website { listen = [ { addr = "[::]"; port = null; } ]; })
+    (website { listenAddresses = [ "192.0.2.1" ]; })
+    (withNginx { defaultListen = [ { addr = "0.0.0.0"; port = null; ssl = null; } ]; } { site = { }; })
+  ];
+  "port 443 is refused if nginx has it" = refuses "port 443.*listeners.web" (
+    website { onlySSL = true; } // { settings.listeners.web = [ { port = 443; } ]; }
+  );
+  "port 80 is refused if the ACME client of NixOS has it" = refuses "listenHTTP" {
+    acceptTerms = true;
+    certs.site.listenHTTP = ":80";
+  };
+  "configurations in which the two do not collide are accepted" = builtins.all accepts [
+    (website { onlySSL = true; })
+    (website { listen = [ { addr = "unix:/run/site"; port = null; } ]; })
+    (withNginx { defaultHTTPListenPort = 8080; } { site = { }; })
+    (withNginx { enable = false; } { site = { }; })
+    (website { } // { acceptTerms = false; })
+    (website { } // { certificates = "/var/lib/acme/example.org"; })
+    (website { } // { settings.acme.dns_command = [ "/bin/hook" ]; })
+    (website { } // { settings.listeners.plain = { address = "127.0.0.1"; port = 8080; }; })
+    (website { listenAddresses = [ "192.0.2.1" ]; } // { settings.listeners.plain.address = "192.0.2.2"; })
+  ];
+  "another web server causes a warning, unless port 80 was asked for" =
+    let
+      caddy = { acceptTerms = true; services.caddy.enable = true; };
+    in
+    builtins.any (has "caddy") (serving caddy).warnings
+    && (serving (caddy // { settings.listeners.plain.enabled = true; })).warnings == [ ];
+  "behind nginx, the challenge listener moves to the port that nginx forwards to" =
+    let
+      options = forwarding { };
+      inherit ((fileOf options).listeners.plain) address port;
+    in
+    accepts options
+    && address == "127.0.0.1"
+    && (serving options).virtualHosts."example.org".acmeFallbackHost == "${address}:${toString port}";
+  "nginx forwards the challenges of every name in the certificate" =
+    builtins.attrNames
+      (serving {
+        behindNginx = true;
+        settings = {
+          public_name = "f.example";
+          hosts = [ { name = "a.example"; rooms.label = "b"; further_names = [ "c.example" ]; upload_address = "https://d.example:5443/up"; } ];
+          components = [ { name = "e.example"; } ];
+        };
+      }).virtualHosts
+    == [ "a.example" "b.a.example" "c.example" "d.example" "e.example" "f.example" "pubsub.a.example" ];
+  "a virtual host that would compete with the website's is refused" =
+    refuses "\"site\" already serves" (forwarding { site.serverName = "example.org"; })
+    && refuses "\"site\" already serves" (forwarding { site.serverAliases = [ "example.org" ]; });
+  "forwarding that cannot work is refused" =
+    refuses "onlySSL" (forwarding { "example.org".onlySSL = true; })
+    && refuses "acceptTerms" (forwarding { } // { acceptTerms = false; });
+
+  "the server starts after its certificate" = (serving { acmeHost = "site"; }).dependencies == [ "acme-site.service" ];
+
+  "a component's secret is refused, and its credential is named" =
+    refuses "secrets.\"components.irc.example.org.secret\"" (gateway { secret = "hunter2"; });
+  "that credential is accepted, but only for a configured component" =
+    accepts (gateway { } // { secrets."components.irc.example.org.secret" = "/run/keys/irc"; })
+    && refuses "none of the secret" (gateway { } // { secrets."components.icq.example.org.secret" = "/run/keys/irc"; });
+  "a password is refused wherever it is in a DSN" =
+    builtins.all (dsn: refuses "readable by everyone" { settings.storage.reader_dsn = dsn; }) [
+      "postgres://eider@database/eider?password=hunter2"
+      "postgres:///eider?host=database&password=hunter2"
+      "postgres://database/eider?%70assword=hunter2"
+      "postgres://eider@corp:hunter2@database/eider"
+      "host=database password=hunter2"
+    ];
+  "ports and encoded values in a DSN are not passwords" =
+    builtins.all (dsn: accepts { settings.storage.dsn = dsn; }) [
+      "postgres://eider@one:5432,two:5432/eider"
+      "postgresql://database:5432/eider?sslrootcert=%2Fca.pem"
+    ];
+  "a secret under a dotted key is refused" = refuses "readable by everyone" { settings."cluster.join_secret" = "00"; };
+  "a secret file in the store is refused" =
+    refuses "outside of" (gateway { secret_file = ./run; })
+    && refuses "outside of" { settings.storage.password_file = "${builtins.storeDir}/password"; };
+  "references to secrets are accepted" =
+    accepts (gateway { secret_file = "/run/keys/irc"; }) && accepts (gateway { secret = "aws-secret:arn"; });
+
+  "a misspelt key is refused" =
+    refuses "archive.retention_day is not" { settings.archive.retention_day = 1; }
+    && refuses "hosts.0.admin is not" { settings.hosts = [ { name = "example.org"; admin = [ ]; } ]; };
+  "a section of the wrong type is refused" =
+    refuses "must be a list" { settings.listeners.c2s.port = 5222; }
+    && refuses "hosts.0 must be an attribute set" { settings.hosts = [ "example.org" ]; };
+  "old names, dotted keys and free keys are accepted" = accepts {
+    settings = {
+      tls.local_authority = false;
+      "archive.retention_days" = 1;
+      logging.modules."eider::stream" = "debug";
+    };
+  };
+  "a listener without a port has the server's default" =
+    (serving { settings.listeners = { c2s = [ { } ]; web = [ { tls = "none"; } ]; s2s = [ { port = null; } ]; }; }).ports
+    == [ 5222 5443 5269 ];
+
+  "a local database is used through its socket" =
+    accepts local
+    && (fileOf local).storage == {
+      engine = "postgres";
+      dsn = "postgres:///eider?host=/run/postgresql&port=5433&user=eider";
+    };
+  "a local database is refused beside another one" =
+    refuses "selects the database" (local // { secrets."storage.dsn" = "/run/keys/dsn"; })
+    && refuses "selects the database" (local // { settings.storage.engine = "sqlite"; });
+  "a PostgreSQL that is too old is refused" = refuses "15 or newer" {
+    localDatabase = local.localDatabase // { version = "14.19"; };
+  };
 }

@@ -1,0 +1,68 @@
+# Assertions that keep secrets out of the Nix store, which every user of the machine can read.
+{
+  # The settings, as schema.nix lists them.
+  entries,
+  secrets,
+  # The domains of the configured components.
+  components,
+}:
+let
+  inherit (builtins)
+    attrNames
+    concatMap
+    concatStringsSep
+    elem
+    elemAt
+    filter
+    fromJSON
+    head
+    isPath
+    isString
+    match
+    storeDir
+    ;
+
+  matches = pattern: value: isString value && match pattern value != null;
+  isInStore = file: isPath file || file ? outPath || matches "${storeDir}/.*" file;
+
+  credentialNames = (import ./schema.nix).secretKeys ++ map (name: "components.${name}.secret") components;
+  # A component's credential is named after its domain, not after its place in the list.
+  credentialOf =
+    key:
+    let
+      index = match "components[.]([0-9]+)[.]secret" key;
+    in
+    if index == null then key else "components.${elemAt components (fromJSON (head index))}.secret";
+
+  # The password can follow the user's name, or be a parameter, whose name may be percent-encoded.
+  isUrlWithoutPassword =
+    dsn:
+    matches "postgres(ql)?://.*" dsn
+    && !matches "[a-z]+://[^/]*:.*@.*" dsn
+    && !matches ".*[?&][^=&]*(password|%[^=&]*)=.*" dsn;
+  isPublic =
+    { schema, value, ... }:
+    matches "aws-secret:.*" value || schema.format or null == "dsn" && isUrlWithoutPassword value;
+
+  secretFiles = filter (
+    entry: matches ".*_file" entry.key && elem (credentialOf (head (match "(.*)_file" entry.key))) credentialNames
+  ) entries;
+in
+map (entry: {
+  assertion = isPublic entry;
+  message = "services.eider.settings.${entry.key} would be readable by everyone in the Nix store. Put it into a file, and name that file in services.eider.secrets.\"${credentialOf entry.key}\".";
+}) (filter (entry: entry.schema.writeOnly or false) entries)
+++ map (entry: {
+  assertion = !isInStore entry.value;
+  message = "services.eider.settings.${entry.key} must name a file outside of ${storeDir}, which everyone can read. Write its absolute path in quotes.";
+}) secretFiles
+++ concatMap (name: [
+  {
+    assertion = elem name credentialNames;
+    message = "services.eider.secrets.\"${name}\" is none of the secret options: ${concatStringsSep ", " credentialNames}. A component must be listed in services.eider.settings.components.";
+  }
+  {
+    assertion = matches "/.*" secrets.${name} && !isInStore secrets.${name};
+    message = "services.eider.secrets.\"${name}\" must be the absolute path of a file outside of ${storeDir}, which everyone can read.";
+  }
+]) (attrNames secrets)

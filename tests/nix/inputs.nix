@@ -1,0 +1,35 @@
+# The module's output for `run` and `machine`, which give it to the real server. The secrets are files that `machine` creates.
+{ program, directory }:
+let
+  service = import ../../nix/service.nix;
+  options = {
+    domain = "example.org";
+    acceptTerms = true;
+    secrets = {
+      "components.irc.example.org.secret" = "/root/it's secret";
+      "storage.reader_dsn" = "/root/reader";
+    };
+    settings = {
+      # Nothing listens there: no test asks a real CA.
+      acme.authority = "https://127.0.0.1:9/dir";
+      archive.retention_days = 365;
+      components = [ { name = "irc.example.org"; } ];
+      listeners.c2s = [ { max_connections = 5; } ];
+      login.plain = false;
+      web.headers.X-Quoted = "a \"quoted\" \\ text";
+    };
+  };
+  sqlite = service options;
+  local = service (options // { behindNginx = true; localDatabase = { port = 5432; version = "15"; }; });
+  mistyped = service (options // { settings = options.settings // { archive.retention_days = "forever"; }; });
+in
+{
+  "eider.toml" = sqlite.file;
+  "local.toml" = local.file;
+  "mistyped.toml" = mistyped.file;
+  "eider.check" = sqlite.check program "${directory}/eider.toml";
+  "local.check" = local.check program "${directory}/local.toml";
+  "mistyped.check" = mistyped.check program "${directory}/mistyped.toml";
+  "overrides.conf" = "[Service]\n" + builtins.concatStringsSep "" (map (line: "LoadCredential=${line}\n") sqlite.credentials);
+  command = "#!/bin/bash\n" + sqlite.command "/usr/bin/eider";
+}
