@@ -44,7 +44,7 @@ version() { sed --quiet 's/^version = "\(.*\)"$/\1/p' "$ROOT/Cargo.toml"; }
 # Exports the time that all files of a release carry: that of the last commit, unless the caller has set one.
 set_source_date() {
     SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$ROOT" log -1 --format=%ct 2>/dev/null)} ||
-        fail "git cannot tell the time of the last commit; set SOURCE_DATE_EPOCH to the time of the release, in seconds since 1970"
+        fail "cannot get the last commit from git; set SOURCE_DATE_EPOCH to the release's time, in seconds since 1970"
     [[ $SOURCE_DATE_EPOCH =~ ^[0-9]+$ ]] || fail "SOURCE_DATE_EPOCH is '$SOURCE_DATE_EPOCH', not a number of seconds since 1970"
     export SOURCE_DATE_EPOCH
 }
