@@ -1,21 +1,23 @@
-# What `helm install --values` and `--set` may change. docs/kubernetes.md has examples.
+# The values of the chart. docs/kubernetes.md in Eider's repository has examples.
 
-# The image of the server, as registry.example.org/eider:0.1.0. Always needed.
+# Required: the server's image, for example registry.example.org/eider:0.1.0.
 image: ""
+# Always, IfNotPresent or Never. If empty, Kubernetes chooses by the image's tag.
+imagePullPolicy: ""
 
-# The domain that is served: what stands behind the @ of its accounts. More than one: `config.hosts`.
+# The domain to serve: the part after the @ in addresses. For several domains, use `config.hosts`.
 domain: ""
 
-# How many servers: 1 has SQLite on its own volume; 3 and more share a PostgreSQL, see `secrets`. 0 stops all.
+# 1 runs a single server, by default with SQLite. 3 or more form a cluster on PostgreSQL (see `secrets`). 0 stops all servers.
 replicas: 1
 
-# Secret options of the server, each with the Secret of this namespace that holds it. Its key is called as the option is,
-# unless another is named behind a slash: `storage.dsn: database/uri`.
+# Maps secret options to Secrets in this namespace. The key in the Secret is the option's name, unless another follows a slash:
+# `storage.dsn: database/uri`. A gateway's secret is named after its domain: `components.irc.example.org.secret`.
 secrets: {}
 
-# Every other option of the server, as `eider config example` prints them.
+# All other options of the server; `eider config example` lists them.
 config:
-  # A folder of the volume, for the volume itself belongs to root.
+  # A subdirectory, because the root of the volume belongs to root.
   data_directory: /var/lib/eider/data
   listeners:
     health:
@@ -26,15 +28,15 @@ config:
   web:
     public_port: 443
 
-# The volume of each server.
+# The persistent volume of each server.
 volume:
   size: 10Gi
   class: null
 
-# Further volumes, by the folder where they are mounted: `/certificates/example.org: {secret: {secretName: example-org}}`.
+# Additional volumes, by their mount path: `/certificates/example.org: {secret: {secretName: example-org}}`.
 volumes: {}
 
-# Ports of clients and other servers: outside, and of the server's listener behind it.
+# The ports of the Service, each with an optional `nodePort`. If you move a listener in `config`, change its `targetPort` too.
 ports:
   xmpp: {port: 5222, targetPort: 5222}
   xmpps: {port: 5223, targetPort: 5223}
@@ -43,22 +45,65 @@ ports:
   xmpps-server: {port: 5270, targetPort: 5270}
   http: {port: 80, targetPort: 8080}
 
-# The way in for them. Only by `Local` do servers see the clients' own addresses, on which limits depend.
+# The Service for clients and remote servers. `Local` preserves client addresses, which the per-address limits depend on.
 service:
   annotations: {}
   spec:
     type: LoadBalancer
     externalTrafficPolicy: Local
 
-# Whether members, figures and probes are closed to all who do not need them.
+# An Ingress for the web client, WebSocket, BOSH and uploads. It needs `route.proxyNetworks`.
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  # The Secret with the certificate for the route's hosts.
+  tlsSecret: ""
+
+# The same as an HTTPRoute of the Gateway API.
+httpRoute:
+  enabled: false
+  annotations: {}
+  parentRefs: []
+
+# Settings for both `ingress` and `httpRoute`.
+route:
+  # The networks from which the proxy connects. Eider serves only these, and trusts their X-Forwarded-For header.
+  proxyNetworks: []
+  # If empty, `config.public_name` or the served domains.
+  hosts: []
+  # The port of the web listener without TLS that the chart adds for the proxy.
+  port: 5480
+
+# Scheduled backups.
+backup:
+  # In cron format, for example "0 3 * * *". If empty, there are none.
+  schedule: ""
+  # Any volume source, for example `persistentVolumeClaim: {claimName: eider-backups}`. It is mounted at /backups in the job, and
+  # in maintenance mode.
+  volume: {}
+  # The number of backups to keep.
+  keep: 14
+  # Whether backups include uploaded files. This does not work with a bucket.
+  uploads: false
+
+# Stops all servers, and keeps one idle pod for commands such as `eider restore` and `eider cluster recover`.
+maintenance:
+  enabled: false
+  # The pod, and so the volume, to work on: 0 is eider-0.
+  pod: 0
+
+# Whether a NetworkPolicy limits the cluster port to members, and the health port to pods of this Kubernetes cluster.
 networkPolicy: true
 
-# Whether the Prometheus operator reads the figures of each server.
+# Whether to create a ServiceMonitor for the Prometheus operator, and the labels by which Prometheus selects it.
 serviceMonitor: false
+serviceMonitorLabels: {}
 
-# Anything else of a pod, as `nodeSelector`, and of its container.
 pod:
+  labels: {}
   annotations: {}
+  # Any other field of the pod's spec, for example `nodeSelector` or `imagePullSecrets`.
   spec:
     automountServiceAccountToken: false
     terminationGracePeriodSeconds: 60
@@ -71,5 +116,14 @@ pod:
       seccompProfile:
         type: RuntimeDefault
   container:
+    # If empty, the container requests 100m of CPU and 128Mi of memory, and has no limits.
     resources: {}
     env: []
+    envFrom: []
+  # Additional containers, for example gateways, and the volumes that only they mount.
+  sidecars: []
+  volumes: []
+
+# Replace "eider" in names and labels, or the whole name. Set them before installing: other names mean new, empty volumes.
+nameOverride: ""
+fullnameOverride: ""

@@ -8,6 +8,39 @@
 {{- if and (gt $replicas 1) (not (and (hasKey .Values.secrets "storage.dsn") (hasKey .Values.secrets "cluster.join_secret"))) -}}
 {{- fail (printf (include "eider.needsSecrets" .) $replicas) -}}
 {{- end -}}
+{{- if not ((.Values.config.listeners).health).enabled -}}
+{{- fail "the pods' probes need the health listener: leave config.listeners.health.enabled true" -}}
+{{- end -}}
+{{- $components := list -}}
+{{- range .Values.config.components -}}
+{{- $option := printf "components.%s.secret" .name -}}
+{{- if not (or .secret_file (hasKey $.Values.secrets $option)) -}}
+{{- fail (printf "the component %s has no secret: add `%s: NAME_OF_A_SECRET` to secrets" .name $option) -}}
+{{- end -}}
+{{- $components = append $components $option -}}
+{{- end -}}
+{{- range $option, $_ := .Values.secrets -}}
+{{- if and (hasPrefix "components." $option) (not (has $option $components)) -}}
+{{- fail (printf "secrets has %s, but config.components has no entry with that name" $option) -}}
+{{- end -}}
+{{- end -}}
+{{- if and (include "eider.routed" .) (not (.Values.route).proxyNetworks) -}}
+{{- fail "Eider serves plain HTTP only to proxies that it trusts: set route.proxyNetworks to the network of your Ingress controller or Gateway, for example [10.244.0.0/16]" -}}
+{{- end -}}
+{{- if and (.Values.httpRoute).enabled (not (.Values.httpRoute).parentRefs) -}}
+{{- fail "an HTTPRoute needs a Gateway: set httpRoute.parentRefs, for example [{name: public}]" -}}
+{{- end -}}
+{{- if and (.Values.backup).schedule (not (.Values.backup).volume) -}}
+{{- fail "scheduled backups need a volume: set backup.volume, for example {persistentVolumeClaim: {claimName: eider-backups}}" -}}
+{{- end -}}
+{{- if and (.Values.maintenance).enabled (ge (int .Values.maintenance.pod) (max $replicas 1)) -}}
+{{- fail (printf "maintenance.pod is the number at the end of a pod's name, and must be less than %d" (max $replicas 1)) -}}
+{{- end -}}
+{{- range $label, $_ := include "eider.selector" . | fromYaml -}}
+{{- if hasKey ($.Values.pod.labels | default dict) $label -}}
+{{- fail (printf "pod.labels cannot change %s, because the chart finds its pods by that label" $label) -}}
+{{- end -}}
+{{- end -}}
 {{- /* Whoever renders without a cluster finds none here, and gets the same objects. */ -}}
 {{- $before := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- if $before -}}
@@ -15,7 +48,13 @@
 {{- if ne ($volume.storageClassName | default "") (.Values.volume.class | default "") -}}
 {{- fail (printf "volumes keep the class that they were made with: leave volume.class %s" ($volume.storageClassName | default "out")) -}}
 {{- end -}}
-{{- if ne $volume.resources.requests.storage .Values.volume.size }}{{ fail (include "eider.growVolumes" .) }}{{ end -}}
+{{- $size := include "eider.bytes" $volume.resources.requests.storage | int64 -}}
+{{- $wanted := include "eider.bytes" .Values.volume.size | int64 -}}
+{{- if lt $wanted $size -}}
+{{- fail (printf "volumes cannot shrink: set volume.size to %s or more" $volume.resources.requests.storage) -}}
+{{- else if gt $wanted $size -}}
+{{- fail (include "eider.growVolumes" .) -}}
+{{- end -}}
 {{- $now := int $before.spec.replicas -}}
 {{- if and (ge $now 3) (eq $replicas 1) -}}
 {{- fail "a cluster has three members at least: one that is left alone has no majority and serves nobody" -}}
@@ -23,6 +62,14 @@
 {{- fail (printf "%d servers would end at once, and with them perhaps the majority: take %d replicas first, and go on when `eider cluster status` shows that it tolerates 1 failure" (sub $now $replicas) (sub $now 1)) -}}
 {{- end -}}
 {{- end -}}
+{{- end -}}
+
+{{- /* A Kubernetes quantity in bytes. The API server rewrites quantities, for example 1.5Gi as 1536Mi. */ -}}
+{{- define "eider.bytes" -}}
+{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 -}}
+{{- $units = merge $units (dict "Ki" 0x400 "Mi" 0x100000 "Gi" 0x40000000 "Ti" 0x10000000000 "Pi" 0x4000000000000) -}}
+{{- $unit := regexFind "[A-Za-z]*$" . -}}
+{{- mulf (trimSuffix $unit .) (get $units $unit) | ceil | int64 -}}
 {{- end -}}
 
 {{- define "eider.needsSecrets" -}}
@@ -41,6 +88,6 @@ and name them in the values:
 {{- define "eider.growVolumes" -}}
 Kubernetes lets volumes grow, but not the size that a StatefulSet names. Type these, which stop no server, and upgrade once more:
 
-  kubectl --namespace {{ .Release.Namespace }} get persistentvolumeclaims --selector=app.kubernetes.io/instance={{ .Release.Name }} --output=name | xargs -I{} kubectl --namespace {{ .Release.Namespace }} patch {} --patch='{"spec":{"resources":{"requests":{"storage":"{{ .Values.volume.size }}"}}}}'
+  kubectl --namespace {{ .Release.Namespace }} get persistentvolumeclaims --selector=app.kubernetes.io/name={{ include "eider.application" . }},app.kubernetes.io/instance={{ .Release.Name }} --output=name | xargs -I{} kubectl --namespace {{ .Release.Namespace }} patch {} --patch='{"spec":{"resources":{"requests":{"storage":"{{ .Values.volume.size }}"}}}}'
   kubectl --namespace {{ .Release.Namespace }} delete statefulset {{ include "eider.name" . }} --cascade=orphan
 {{- end -}}

@@ -12,7 +12,32 @@
 {{- $_ := set $config "cluster" (set $cluster "dns" $dns) -}}
 {{- end -}}
 {{- if .Values.serviceMonitor }}{{ $_ := set $config.listeners.health "metrics" true }}{{ end -}}
+{{- if include "eider.routed" . -}}
+{{- $listener := dict "port" (int (include "eider.proxyPort" .)) "tls" "none" "http_proxy_header" "X-Forwarded-For" -}}
+{{- $_ := set $listener "http_proxy_networks" .Values.route.proxyNetworks -}}
+{{- /* Configuring a web listener switches off the default one, so it is repeated. */ -}}
+{{- $web := dig "web" (list (dict "port" 5443)) $config.listeners -}}
+{{- $_ := set $config.listeners "web" (append $web $listener) -}}
+{{- end -}}
 {{- include "eider.toml" $config -}}
+{{- end -}}
+
+{{- define "eider.healthPort" -}}
+{{- int (.Values.config.listeners.health.port | default 5281) -}}
+{{- end -}}
+
+{{- define "eider.membersPort" -}}
+{{- int ((.Values.config.cluster).port | default 5285) -}}
+{{- end -}}
+
+{{- /* The port of the web listener without TLS, to which an Ingress or an HTTPRoute forwards. */ -}}
+{{- define "eider.proxyPort" -}}
+{{- int ((.Values.route).port | default 5480) -}}
+{{- end -}}
+
+{{- /* Not empty if there is an Ingress or an HTTPRoute. */ -}}
+{{- define "eider.routed" -}}
+{{- if or (.Values.ingress).enabled (.Values.httpRoute).enabled }}true{{ end -}}
 {{- end -}}
 
 {{- /* A table as TOML. Helm's own `toToml` makes 5222.0 of 5222. */ -}}

@@ -1,14 +1,20 @@
 {{- /* What all names begin with. */ -}}
 {{- define "eider.name" -}}
 {{- $name := .Release.Name -}}
-{{- if not (contains "eider" $name) }}{{ $name = printf "%s-eider" $name }}{{ end -}}
-{{- $name | trunc 50 | trimSuffix "-" -}}
+{{- $application := include "eider.application" . -}}
+{{- if not (contains $application $name) }}{{ $name = printf "%s-%s" $name $application }}{{ end -}}
+{{- .Values.fullnameOverride | default $name | trunc 50 | trimSuffix "-" -}}
+{{- end -}}
+
+{{- /* Not .Chart.Name: that is the alias of a subchart, and installed StatefulSets cannot change their selector. */ -}}
+{{- define "eider.application" -}}
+{{- .Values.nameOverride | default "eider" -}}
 {{- end -}}
 
 {{- /* By these a pod is found. They never change, so nothing that cannot be changed later may have others. */ -}}
 {{- define "eider.selector" -}}
-app.kubernetes.io/name: eider
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/name: {{ include "eider.application" . | quote }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
 {{- /* The first lines of each object. */ -}}
@@ -17,11 +23,4 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
-{{- end -}}
-
-{{- /* The Secret and the key behind an entry of `secrets`, as YAML. */ -}}
-{{- define "eider.secret" -}}
-{{- $parts := splitn "/" 2 .place -}}
-name: {{ $parts._0 }}
-key: {{ $parts._1 | default .option }}
 {{- end -}}

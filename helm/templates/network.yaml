@@ -14,9 +14,17 @@ spec:
     {{- include "eider.selector" . | nindent 4 }}
   ports:
     {{- range $port, $numbers := .Values.ports }}
-    - {name: {{ $port }}, port: {{ $numbers.port }}, targetPort: {{ $numbers.targetPort }}}
+    - name: {{ $port | quote }}
+      {{- toYaml $numbers | nindent 6 }}
     {{- end }}
-  {{- toYaml .Values.service.spec | nindent 2 }}
+  {{- $spec := .Values.service.spec }}
+  {{- /* The API server refuses a policy for external traffic on a Service that receives none. */}}
+  {{- if not (or (has $spec.type (list "LoadBalancer" "NodePort")) $spec.externalIPs) }}
+  {{- $spec = omit $spec "externalTrafficPolicy" }}
+  {{- end }}
+  {{- with $spec }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -31,8 +39,8 @@ spec:
   selector:
     {{- include "eider.selector" . | nindent 4 }}
   ports:
-    - {name: members, port: 5285, targetPort: members}
-    - {name: health, port: 5281, targetPort: health}
+    - {name: members, port: {{ include "eider.membersPort" . }}, targetPort: members}
+    - {name: health, port: {{ include "eider.healthPort" . }}, targetPort: health}
 {{- if .Values.networkPolicy }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -50,6 +58,10 @@ spec:
     - ports:
         {{- range .Values.ports }}
         - {port: {{ .targetPort }}}
+        {{- end }}
+        {{- if include "eider.routed" . }}
+        # The server itself refuses addresses outside route.proxyNetworks.
+        - {port: {{ include "eider.proxyPort" . }}}
         {{- end }}
     - ports: [{port: members}]
       from:

@@ -18,7 +18,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ $name }}
   labels:
-    {{- include "eider.labels" . | nindent 4 }}
+    {{- merge (dict) (.Values.serviceMonitorLabels | default dict) (include "eider.labels" . | fromYaml) | toYaml | nindent 4 }}
 spec:
   selector:
     matchLabels:

@@ -1,6 +1,9 @@
 {{- include "eider.checks" . -}}
 {{- $name := include "eider.name" . -}}
 {{- $config := include "eider.config" . | trim -}}
+{{- /* `helm upgrade --reuse-values` does not add new defaults, so every template must allow newer values to be missing. */ -}}
+{{- $maintenance := (.Values.maintenance).enabled -}}
+{{- $backups := and $maintenance (.Values.backup).volume -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -18,7 +21,13 @@ metadata:
   labels:
     {{- include "eider.labels" . | nindent 4 }}
 spec:
+  {{- if $maintenance }}
+  # One pod only: a rolling update would leave the other servers running, and only one node can mount the backup volume.
+  replicas: 1
+  ordinals: {start: {{ int .Values.maintenance.pod }}}
+  {{- else }}
   replicas: {{ .Values.replicas }}
+  {{- end }}
   serviceName: {{ $name }}-members
   # Members wait for one another: none may have to be ready before the next is started.
   podManagementPolicy: Parallel
@@ -31,6 +40,9 @@ spec:
     metadata:
       labels:
         {{- include "eider.selector" . | nindent 8 }}
+        {{- with .Values.pod.labels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       annotations:
         # Another configuration makes new pods.
         eider/configuration: {{ sha256sum $config }}
@@ -53,27 +65,14 @@ spec:
       {{- end }}
       {{- toYaml .Values.pod.spec | nindent 6 }}
       containers:
-        - name: eider
-          image: {{ .Values.image }}
+        - {{- include "eider.container" . | nindent 10 }}
+          {{- if $maintenance }}
+          args: [idle]
+          {{- else }}
           args: [serve]
-          env:
-            - {name: EIDER_CONFIG, value: /etc/eider/eider.toml}
-            - {name: CREDENTIALS_DIRECTORY, value: /run/eider/secrets}
-            - name: EIDER_CLUSTER__ADDRESS
-              valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            # Kubernetes tells a pod its zone from 1.35 on; before, this is empty.
-            - name: EIDER_CLUSTER__ZONE
-              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
-            {{- with .Values.pod.container.env }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
-          {{- with .Values.pod.container.resources }}
-          resources:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
           ports:
-            - {name: members, containerPort: 5285}
-            - {name: health, containerPort: 5281}
+            - {name: members, containerPort: {{ include "eider.membersPort" . }}}
+            - {name: health, containerPort: {{ include "eider.healthPort" . }}}
           readinessProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 5
@@ -84,37 +83,23 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          {{- end }}
           volumeMounts:
-            - {name: data, mountPath: /var/lib/eider}
-            - {name: config, mountPath: /etc/eider}
-            - {name: secrets, mountPath: /run/eider/secrets}
-            - {name: tmp, mountPath: /tmp}
-            {{- range $index, $path := keys .Values.volumes | sortAlpha }}
-            - {name: further-{{ $index }}, mountPath: {{ $path }}}
+            {{- include "eider.volumeMounts" . | nindent 12 }}
+            {{- if $backups }}
+            - {name: backups, mountPath: /backups}
             {{- end }}
+        {{- if and .Values.pod.sidecars (not $maintenance) }}
+        {{- toYaml .Values.pod.sidecars | nindent 8 }}
+        {{- end }}
       volumes:
-        - name: config
-          configMap: {name: {{ $name }}}
-        - name: secrets
-          projected:
-            defaultMode: 0440
-            sources:
-              {{- range $option, $place := .Values.secrets }}
-              {{- $secret := include "eider.secret" (dict "option" $option "place" $place) | fromYaml }}
-              - secret:
-                  name: {{ $secret.name }}
-                  items: [{key: {{ $secret.key }}, path: {{ $option }}}]
-              {{- else }} []
-              {{- end }}
-        - name: tmp
-          emptyDir: {}
-        {{- range $index, $path := keys .Values.volumes | sortAlpha }}
-        - name: further-{{ $index }}
-          {{- toYaml (get $.Values.volumes $path) | nindent 10 }}
+        {{- include "eider.volumes" . | nindent 8 }}
+        {{- with .Values.pod.volumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- if $backups }}
+        - name: backups
+          {{- toYaml .Values.backup.volume | nindent 10 }}
         {{- end }}
   # None of this can be changed later: no label here may have a version, and _checks.tpl sees to the rest.
   volumeClaimTemplates:
@@ -123,6 +108,6 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.volume.class }}
-        storageClassName: {{ . }}
+        storageClassName: {{ quote . }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.volume.size }}}}
+        resources: {requests: {storage: {{ quote .Values.volume.size }}}}

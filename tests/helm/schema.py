@@ -1,79 +1,56 @@
-"""The options of the server in the chart's schema, taken from docs/options.md, so that a wrong one is refused before
-anything is installed. Without an argument it writes helm/values.schema.json, with `check` it says whether that is current."""
+"""Derives `config` and the names in `secrets` of helm/values.schema.json from server/options.schema.json, so that a
+wrong option is refused before anything is installed. With the argument `check`, it only compares."""
 
 import json
 import re
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 SCHEMA = ROOT / "helm/values.schema.json"
-ROW = re.compile(r"\| `(?P<key>\w+)` \| (?P<type>(?:[^|\\]|\\\|)+) \|")
-OLD_NAME = re.compile(r"Old name: `(\w+)`")
+OPTIONS = ROOT / "server/options.schema.json"
+# Keywords that do not affect validation. Without them, the chart does not change when a description does.
+ANNOTATIONS = {"$schema", "title", "description", "default", "deprecated", "x-restart", "x-renamed-to"}
+# Release 5b4d526 accepted this name. The server never read a credential with it.
+OLD_SECRET_NAME = "[[components]].secret"
 
 Schema = dict[str, Any]
 
 
-def value_schema(words: str) -> Schema:
-    """What the reference's words for a type allow."""
-    if words.startswith("list of "):
-        return {"type": "array", "items": value_schema(words.removeprefix("list of "))}
-    if words.startswith("table of "):
-        return {"type": "object", "additionalProperties": value_schema(words.removeprefix("table of "))}
-    if words.startswith('"'):
-        return {"enum": re.findall(r'"([^"]*)"', words)}
-    # Numbers may name their unit: "10 minutes".
-    simple = {"number": ["number", "string"], "true | false": "boolean"}
-    if words not in simple and words not in ("text", "path", "address or network"):
-        sys.exit(f"docs/options.md has a type that {Path(__file__).name} does not know: {words}")
-    return {"type": simple.get(words, "string")}
+def without_secrets(schema: Schema) -> Schema:
+    """The schema without annotations and secret options, which must not end up in a ConfigMap."""
+    public = {keyword: value for keyword, value in schema.items() if keyword not in ANNOTATIONS}
+    if "properties" in schema:
+        options = schema["properties"].items()
+        public["properties"] = {name: without_secrets(one) for name, one in options if not one.get("writeOnly")}
+    for keyword in ("items", "additionalProperties"):
+        if isinstance(schema.get(keyword), dict):
+            public[keyword] = without_secrets(schema[keyword])
+    return public
 
 
-def table() -> Schema:
-    return {"type": "object", "additionalProperties": False, "properties": {}}
-
-
-def section(config: Schema, heading: str) -> Schema:
-    """The schema of a new heading's table: `[[hosts]]` is a list of tables."""
-    *outer, name = heading.strip("`[]").split(".")
-    if name == "Root":
-        return config
-    at, made = config, table()
-    for part in outer:
-        at = at["properties"][part]
-        at = at.get("items", at)
-    at["properties"][name] = {"type": "array", "items": made} if heading.startswith("`[[") else made
-    return made
-
-
-def options() -> tuple[Schema, list[str]]:
-    """All options but the secret ones, and the names of these."""
-    config, secrets, heading = table(), [], ""
-    at = config
-    for line in (ROOT / "docs/options.md").read_text().splitlines():
-        if line.startswith("## "):
-            heading = line.removeprefix("## ")
-            at = section(config, heading)
-        elif row := ROW.match(line):
-            words = row["type"].replace("\\|", "|").strip()
-            if words == "secret text":
-                secrets.append(f"{heading.strip('`')}.{row['key']}")
-            else:
-                for name in [row["key"], *OLD_NAME.findall(line)]:
-                    at["properties"][name] = value_schema(words)
-    return config, secrets
+def secret_names(schema: Schema, prefix: str = "") -> Iterator[str]:
+    """The names of the secret options that are not in a list."""
+    for name, option in schema.get("properties", {}).items():
+        if option.get("writeOnly"):
+            yield prefix + name
+        yield from secret_names(option, f"{prefix}{name}.")
 
 
 def main() -> None:
     before = SCHEMA.read_text()
-    schema = json.loads(before)
-    schema["properties"]["config"], schema["properties"]["secrets"]["propertyNames"]["enum"] = options()
+    schema, options = json.loads(before), json.loads(OPTIONS.read_text())
+    schema["properties"]["config"] = without_secrets(options)
+    pattern = rf"^(components\..+\.secret|{re.escape(OLD_SECRET_NAME)})$"
+    names = [{"enum": sorted(secret_names(options))}, {"pattern": pattern}]
+    schema["properties"]["secrets"]["propertyNames"] = {"anyOf": names}
     after = json.dumps(schema, indent=1) + "\n"
     if sys.argv[1:] != ["check"]:
         SCHEMA.write_text(after)
     elif after != before:
-        sys.exit("helm/values.schema.json does not have the options of docs/options.md: type python3 tests/helm/schema.py")
+        sys.exit("helm/values.schema.json differs from server/options.schema.json: run python3 tests/helm/schema.py")
 
 
 if __name__ == "__main__":

@@ -1,0 +1,63 @@
+{{- /* The parts that the server's pods and the backup job share. */ -}}
+{{- define "eider.container" -}}
+name: eider
+image: {{ .Values.image | quote }}
+{{- with .Values.imagePullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+env:
+  - {name: EIDER_CONFIG, value: /etc/eider/eider.toml}
+  - {name: CREDENTIALS_DIRECTORY, value: /run/eider/secrets}
+  - name: EIDER_CLUSTER__ADDRESS
+    valueFrom: {fieldRef: {fieldPath: status.podIP}}
+  # Kubernetes tells a pod its zone from 1.35 on; before, this is empty.
+  - name: EIDER_CLUSTER__ZONE
+    valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+  {{- with .Values.pod.container.env }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- with .Values.pod.container.envFrom }}
+envFrom:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- /* The default is not in values.yaml, where Helm would merge it with a user's limits, which may be lower. */}}
+resources:
+  {{- .Values.pod.container.resources | default (dict "requests" (dict "cpu" "100m" "memory" "128Mi")) | toYaml | nindent 2 }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end -}}
+
+{{- define "eider.volumeMounts" -}}
+- {name: data, mountPath: /var/lib/eider}
+- {name: config, mountPath: /etc/eider}
+- {name: secrets, mountPath: /run/eider/secrets}
+- {name: tmp, mountPath: /tmp}
+{{- range $index, $path := keys .Values.volumes | sortAlpha }}
+- {name: further-{{ $index }}, mountPath: {{ quote $path }}}
+{{- end }}
+{{- end -}}
+
+{{- /* All mounted volumes except `data`. */ -}}
+{{- define "eider.volumes" -}}
+- name: config
+  configMap: {name: {{ include "eider.name" . }}}
+- name: secrets
+  projected:
+    defaultMode: 0440
+    sources:
+      {{- range $option, $place := .Values.secrets }}
+      {{- $parts := splitn "/" 2 $place }}
+      - secret:
+          name: {{ quote $parts._0 }}
+          items: [{key: {{ $parts._1 | default $option | quote }}, path: {{ quote $option }}}]
+      {{- else }} []
+      {{- end }}
+- name: tmp
+  emptyDir: {}
+{{- range $index, $path := keys .Values.volumes | sortAlpha }}
+- name: further-{{ $index }}
+  {{- toYaml (get $.Values.volumes $path) | nindent 2 }}
+{{- end }}
+{{- end -}}

@@ -1,0 +1,55 @@
+{{- /* Removed in maintenance mode and not suspended: the pods of finished jobs would block the deletion of a member's claim. */ -}}
+{{- if and (.Values.backup).schedule (not (.Values.maintenance).enabled) -}}
+{{- $name := include "eider.name" . -}}
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  # The name of a CronJob can have 52 characters.
+  name: {{ $name | trunc 45 | trimSuffix "-" }}-backup
+  labels:
+    {{- include "eider.labels" . | nindent 4 }}
+spec:
+  schedule: {{ .Values.backup.schedule | quote }}
+  suspend: {{ eq (int .Values.replicas) 0 }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 2
+      template:
+        metadata:
+          # Not the servers' labels, by which the Services and the disruption budget would select this pod.
+          labels:
+            app.kubernetes.io/name: {{ include "eider.application" . }}-backup
+            app.kubernetes.io/instance: {{ .Release.Name | quote }}
+        spec:
+          restartPolicy: Never
+          enableServiceLinks: false
+          # The job reaches the first server through the control socket on its volume, so it must run on the same node.
+          affinity:
+            podAffinity:
+              requiredDuringSchedulingIgnoredDuringExecution:
+                - topologyKey: kubernetes.io/hostname
+                  labelSelector:
+                    matchLabels: {statefulset.kubernetes.io/pod-name: {{ $name }}-0}
+          {{- with pick .Values.pod.spec "automountServiceAccountToken" "imagePullSecrets" "priorityClassName" "securityContext" "serviceAccountName" "tolerations" }}
+          {{- toYaml . | nindent 10 }}
+          {{- end }}
+          containers:
+            - {{- include "eider.container" . | nindent 14 }}
+              args:
+                - backup
+                - --keep={{ int (.Values.backup.keep | default 14) }}
+                {{- if .Values.backup.uploads }}
+                - --uploads
+                {{- end }}
+                - /backups
+              volumeMounts:
+                {{- include "eider.volumeMounts" . | nindent 16 }}
+                - {name: backups, mountPath: /backups}
+          volumes:
+            {{- include "eider.volumes" . | nindent 12 }}
+            - name: data
+              persistentVolumeClaim: {claimName: data-{{ $name }}-0}
+            - name: backups
+              {{- toYaml .Values.backup.volume | nindent 14 }}
+{{- end }}
