@@ -3,8 +3,9 @@
 from steps import ROOT, run
 
 CHART = ROOT / "helm"
+IMAGE = "localhost/eider:tests"
 # The least that the chart has to be told.
-LEAST = ["--set=image=eider:tests", "--set=domain=example.org"]
+LEAST = [f"--set=image={IMAGE}", "--set=domain=example.org"]
 
 
 def refused(arguments: list[str], *words: str) -> str:

@@ -2,25 +2,38 @@
 
 import re
 import shutil
-import ssl
 import subprocess
 import urllib.error
 from pathlib import Path
 
 from chart import CHART, LEAST
-from kubernetes import Kubernetes, Object
+from chat import Chat
+from kubernetes import GATEWAY, Kubernetes, Object
 from steps import ROOT, run, step, until
 
 # Options of which each was, with somebody's chart, one that no upgrade could change.
 OTHER_OPTIONS = """
-volumes: {/certificates/example.org: {secret: {secretName: certificate}}}
-config: {tls: {certificate_directory: /certificates}}
+imagePullPolicy: Never
+config: {listeners: {health: {port: 9281}}}
 ports: {https-alt: {port: 8443, targetPort: 5443}}
-service: {annotations: {example.org/balancer: internal}, spec: {type: ClusterIP, externalTrafficPolicy: null}}
+service: {annotations: {example.org/balancer: internal}, spec: {type: ClusterIP}}
 networkPolicy: false
 serviceMonitor: true
-pod: {annotations: {example.org/team: chat}, spec: {terminationGracePeriodSeconds: 90}, container: {resources: {requests: {cpu: 100m}}, env: [{name: RUST_BACKTRACE, value: '1'}]}}
+serviceMonitorLabels: {release: prometheus}
+pod:
+  labels: {example.org/team: chat}
+  annotations: {example.org/team: chat}
+  spec: {terminationGracePeriodSeconds: 90}
+  container:
+    resources: {limits: {memory: 1Gi}}
+    env: [{name: RUST_BACKTRACE, value: '1'}]
+    envFrom: [{configMapRef: {name: environment}}]
 """
+CERTIFICATE_VALUES = """
+volumes: {/certificates/example.org: {secret: {secretName: certificate}}}
+config: {tls: {certificate_directory: /certificates}}
+"""
+RELEASE = "5b4d526"
 # What the Prometheus operator would bring.
 SERVICE_MONITORS = {
     "metadata": {"name": "servicemonitors.monitoring.coreos.com"},
@@ -45,6 +58,29 @@ class Release:
         kubernetes.ask("POST", "/api/v1/namespaces", {"metadata": {"name": namespace, "labels": labels}})
         path = f"/api/v1/namespaces/{namespace}/serviceaccounts/default"
         until("the namespace has its account", lambda: self.has(path))
+        self.directory = kubernetes.directory / namespace
+        self.directory.mkdir()
+        certificate_secret(self, self.directory)
+        # The arguments of every upgrade.
+        self.arguments = [*LEAST, self.values_file("certificate", CERTIFICATE_VALUES)]
+
+    def values_file(self, name: str, text: str) -> str:
+        """Writes values to a file, and returns Helm's argument for it."""
+        file = self.directory / f"{name}.yaml"
+        file.write_text(text)
+        return f"--values={file}"
+
+    def kubectl(self, *arguments: str | Path, said: str | None = None, fails: bool = False) -> str:
+        return run("kubectl", f"--namespace={self.namespace}", *arguments, said=said, fails=fails)
+
+    def chat(self) -> Chat:
+        """Clients that connect through the Service, and so through kube-proxy."""
+        service = self.kubernetes.get(f"/api/v1/namespaces/{self.namespace}/services/eider")
+        return Chat(service["spec"]["clusterIP"], 5223, 443, self.directory / "certificate.pem")
+
+    def add_accounts(self) -> None:
+        for account in Chat.ACCOUNTS:
+            self.eider(0, "user", "add", account, said=f"{Chat.PASSWORD}\n")
 
     def has(self, path: str) -> bool:
         try:
@@ -57,13 +93,13 @@ class Release:
         return run("helm", command, f"--namespace={self.namespace}", "eider", *rest, fails=fails)
 
     def upgrade(self, *arguments: str | Path, chart: Path = CHART, fails: bool = False) -> str:
-        return self.helm("upgrade", chart, "--install", *LEAST, *arguments, fails=fails)
+        return self.helm("upgrade", chart, "--install", *self.arguments, *arguments, fails=fails)
 
     def stateful_set(self) -> Object:
         return self.kubernetes.get(f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets/eider")
 
     def pods(self) -> list[Object]:
-        return self.kubernetes.list(f"/api/v1/namespaces/{self.namespace}/pods")
+        return self.kubernetes.list(f"/api/v1/namespaces/{self.namespace}/pods?labelSelector=app.kubernetes.io/name=eider")
 
     def ids(self) -> set[str]:
         return {pod["metadata"]["uid"] for pod in self.pods()}
@@ -77,92 +113,99 @@ class Release:
             current = status.get("observedGeneration") == now["metadata"]["generation"]
             updated = status.get("updateRevision") == status.get("currentRevision")
             counts = [status.get(kind, 0) for kind in ("replicas", "readyReplicas")]
-            ready = [condition(pod, "Ready") for pod in self.pods()]
+            ready = [condition(pod, "Ready") and "deletionTimestamp" not in pod["metadata"] for pod in self.pods()]
             return current and updated and counts == [wanted] * 2 and ready == [True] * wanted
 
-        until(f"the pods of {self.namespace} are ready", is_settled, 600)
+        until(f"the pods of {self.namespace} are ready", is_settled, 300)
 
     def evict(self, pod: int) -> None:
         """What the drain of a node does."""
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": f"eider-{pod}"}}
         self.kubernetes.ask("POST", f"/api/v1/namespaces/{self.namespace}/pods/eider-{pod}/eviction", eviction)
 
-    def eider(self, pod: int, *arguments: str, said: str = "") -> str:
-        """A command typed in a pod, as by `kubectl exec`."""
-        command = ["podman", "exec", "--interactive", f"{self.namespace}.eider-{pod}", "eider", *arguments]
-        return subprocess.run(command, input=said, check=True, capture_output=True, text=True).stdout
+    def eider(self, pod: int, *arguments: str, said: str = "", fails: bool = False) -> str:
+        """A command typed in a pod."""
+        return self.kubectl("exec", "--stdin", f"eider-{pod}", "--", "eider", *arguments, said=said, fails=fails)
 
 
 def condition(pod: Object, kind: str) -> bool:
     return any(one["type"] == kind and one["status"] == "True" for one in pod["status"].get("conditions", []))
 
 
-def earlier_chart(directory: Path) -> Path | None:
-    """The chart as it was before its last change."""
-    changed = run("git", "-C", ROOT, "status", "--porcelain", "helm")
-    commits = run("git", "-C", ROOT, "log", "--format=%H", "-2", "--", "helm").split()
-    earlier = commits[:1] if changed else commits[1:]
-    if not earlier:
-        return None
-    archive = subprocess.run(["git", "-C", ROOT, "archive", earlier[0], "helm"], check=True, capture_output=True)
+def released_chart(directory: Path) -> Path:
+    archive = subprocess.run(["git", "-C", ROOT, "archive", RELEASE, "helm"], check=True, capture_output=True)
     subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
     return directory / "helm"
 
 
-def certificate_secret(release: Release, directory: Path) -> str:
-    """Makes a certificate as cert-manager leaves it, and returns that."""
+def certificate_secret(release: Release, directory: Path) -> None:
+    """Makes a certificate as cert-manager leaves it."""
     files = [directory / "certificate.pem", directory / "key.pem"]
     request = ["-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "30"]
     names = ["-subj", "/CN=example.org", "-addext", "subjectAltName=DNS:example.org"]
     run("openssl", "req", *request, *names, "-out", files[0], "-keyout", files[1])
     create = ["kubectl", f"--namespace={release.namespace}", "create", "secret", "tls", "certificate"]
     run(*create, f"--cert={files[0]}", f"--key={files[1]}")
-    return files[0].read_text()
 
 
-def check_one(kubernetes: Kubernetes, directory: Path) -> None:
-    """One server with SQLite."""
+def check_upgrade(kubernetes: Kubernetes, released_image: str) -> Release:
+    """One server with SQLite, installed by the last release's chart and then upgraded."""
     release = Release(kubernetes, "one")
-    earlier = earlier_chart(directory)
-    with step("installed: one server is ready" + (", by the chart before the last change" if earlier else "")):
-        release.upgrade(chart=earlier or CHART)
+    release.arguments.append("--set=volume.size=1.5Gi")
+    with step(f"the chart of {RELEASE} installs {released_image}, and two accounts chat through the Service"):
+        release.upgrade(f"--set=image={released_image}", chart=released_chart(release.directory))
         release.settled()
-        release.eider(0, "user", "add", "you@example.org", said="a password for tests\n")
-    with step("upgraded to this chart, then to one of a later version"):
-        release.upgrade()
-        later = directory / "later"
+        release.add_accounts()
+        release.chat().send("before the upgrade")
+    with step("upgraded to this chart with --reuse-values and a volume of 1.5Gi: the message is kept"):
+        before = release.ids()
+        release.helm("upgrade", CHART, "--reuse-values", *LEAST)
+        release.settled()
+        [pod] = release.pods()
+        assert pod["metadata"]["uid"] not in before and pod["status"]["qosClass"] == "Burstable", pod
+        assert release.chat().archive() == ["before the upgrade"]
+    with step("a later version of the chart, with a node port: clients connect there"):
+        later = release.directory / "later"
         shutil.copytree(CHART, later)
         described = (later / "Chart.yaml").read_text()
         (later / "Chart.yaml").write_text(re.sub("(?m)^(version|appVersion): .*", r"\1: 99.0.0", described))
-        release.upgrade(chart=later)
-        release.settled()
-    with step("upgraded to other options, a certificate among them, and rolled back"):
+        release.upgrade("--set=service.spec.type=NodePort,ports.xmpps.nodePort=30223,ports.https.nodePort=30443", chart=later)
+        assert Chat(GATEWAY, 30223, 30443, release.directory / "certificate.pem").archive() == ["before the upgrade"]
+    with step("upgraded to other options: ClusterIP, another health port, labels and variables from a ConfigMap"):
         kubernetes.ask("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", SERVICE_MONITORS)
         until("service monitors are known", lambda: release.has("/apis/monitoring.coreos.com/v1/servicemonitors"))
-        certificate = certificate_secret(release, directory)
-        values = directory / "other.yaml"
-        values.write_text(OTHER_OPTIONS)
-        release.upgrade(f"--values={values}")
+        release.kubectl("create", "configmap", "environment", "--from-literal=EIDER_ARCHIVE__RETENTION_DAYS=365")
+        release.upgrade(release.values_file("other", OTHER_OPTIONS))
         release.settled()
-        address = release.pods()[0]["status"]["podIP"]
-        assert ssl.get_server_certificate((address, 5223)) == certificate
+        assert "archive.retention_days" in release.eider(0, "config", "check")
+        assert release.kubectl("get", "pods", "--selector=example.org/team=chat", "--output=name") == "pod/eider-0\n"
+        assert release.kubectl("get", "servicemonitors", "--selector=release=prometheus", "--output=name")
+    with step("another class of volumes, or a smaller size, is refused"):
+        assert "keep the class" in release.upgrade("--set=volume.class=other", fails=True)
+        assert "cannot shrink" in release.upgrade("--set=volume.size=1.5G", fails=True)
+    return release
+
+
+def check_operations(release: Release) -> None:
+    """The server of `check_upgrade` is rolled back, evicted and given a larger volume."""
+    with step("rolled back to the last release's chart, and upgraded again"):
         release.helm("rollback", "1")
         release.settled()
-    with step("its node can be drained, and the new pod has the same accounts"):
+        release.upgrade()
+        release.settled()
+    with step("its node can be drained, and the new pod has the same messages"):
         before = release.ids()
         release.evict(0)
         until("it has ended", lambda: before.isdisjoint(release.ids()))
         release.settled()
-        assert "you@example.org" in release.eider(0, "user", "list")
-    with step("another class of volumes is refused"):
-        assert "keep the class" in release.upgrade("--set=volume.class=other", fails=True)
+        assert release.chat().archive() == ["before the upgrade"]
     with step("its volume grows by the commands that the chart names, and no server stops"):
         before = release.ids()
-        for command in re.findall("kubectl .*", release.upgrade("--set=volume.size=20Gi", fails=True)):
+        release.arguments.append("--set=volume.size=20Gi")
+        for command in re.findall("kubectl .*", release.upgrade(fails=True)):
             run("bash", "-c", command)
-        release.upgrade("--set=volume.size=20Gi")
+        release.upgrade()
         release.settled()
-        [claim] = kubernetes.list("/api/v1/namespaces/one/persistentvolumeclaims")
+        [claim] = release.kubernetes.list("/api/v1/namespaces/one/persistentvolumeclaims")
         assert claim["spec"]["resources"]["requests"]["storage"] == "20Gi"
         assert release.ids() == before
-    release.helm("uninstall")

@@ -1,4 +1,4 @@
-"""A Kubernetes for the chart: the real etcd, API server, controllers and scheduler. What a node does, node.py does."""
+"""A Kubernetes for the chart: the real etcd, API server, controllers and scheduler. Its node is in kubelet.py."""
 
 import json
 import os
@@ -21,9 +21,11 @@ GATEWAY = "10.77.0.1"
 TOKEN = "tests"
 SERVER = "https://127.0.0.1:6443"
 CONTROLLERS = [
+    "cronjob-controller",
     "disruption-controller",
     "endpointslice-controller",
     "garbage-collector-controller",
+    "job-controller",
     "persistentvolume-binder-controller",
     "persistentvolumeclaim-protection-controller",
     "pod-garbage-collector-controller",
@@ -52,7 +54,8 @@ class Kubernetes:
             "--service-account-issuer=tests",
             "--service-account-key-file=accounts.pem",
             "--service-account-signing-key-file=accounts.pem",
-            # Nobody here finds out that a node is ready.
+            "--kubelet-preferred-address-types=InternalIP",
+            # The controller that would remove the taint does not run: it evicts pods if a busy kubelet reports late.
             "--disable-admission-plugins=TaintNodesByCondition",
             # On by default from 1.35 on: a pod is told its zone.
             "--feature-gates=PodTopologyLabelsAdmission=true",

@@ -6,12 +6,12 @@ import shutil
 import subprocess
 import textwrap
 import urllib.error
+import urllib.request
 from pathlib import Path
 
-from installed import Release
-from kubernetes import GATEWAY, Kubernetes
-from names import Names
-from node import NODES, Node
+from installed import Release, condition
+from kubelet import ZONE
+from kubernetes import GATEWAY, Kubernetes, Object
 from steps import run, step, until
 
 
@@ -34,7 +34,7 @@ def database(directory: Path) -> None:
 class Cluster(Release):
     """A release whose servers share a PostgreSQL, made as the chart says."""
 
-    def __init__(self, kubernetes: Kubernetes, directory: Path) -> None:
+    def __init__(self, kubernetes: Kubernetes) -> None:
         super().__init__(kubernetes, "members")
         said = self.upgrade("--set=replicas=3", fails=True)
         commands = re.findall("kubectl .*", said)
@@ -42,11 +42,11 @@ class Cluster(Release):
         for command in commands:
             address = f"eider@{GATEWAY}:5432/postgres"
             run("bash", "-c", command.replace("USER:PASSWORD@ADDRESS/DATABASE", address))
-        self.values = directory / "members.yaml"
-        self.values.write_text(textwrap.dedent(said[said.index("  secrets:") :].split("\n\n")[0]))
+        secrets = textwrap.dedent(said[said.index("  secrets:") :].split("\n\n")[0])
+        self.arguments += [self.values_file("members", secrets), "--set=replicas=3,config.cluster.port=7285"]
 
     def scale(self, replicas: int, fails: bool = False) -> str:
-        return self.upgrade(f"--values={self.values}", f"--set=replicas={replicas}", fails=fails)
+        return self.upgrade(f"--set=replicas={replicas}", fails=fails)
 
     def members(self, wanted: int) -> dict[str, str]:
         """Addresses of the members that are up, by their ids, once there are so many; all are of one cluster."""
@@ -65,55 +65,79 @@ class Cluster(Release):
         until("they are steady", lambda: self.stateful_set()["status"].get("availableReplicas") == len(self.pods()))
 
 
-def check_found(kubernetes: Kubernetes, node: Node, names: Names, directory: Path, patience: int) -> Cluster:
-    """A cluster is founded, and all of it ends and comes back. One that cannot catch up is asked so often whether it lives."""
+def is_alive(pod: Object) -> bool:
+    """Whether the pod answers the request of its liveness probe."""
+    try:
+        probe = pod["spec"]["containers"][0]["livenessProbe"]["httpGet"]
+        urllib.request.urlopen(f"http://{pod['status']['podIP']}:5281{probe['path']}", timeout=5).close()
+        return True
+    except (KeyError, OSError):
+        return False
+
+
+def is_waiting(pod: Object) -> bool:
+    return not condition(pod, "Ready") and not pod["status"]["containerStatuses"][0]["restartCount"]
+
+
+def failed_readiness_probes(cluster: Cluster, pod: Object) -> int:
+    selector = f"involvedObject.uid={pod['metadata']['uid']},reason=Unhealthy"
+    events = cluster.kubernetes.list(f"/api/v1/namespaces/{cluster.namespace}/events?fieldSelector={selector}")
+    return sum(event["count"] for event in events if event["message"].startswith("Readiness"))
+
+
+def check_found(kubernetes: Kubernetes, directory: Path) -> Cluster:
+    """A cluster is founded."""
     with step("more servers want two Secrets: the error has the commands that make them"):
-        cluster = Cluster(kubernetes, directory)
+        cluster = Cluster(kubernetes)
     with step("a server that waits for its database is alive and not ready"):
         cluster.scale(3)
-        until("all run", lambda: sum(pod is not None for pod in node.pods.values()) >= 3)
-        pods = [pod for pod in node.pods.values() if pod]
-        until("all answer", lambda: all(pod.probes["livenessProbe"].successes for pod in pods))
-        assert not any(pod.ready or pod.restarts for pod in pods)
-    with step("three become one cluster, each in a zone of its own"):
+        until("all answer", lambda: sum(map(is_alive, cluster.pods())) == 3)
+        assert all(map(is_waiting, cluster.pods()))
+    with step("three become one cluster on another port, know their zone, and serve a chat"):
         database(directory)
-        founded = cluster.members(3)
+        cluster.members(3)
         status = json.loads(cluster.eider(0, "--json", "cluster", "status"))
-        assert {member["zone"] for member in status["members"]} == set(NODES.values()), status
-        assert names.told["eider-members.members.svc.cluster.local"], names.told
-        cluster.eider(0, "user", "add", "you@example.org", said="a password for tests\n")
-        cluster.steady()
+        assert {member["zone"] for member in status["members"]} == {ZONE}, status
+        assert all(member["address"].endswith(":7285") for member in status["members"]), status
+        cluster.add_accounts()
+        cluster.chat().send("in a cluster")
     with step("drained nodes take one of them at a time"):
+        budget = "/apis/policy/v1/namespaces/members/poddisruptionbudgets/eider"
+        until("one may be evicted", lambda: kubernetes.get(budget)["status"]["disruptionsAllowed"])
+        cluster.steady()
         cluster.evict(2)
         try:
             cluster.evict(1)
             raise AssertionError("a second one could be evicted")
         except urllib.error.HTTPError as refusal:
             assert refusal.code == 429, refusal
-    with step("all pods end at once"):
-        node.held = {"eider-0", "eider-1", "eider-2"}
-        before = cluster.ids()
-        kubernetes.ask("DELETE", "/api/v1/namespaces/members/pods")
-        until("they have ended", lambda: before.isdisjoint(cluster.ids()))
-    with step("one comes back and cannot catch up: it is alive and not ready"):
-        node.held.remove("eider-0")
-        alone = until("it runs", lambda: next((pod for pod in node.pods.values() if pod), None))
-        until("it answers", lambda: alone.probes["livenessProbe"].successes > patience)
-        assert not alone.ready and not alone.restarts
-    with step("all come back with new addresses: the same cluster and accounts"):
-        node.held.clear()
-        again = cluster.members(3)
-        assert again.keys() == founded.keys() and not set(again.values()) & set(founded.values())
-        assert "you@example.org" in cluster.eider(2, "user", "list")
     return cluster
+
+
+def check_return(cluster: Cluster) -> None:
+    """All of it ends and comes back."""
+    with step("all pods end at once"):
+        before = cluster.members(3)
+        cluster.scale(0)
+        until("they have ended", lambda: not cluster.pods())
+    with step("one comes back and cannot catch up: it is not ready, and the kubelet does not restart it"):
+        cluster.scale(1)
+        [alone] = until("it exists", cluster.pods)
+        # The kubelet would restart it after six liveness probes, which take as long as twelve readiness probes.
+        until("it has been probed", lambda: failed_readiness_probes(cluster, alone) > 16)
+        assert all(map(is_waiting, cluster.pods()))
+    with step("all come back with new addresses: the same cluster and messages"):
+        cluster.scale(3)
+        again = cluster.members(3)
+        assert again.keys() == before.keys() and not set(again.values()) & set(before.values())
+        assert cluster.chat().archive() == ["in a cluster"]
 
 
 def check_changes(cluster: Cluster) -> None:
     """It gets other options, and more and fewer members."""
     with step("another option replaces them one after another, and they stay one cluster"):
         before = cluster.members(3)
-        with open(cluster.values, "a") as options:
-            options.write("config: {logging: {level: debug}}\n")
+        cluster.arguments.append("--set=config.archive.retention_days=365")
         cluster.scale(3)
         assert cluster.members(3).keys() == before.keys()
         cluster.steady()

@@ -1,33 +1,26 @@
-"""All that is tested of the chart. `run` starts this with the server's program and an empty folder, in namespaces that end with
-it."""
+"""All that is tested of the chart. `run` starts this with the server's program, in namespaces that end with it."""
 
+import os
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
+import extras
 import installed
 import members
+import recovery
 import values
+from chart import IMAGE
+from images import load_eider
+from kubelet import start_node
 from kubernetes import GATEWAY, Kubernetes
-from names import Names
-from node import Node
 from steps import run, step
 
 
-def image(eider: Path, directory: Path) -> Path:
-    """The folder of an image that has only the server and the libraries it is linked with."""
-    folder = directory / "image"
-    libraries = [word for word in run("ldd", eider).split() if word.startswith("/")]
-    for source, target in [(eider, "/usr/bin/eider"), *((Path(library), library) for library in libraries)]:
-        place = folder / target.lstrip("/")
-        place.parent.mkdir(parents=True, exist_ok=True)
-        run("cp", "--dereference", source, place)
-    return folder
-
-
 def main() -> None:
-    eider, directory = (Path(argument).resolve() for argument in sys.argv[1:3])
-    is_short = sys.argv[3:] == ["short"]
+    eider, directory = Path(sys.argv[1]).resolve(), Path(tempfile.gettempdir())
+    is_short = sys.argv[2:] == ["short"]
     values.check(eider, directory)
     # The bridge has an address of its own: else it has that of some pod, and another one once that ends.
     for line in (
@@ -35,20 +28,35 @@ def main() -> None:
         "ip link add pods address 02:00:00:00:00:01 type bridge",
         f"ip address add {GATEWAY}/16 dev pods",
         "ip link set pods up",
-        "mount -t tmpfs none /run/netns",
+        "ip route add 10.78.0.0/16 dev pods",
     ):
         run(*line.split())
     try:
-        with step("etcd, API server, controllers and scheduler run"):
+        with step("the control plane, containerd, the kubelet, kube-proxy and CoreDNS run"):
             kubernetes = Kubernetes(directory)
-            names = Names(kubernetes)
-            node = Node(kubernetes, directory, image(eider, directory), ["/usr/bin/eider"])
-        installed.check_one(kubernetes, directory)
-        # Six probes that fail in a row end a container: the longer form asks more often.
-        cluster = members.check_found(kubernetes, node, names, directory, 0 if is_short else 7)
+            start_node(kubernetes)
+            load_eider(IMAGE, eider)
+            released_image = IMAGE
+            if older := os.environ.get("EIDER_OLDER"):
+                released_image = f"localhost/eider:{installed.RELEASE}"
+                load_eider(released_image, Path(older))
+        one = installed.check_upgrade(kubernetes, released_image)
+        if not is_short:
+            installed.check_operations(one)
+        recovery.check_restore(one)
+        if not is_short:
+            recovery.check_scheduled_backup(one)
+            extras.check_ingress(one)
+            extras.check_sidecar(one)
+        one.helm("uninstall")
+        cluster = members.check_found(kubernetes, directory)
         if is_short:
-            print("left out: other options, more and fewer members; `tests/run helm` has them")
+            print("left out: scheduled backups, Ingress, sidecars, scaling and cluster recovery; `tests/run helm` has them")
         else:
+            members.check_return(cluster)
+            recovery.check_lost_majority(cluster)
+            recovery.check_lost_volumes(cluster)
+            recovery.check_cluster_restore(cluster)
             members.check_changes(cluster)
     except BaseException:
         explain(directory)
@@ -65,8 +73,8 @@ def explain(directory: Path) -> None:
     for log in directory.glob("*.log"):
         tell("tail", "--lines=5", log)
     tell("kubectl", "get", "--all-namespaces", "pods,events")
-    for name in run("podman", "ps", "--all", "--format={{.Names}}").split():
-        tell("podman", "logs", "--tail=15", name)
+    for log in Path("/var/log/containers").glob("*.log"):
+        tell("tail", "--lines=15", log)
 
 
 if __name__ == "__main__":
