@@ -114,6 +114,7 @@ in
       reloadTriggers = [ service.file ];
       restartTriggers = [ service.readAtStart ];
       serviceConfig = {
+        ExecReload = service.reloadCommands "${pkgs.coreutils}/bin/kill";
         LoadCredential = service.credentials;
         # The user has these groups too. Naming them here restarts the server when they change.
         SupplementaryGroups = groups;

@@ -205,6 +205,9 @@ in
       }) forwardedNames
     );
 
+  # Replaces the unit's `eider reload`, which needs the secrets: some versions of systemd hide the credentials from ExecReload.
+  reloadCommands = kill: [ "" "${kill} -HUP $MAINPID" ];
+
   # The text of the `eider` command.
   command = program: ''
     program=${quote program}

@@ -19,6 +19,7 @@ let
       web.headers.X-Quoted = "a \"quoted\" \\ text";
     };
   };
+  assign = key: values: builtins.concatStringsSep "" (map (value: "${key}=${value}\n") values);
   sqlite = service options;
   local = service (options // { behindNginx = true; localDatabase = { port = 5432; version = "15"; }; });
   mistyped = service (options // { settings = options.settings // { archive.retention_days = "forever"; }; });
@@ -30,6 +31,6 @@ in
   "eider.check" = sqlite.check program "${directory}/eider.toml";
   "local.check" = local.check program "${directory}/local.toml";
   "mistyped.check" = mistyped.check program "${directory}/mistyped.toml";
-  "overrides.conf" = "[Service]\n" + builtins.concatStringsSep "" (map (line: "LoadCredential=${line}\n") sqlite.credentials);
+  "overrides.conf" = "[Service]\n" + assign "LoadCredential" sqlite.credentials + assign "ExecReload" (sqlite.reloadCommands "/bin/kill");
   command = "#!/bin/bash\n" + sqlite.command "/usr/bin/eider";
 }
