@@ -12,7 +12,6 @@ from pathlib import Path
 
 import nameserver
 from authority import Authority
-from certificates import Certificates
 from chat import PASSWORD, Chat
 from machine import Machine, Place
 from steps import ROOT, run, step, until
@@ -62,11 +61,13 @@ class Server:
         run("ip", "link", "set", "lo", "up")
         nameserver.NameServer(SERVICES_AT, self.find)
 
-        certificates = Certificates(directory)
-        shutil.copy(certificates.authority, files / "etc/pebble.pem")
-        authority = Authority(directory, SERVICES_AT, AUTHORITY, certificates.make(AUTHORITY), SERVICES_AT)
+        # Pebble's own HTTPS certificate is self-signed.
+        certificate, key = files / "etc/pebble.pem", directory / "pebble.key"
+        run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=Pebble", "-out", certificate, "-keyout", key,
+            "-addext", f"subjectAltName=DNS:{AUTHORITY}", "-addext", "basicConstraints=critical,CA:FALSE")  # fmt: skip
+        authority = Authority(directory, SERVICES_AT, AUTHORITY, (certificate, key), SERVICES_AT)
         trusted = directory / "trusted.pem"
-        trusted.write_text(authority.public(certificates.authority))
+        trusted.write_text(authority.public(certificate))
         self.chat = Chat(trusted, "you@example.org", "friend@example.org")
 
         tools = ROOT / "target/tools"
