@@ -1,0 +1,27 @@
+# One server with certificates from Let's Encrypt. Edit config/eider.toml first; see docs/containers.md.
+name: eider
+
+services:
+  eider:
+    image: eider:0.1.0
+    pull_policy: never # no image is published; remove this line if you use your own registry
+    restart: unless-stopped
+    environment:
+      EIDER_CONFIG: /etc/eider/eider.toml
+    ports:
+      - "80:80" # ACME challenges
+      - "443:443" # web client and uploads
+      - "5222-5223:5222-5223" # clients
+      - "5269-5270:5269-5270" # federation
+    volumes:
+      - data:/eider-data
+      - ./config:/etc/eider:ro,z
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    sysctls:
+      net.ipv4.ip_unprivileged_port_start: 0 # ports 80 and 443 without a capability
+    stop_grace_period: 30s # a graceful shutdown can take 20 seconds
+
+volumes:
+  data:
