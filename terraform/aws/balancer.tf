@@ -1,7 +1,7 @@
 resource "aws_lb" "main" {
   name_prefix                      = "eider-"
   load_balancer_type               = "network"
-  ip_address_type                  = "dualstack"
+  ip_address_type                  = local.ipv6 ? "dualstack" : "ipv4"
   subnets                          = local.subnet_ids["balancer"]
   security_groups                  = [aws_security_group.all["balancer"].id]
   enable_cross_zone_load_balancing = true
@@ -24,7 +24,7 @@ resource "aws_lb_listener" "service" {
 resource "aws_lb_target_group" "service" {
   for_each    = local.services
   name_prefix = "eider-"
-  vpc_id      = aws_vpc.main.id
+  vpc_id      = local.vpc_id
   protocol    = "TCP"
   port        = each.value.port
   tags        = { Name = "${local.name} ${each.key}" }

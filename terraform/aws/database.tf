@@ -9,7 +9,32 @@ locals {
   # RDS keeps the password itself and changes it every week. From a database that it does so for, it makes no readers; then
   # the password is one of ours.
   database_secret = var.reader ? aws_secretsmanager_secret.all["database"].arn : aws_db_instance.main.master_user_secret[0].secret_arn
+
+  database_ca_file = coalesce(var.database_ca_file, "${path.module}/authority.pem")
+  restores         = var.restore_snapshot != null || var.restore_point_in_time != null
+  max_storage      = 1000
 }
+
+data "aws_region" "here" {
+  lifecycle {
+    postcondition {
+      # Looks for the CA's name in the certificates. It has three base64 forms, depending on its offset.
+      condition = anytrue([
+        for shift in range(3) : strcontains(
+          replace(file(local.database_ca_file), "/\\s/", ""),
+          base64encode(regex("^.{${shift}}((?:...)*)", "Amazon RDS ${self.region} Root CA RSA2048 G1")[0]),
+        )
+      ])
+      error_message = <<-EOT
+        ${local.database_ca_file} lacks the certificate "Amazon RDS ${self.region} Root CA RSA2048 G1", so members could not connect
+        to the database. Download https://truststore.pki.rds.amazonaws.com/global/global-bundle.pem, and set database_ca_file.
+      EOT
+    }
+  }
+}
+
+# Its random ID gives each deployment's final snapshot a name of its own.
+resource "terraform_data" "deployment" {}
 
 resource "aws_db_subnet_group" "main" {
   name       = local.name
@@ -22,8 +47,8 @@ resource "aws_db_instance" "main" {
   engine                 = "postgres"
   engine_version         = "17"
   instance_class         = var.database_type
-  db_name                = "eider"
-  username               = "eider"
+  db_name                = local.restores ? null : "eider" # A backup brings its own name, user and size.
+  username               = local.restores ? null : "eider"
   db_subnet_group_name   = aws_db_subnet_group.main.name
   vpc_security_group_ids = [aws_security_group.all["database"].id]
   ca_cert_identifier     = "rds-ca-rsa2048-g1"
@@ -34,8 +59,8 @@ resource "aws_db_instance" "main" {
 
   # It grows by itself.
   storage_type          = "gp3"
-  allocated_storage     = 20
-  max_allocated_storage = 1000
+  allocated_storage     = local.restores ? null : 20
+  max_allocated_storage = local.max_storage
   storage_encrypted     = true
 
   # A standby in another zone has each commit before it is acknowledged.
@@ -43,9 +68,42 @@ resource "aws_db_instance" "main" {
   auto_minor_version_upgrade = true
   backup_retention_period    = 14
   copy_tags_to_snapshot      = true
-  deletion_protection        = true
-  final_snapshot_identifier  = "${replace(local.name, "/[.-]+/", "-")}-last" # without two hyphens in a row
+  deletion_protection        = var.deletion_protection
+  final_snapshot_identifier  = replace("${local.name}-last-${substr(terraform_data.deployment.id, 0, 8)}", "/[.-]+/", "-")
   tags                       = local.tags
+
+  snapshot_identifier = var.restore_snapshot
+  dynamic "restore_to_point_in_time" {
+    for_each = var.restore_point_in_time[*]
+    iterator = point
+    content {
+      source_db_instance_identifier = point.value.source
+      restore_time                  = point.value.time
+      use_latest_restorable_time    = point.value.time == null ? true : null
+    }
+  }
+
+  lifecycle {
+    # Otherwise setting or removing a restore input would delete the database.
+    ignore_changes = [snapshot_identifier, restore_to_point_in_time]
+    postcondition {
+      condition = (var.restore_snapshot == null || self.snapshot_identifier == var.restore_snapshot) && alltrue([
+        for point in var.restore_point_in_time[*] : anytrue([
+          for used in self.restore_to_point_in_time :
+          used.source_db_instance_identifier == point.source && coalesce(used.restore_time, "latest") == coalesce(point.time, "latest")
+        ])
+      ])
+      error_message = <<-EOT
+        A restore creates a new database, but this deployment already has one. Stop all instances, and remove aws_db_instance.main
+        from the state first: see "Restore the database" in docs/aws.md.
+      EOT
+    }
+  }
+}
+
+# A replica cannot change its source, so it is replaced after a restore.
+resource "terraform_data" "reader_source" {
+  input = aws_db_instance.main.identifier
 }
 
 resource "aws_db_instance" "reader" {
@@ -56,7 +114,12 @@ resource "aws_db_instance" "reader" {
   vpc_security_group_ids = [aws_security_group.all["database"].id]
   ca_cert_identifier     = aws_db_instance.main.ca_cert_identifier
   storage_encrypted      = true
+  max_allocated_storage  = local.max_storage
   copy_tags_to_snapshot  = true
   skip_final_snapshot    = true # it has nothing of its own
   tags                   = { Name = "${local.name} reader" }
+
+  lifecycle {
+    replace_triggered_by = [terraform_data.reader_source]
+  }
 }

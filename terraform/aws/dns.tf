@@ -25,7 +25,7 @@ resource "aws_route53_record" "service" {
 }
 
 resource "aws_route53_record" "address" {
-  for_each = { for pair in setproduct(local.addresses, ["A", "AAAA"]) : "${pair[0]} ${pair[1]}" => pair }
+  for_each = { for pair in setproduct(local.addresses, local.ipv6 ? ["A", "AAAA"] : ["A"]) : "${pair[0]} ${pair[1]}" => pair }
   zone_id  = var.zone_id
   name     = each.value[0]
   type     = each.value[1]

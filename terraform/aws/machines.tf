@@ -1,10 +1,13 @@
+module "binary" {
+  source = "./modules/binary"
+  path   = var.binary
+}
+
 locals {
-  # An executable says at its 19th byte for which processor it is: these are that byte and its neighbours in base64.
-  kind = lookup({ PgAB = "x86-64", twAB = "arm64" }, substr(filebase64(var.binary), 24, 4), null)
   machine = {
     "x86-64" = { image = "amd64", type = "t3.small" }
     "arm64"  = { image = "arm64", type = "t4g.small" }
-  }[coalesce(local.kind, "arm64")]
+  }[module.binary.architecture]
 
   # The group waits at both until the server answers, which knows them by these names. A machine whose server never does is
   # given up, so that a program which does not start gets no further than that one.
@@ -120,8 +123,8 @@ resource "aws_launch_template" "machine" {
 
   lifecycle {
     precondition {
-      condition     = local.kind != null
-      error_message = "${var.binary} is no program for Linux on x86-64 or arm64."
+      condition     = length(replace(base64encode(local.user_data), "=", "")) * 3 / 4 < 16385
+      error_message = "The user data exceeds the 16 KiB that AWS allows. Shorten options or ssh_key."
     }
   }
 }
@@ -165,6 +168,23 @@ resource "aws_autoscaling_group" "members" {
       min_healthy_percentage = 100
       max_healthy_percentage = 110
       skip_matching          = true
+    }
+  }
+
+  # When all members leave at once, none can hand over. Each waits for leave_seconds, and a hook that is not answered takes as
+  # long again.
+  timeouts {
+    delete = "40m"
+  }
+
+  lifecycle {
+    precondition {
+      condition     = local.own_vpc || length(local.existing_zones.machines) >= 3
+      error_message = "vpc.instance_subnet_ids must cover three availability zones, so that the cluster survives the loss of one."
+    }
+    precondition {
+      condition     = length(setsubtract(local.existing_zones.machines, local.existing_zones.balancer)) == 0
+      error_message = "vpc.load_balancer_subnet_ids needs a subnet in each zone of the instances. Other zones get no traffic."
     }
   }
 

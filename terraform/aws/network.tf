@@ -17,7 +17,13 @@ locals {
   name = "eider-${var.domain}"
   tags = { Name = local.name }
 
-  zones = slice(sort(data.aws_availability_zones.all.names), 0, 3)
+  own_vpc        = var.vpc == null
+  vpc_id         = local.own_vpc ? aws_vpc.main[0].id : var.vpc.id
+  s3_endpoint_id = local.own_vpc ? aws_vpc_endpoint.bucket[0].id : data.aws_vpc_endpoint.existing[0].id
+  ipv6           = local.own_vpc ? true : var.vpc.ipv6
+
+  # The zones in which the module creates subnets and NAT gateways.
+  zones = local.own_vpc ? slice(sort(data.aws_availability_zones.all.names), 0, 3) : []
 
   # One subnet of each kind in each zone. The balancer has its own, so that the server can believe their addresses alone.
   subnets = merge([
@@ -32,12 +38,16 @@ locals {
   ]...)
   subnet_ids = {
     for kind in ["balancer", "machines", "database"] :
-    kind => [for zone in local.zones : aws_subnet.all["${kind}-${zone}"].id]
+    kind => local.own_vpc ? [for zone in local.zones : aws_subnet.all["${kind}-${zone}"].id] : local.existing_subnet_ids[kind]
   }
-  balancer_ranges = [for subnet in local.subnets : subnet.range if subnet.kind == "balancer"]
+  balancer_ranges = concat(
+    [for subnet in local.subnets : subnet.range if subnet.kind == "balancer"],
+    [for subnet in local.existing_subnets.balancer : subnet.cidr_block],
+  )
 }
 
 resource "aws_vpc" "main" {
+  count                            = local.own_vpc ? 1 : 0
   cidr_block                       = var.network
   assign_generated_ipv6_cidr_block = true
   enable_dns_hostnames             = true
@@ -46,33 +56,36 @@ resource "aws_vpc" "main" {
 
 # Nothing uses it, so that whatever is put into this network by accident can talk to nobody.
 resource "aws_default_security_group" "unused" {
-  vpc_id = aws_vpc.main.id
+  count  = local.own_vpc ? 1 : 0
+  vpc_id = local.vpc_id
 }
 
 resource "aws_subnet" "all" {
   for_each          = local.subnets
-  vpc_id            = aws_vpc.main.id
+  vpc_id            = local.vpc_id
   availability_zone = each.value.zone
   cidr_block        = each.value.range
   # Clients reach the balancer by IPv6 too; it speaks IPv4 with the machines.
-  ipv6_cidr_block = each.value.kind == "balancer" ? cidrsubnet(aws_vpc.main.ipv6_cidr_block, 8, each.value.index) : null
+  ipv6_cidr_block = each.value.kind == "balancer" ? cidrsubnet(aws_vpc.main[0].ipv6_cidr_block, 8, each.value.index) : null
   tags            = { Name = "${local.name} ${each.key}" }
 }
 
 resource "aws_internet_gateway" "main" {
-  vpc_id = aws_vpc.main.id
+  count  = local.own_vpc ? 1 : 0
+  vpc_id = local.vpc_id
   tags   = local.tags
 }
 
 resource "aws_route_table" "open" {
-  vpc_id = aws_vpc.main.id
+  count  = local.own_vpc ? 1 : 0
+  vpc_id = local.vpc_id
   route {
     cidr_block = "0.0.0.0/0"
-    gateway_id = aws_internet_gateway.main.id
+    gateway_id = aws_internet_gateway.main[0].id
   }
   route {
     ipv6_cidr_block = "::/0"
-    gateway_id      = aws_internet_gateway.main.id
+    gateway_id      = aws_internet_gateway.main[0].id
   }
   tags = { Name = "${local.name} open" }
 }
@@ -81,7 +94,7 @@ resource "aws_route_table" "open" {
 resource "aws_route_table_association" "open" {
   for_each       = { for name, subnet in local.subnets : name => subnet if subnet.kind == "balancer" || subnet.kind == "machines" && !var.nat }
   subnet_id      = aws_subnet.all[each.key].id
-  route_table_id = aws_route_table.open.id
+  route_table_id = aws_route_table.open[0].id
 }
 
 # Where machines have private addresses only, a gateway in each zone, so that the loss of one zone is not that of all.
@@ -101,7 +114,7 @@ resource "aws_nat_gateway" "zone" {
 
 resource "aws_route_table" "nat" {
   for_each = aws_nat_gateway.zone
-  vpc_id   = aws_vpc.main.id
+  vpc_id   = local.vpc_id
   route {
     cidr_block     = "0.0.0.0/0"
     nat_gateway_id = each.value.id
@@ -117,13 +130,12 @@ resource "aws_route_table_association" "nat" {
 
 # Uploads and the program itself pass here: it costs nothing, and the bucket gives the program to nobody else.
 resource "aws_vpc_endpoint" "bucket" {
-  vpc_id          = aws_vpc.main.id
+  count           = local.own_vpc ? 1 : 0
+  vpc_id          = local.vpc_id
   service_name    = "com.amazonaws.${data.aws_region.here.region}.s3"
-  route_table_ids = concat([aws_route_table.open.id], [for table in aws_route_table.nat : table.id])
+  route_table_ids = concat([aws_route_table.open[0].id], [for table in aws_route_table.nat : table.id])
   tags            = local.tags
 }
-
-data "aws_region" "here" {}
 
 # Who may talk to whom. Nothing else may.
 locals {
@@ -147,7 +159,7 @@ resource "aws_security_group" "all" {
   for_each    = local.groups
   name        = "${local.name}-${each.key}"
   description = each.value
-  vpc_id      = aws_vpc.main.id
+  vpc_id      = local.vpc_id
   tags        = { Name = "${local.name} ${each.key}" }
 }
 
@@ -207,7 +219,7 @@ resource "aws_security_group" "ssh" {
   count       = var.ssh_key == null ? 0 : 1
   name        = "${local.name}-ssh"
   description = "the way to a shell"
-  vpc_id      = aws_vpc.main.id
+  vpc_id      = local.vpc_id
   tags        = { Name = "${local.name} ssh" }
 }
 

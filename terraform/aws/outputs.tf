@@ -23,6 +23,41 @@ output "host_meta" {
   }
 }
 
+output "database" {
+  description = "The RDS instance, the secret with its password, and the name of the snapshot that `destroy` leaves."
+  value = {
+    identifier     = aws_db_instance.main.identifier
+    address        = aws_db_instance.main.address
+    reader_address = one(aws_db_instance.reader[*].address)
+    secret_arn     = local.database_secret
+    final_snapshot = aws_db_instance.main.final_snapshot_identifier
+  }
+}
+
+output "bucket" {
+  description = "The S3 bucket with the uploads and the binary."
+  value       = { name = aws_s3_bucket.main.bucket, arn = aws_s3_bucket.main.arn }
+}
+
+output "role" {
+  description = "The IAM role of the instances, to which you can attach additional policies."
+  value       = { name = aws_iam_role.machine.name, arn = aws_iam_role.machine.arn }
+}
+
+output "vpc" {
+  description = "The VPC, and the subnets and security groups of the load balancer, the instances and the database."
+  value = {
+    id                              = local.vpc_id
+    load_balancer_subnet_ids        = local.subnet_ids["balancer"]
+    instance_subnet_ids             = local.subnet_ids["machines"]
+    database_subnet_ids             = local.subnet_ids["database"]
+    s3_endpoint_id                  = local.s3_endpoint_id
+    load_balancer_security_group_id = aws_security_group.all["balancer"].id
+    instance_security_group_id      = aws_security_group.all["machines"].id
+    database_security_group_id      = aws_security_group.all["database"].id
+  }
+}
+
 locals {
   browser_ways = {
     "urn:xmpp:alt-connections:websocket" = "wss://${local.names.chat}/ws"

@@ -12,7 +12,7 @@ resource "aws_iam_role_policy" "machine" {
         Sid      = "Secrets"
         Effect   = "Allow"
         Action   = "secretsmanager:GetSecretValue"
-        Resource = concat([for name in ["join", "password"] : aws_secretsmanager_secret.all[name].arn], [local.database_secret])
+        Resource = concat([for name in ["join", "password"] : aws_secretsmanager_secret.all[name].arn], [local.database_secret], var.secret_arns)
       },
       {
         Sid      = "Uploads"

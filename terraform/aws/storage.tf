@@ -5,7 +5,7 @@ locals {
   files = {
     for name, file in {
       program   = { source = var.binary, path = "/usr/bin/eider", mode = "755" }
-      authority = { source = "${path.module}/authority.pem", path = "/etc/eider/authority.pem", mode = "644" }
+      authority = { source = local.database_ca_file, path = "/etc/eider/authority.pem", mode = "644" }
       } : name => merge(file, {
         sha256  = filesha256(file.source)
         key     = "machine/${name}-${filesha256(file.source)}"
@@ -38,7 +38,7 @@ resource "aws_s3_bucket_policy" "main" {
         Principal = "*"
         Action    = "s3:GetObject"
         Resource  = "${aws_s3_bucket.main.arn}/machine/*"
-        Condition = { StringEquals = { "aws:SourceVpce" = aws_vpc_endpoint.bucket.id } }
+        Condition = { StringEquals = { "aws:SourceVpce" = local.s3_endpoint_id } }
       },
       {
         Sid       = "OnlyByTls"

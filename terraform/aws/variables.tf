@@ -50,12 +50,28 @@ variable "options" {
   type        = any
   default     = {}
   validation {
-    # A machine is told them by its user data, which AWS limits to 16 KiB; the rest of that has its place too.
-    condition     = length(jsonencode(var.options)) <= 10000
-    error_message = "Options may have 10,000 characters in all."
+    # The options are part of the user data, which AWS limits to 16 KiB. Base64 has four digits for three bytes, and the template
+    # escapes each opening brace.
+    condition     = length(trimsuffix(trimsuffix(base64encode(replace(jsonencode(var.options), "{", "\\u007b")), "="), "=")) <= 13334
+    error_message = "The options may take 10,000 bytes in all, written as JSON."
   }
   validation {
-    condition     = alltrue([for value in values(var.options) : value != null && !can(keys(value))])
+    condition     = alltrue([for name in keys(var.options) : can(regex("^[\\w-]+(\\.([\\w-]+|\"[\\w:. -]+\"|'[\\w:. -]+'))*$", name))])
+    error_message = "Each name must be a dotted TOML key, for example archive.retention_days or logging.modules.\"eider::stream\"."
+  }
+  validation {
+    condition     = length(setintersection(keys(var.options), ["hosts", "listeners.c2s", "listeners.s2s", "listeners.web"])) == 0
+    error_message = "The module writes the lists hosts, listeners.c2s, listeners.s2s and listeners.web. They cannot be replaced."
+  }
+  validation {
+    # TOML has no null, and cloud-init's YAML parser rejects these characters.
+    condition = !can(regex("[\\x{7f}-\\x{9f}\\x{fffe}\\x{ffff}]", jsonencode(var.options))) && !strcontains(
+      replace(jsonencode(var.options), "/\"(?:[^\"\\\\]|\\\\.)*\"/", ""), "null"
+    )
+    error_message = "An option contains null or a control character. To use an option's default, leave it out."
+  }
+  validation {
+    condition     = alltrue([for value in values(var.options) : !can(keys(value))])
     error_message = "Name each key of a table by itself, as { \"web.headers.X-Robots-Tag\" = \"none\" }."
   }
 }
@@ -89,7 +105,7 @@ variable "reader" {
 }
 
 variable "nat" {
-  description = "Whether machines have private addresses only, and reach the internet through NAT gateways, which cost extra."
+  description = "Whether instances have private addresses only. Unless `vpc` is set, this creates NAT gateways, which cost extra."
   type        = bool
   default     = false
 }
@@ -104,4 +120,75 @@ variable "ssh_key" {
   description = "A public SSH key that may log in to the machines, through an endpoint that only your AWS users reach."
   type        = string
   default     = null
+}
+
+variable "vpc" {
+  description = <<-EOT
+    An existing VPC to use instead of creating one. Decide before the first apply. The load balancer's subnets must be public, and
+    have IPv6 ranges if `ipv6` is true. The instances' subnets need three zones, a route to the internet, and the S3 endpoint.
+  EOT
+  type = object({
+    id                       = string
+    load_balancer_subnet_ids = list(string)
+    instance_subnet_ids      = list(string)
+    database_subnet_ids      = list(string)
+    s3_endpoint_id           = string
+    ipv6                     = optional(bool, false)
+  })
+  default = null
+}
+
+variable "secret_arns" {
+  description = "Additional Secrets Manager secrets that the instances may read, for options set to \"aws-secret:ARN\"."
+  type        = list(string)
+  default     = []
+  validation {
+    condition     = alltrue([for arn in var.secret_arns : can(regex("^arn:[^:]+:secretsmanager:[^:]+:[0-9]+:secret:[^#]+$", arn))])
+    error_message = "Each entry must be the ARN of a secret, without \"aws-secret:\" and without \"#key\"."
+  }
+}
+
+variable "alarm_actions" {
+  description = "ARNs, for example of SNS topics, that CloudWatch notifies when an alarm is raised or cleared."
+  type        = list(string)
+  default     = []
+}
+
+variable "deletion_protection" {
+  description = "Whether RDS refuses to delete the database. Apply with false before you destroy the deployment."
+  type        = bool
+  default     = true
+}
+
+variable "database_ca_file" {
+  description = "A PEM file with the RDS root CA of your region, if the bundled authority.pem lacks it. See docs/aws.md."
+  type        = string
+  default     = null
+  validation {
+    condition     = var.database_ca_file == null || try(fileexists(var.database_ca_file), false)
+    error_message = "There is no such file."
+  }
+}
+
+variable "restore_snapshot" {
+  description = "The identifier or ARN of an RDS snapshot to create the database from. See docs/aws.md for the procedure."
+  type        = string
+  default     = null
+}
+
+variable "restore_point_in_time" {
+  description = <<-EOT
+    Creates the database from the automated backups of the RDS instance with the identifier `source`, as it was at `time` (UTC, for
+    example 2026-12-24T18:00:00Z). Without `time`, the latest restorable time is used. See docs/aws.md for the procedure.
+  EOT
+  type        = object({ source = string, time = optional(string) })
+  default     = null
+  validation {
+    condition     = var.restore_point_in_time == null || var.restore_snapshot == null
+    error_message = "Set either restore_snapshot or restore_point_in_time, not both."
+  }
+  validation {
+    condition     = try(var.restore_point_in_time.time, null) == null || can(regex("Z$", timeadd(var.restore_point_in_time.time, "0s")))
+    error_message = "The time must be in UTC, for example 2026-12-24T18:00:00Z."
+  }
 }

@@ -23,9 +23,14 @@ variable "binary" {
   description = "The file of the server's program, made for Linux on arm64."
   type        = string
   validation {
-    condition     = try(substr(filebase64(var.binary), 24, 4), "") == "twAB"
-    error_message = "That is no program for Linux on arm64."
+    condition     = fileexists(var.binary)
+    error_message = "There is no such file."
   }
+}
+
+module "binary" {
+  source = "../../modules/binary"
+  path   = var.binary
 }
 
 variable "agree_terms" {
@@ -41,6 +46,8 @@ locals {
   name = "eider-${var.domain}"
   tags = { Name = local.name }
   chat = "xmpp.${var.domain}"
+  # Remote servers look up group chats and pubsub by these names.
+  subdomains = ["conference.${var.domain}", "pubsub.${var.domain}"]
 
   services = {
     starttls    = { port = 5222, listener = "c2s", tls = "starttls" }
@@ -67,7 +74,7 @@ locals {
       "first_account.password" = "aws-secret:${aws_secretsmanager_secret.password.arn}"
       "hosts.name"             = var.domain
       "hosts.admins"           = ["admin@${var.domain}"]
-      "hosts.further_names"    = [local.chat]
+      "hosts.further_names"    = concat([local.chat], local.subdomains)
       "hosts.upload_address"   = "https://${local.chat}"
     }
     services       = local.services
@@ -272,6 +279,10 @@ resource "aws_instance" "main" {
   lifecycle {
     # A newer image is no reason for another machine.
     ignore_changes = [ami]
+    precondition {
+      condition     = module.binary.architecture == "arm64"
+      error_message = "${var.binary} is built for ${module.binary.architecture}, but the instance is arm64."
+    }
   }
   depends_on = [
     aws_iam_role_policy.machine, aws_s3_bucket_policy.program, aws_s3_object.program, aws_secretsmanager_secret_version.password,
@@ -309,6 +320,15 @@ resource "aws_route53_record" "address" {
   type    = "A"
   ttl     = 300
   records = [aws_eip.main.public_ip]
+}
+
+resource "aws_route53_record" "subdomain" {
+  for_each = toset(local.subdomains)
+  zone_id  = var.zone_id
+  name     = each.key
+  type     = "A"
+  ttl      = 300
+  records  = [aws_eip.main.public_ip]
 }
 
 resource "aws_route53_record" "service" {
