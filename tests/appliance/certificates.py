@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from emulator import REGION
 from steps import run
 
 KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "30"]
@@ -11,7 +12,9 @@ class Certificates:
     def __init__(self, directory: Path) -> None:
         self.directory = directory
         self.authority, self.key = directory / "authority.pem", directory / "authority.key"
-        run("openssl", "req", "-x509", *KEY, "-subj", "/CN=tests", "-addext", "keyUsage=critical,keyCertSign",
+        # The module accepts only a file that has a CA of this name.
+        name = f"/O=tests/CN=Amazon RDS {REGION} Root CA RSA2048 G1"
+        run("openssl", "req", "-x509", *KEY, "-subj", name, "-addext", "keyUsage=critical,keyCertSign",
             "-out", self.authority, "-keyout", self.key)  # fmt: skip
 
     def make(self, *names: str) -> tuple[Path, Path]:

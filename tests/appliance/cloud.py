@@ -3,22 +3,18 @@ which knows no hooks. Each request to a service is kept, to be held against what
 
 import http.server
 import json
-import logging
 import re
 import threading
 import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Callable
-from typing import Any
 
-import boto3
+import emulator
+from emulator import ACCOUNT, REGION
 from group import Group
-from moto.server import ThreadedMotoServer
 from rights import Request
 
-REGION = "eu-central-1"
-ACCOUNT = "123456789012"
 # The keys of the machines' role. The bucket knows them too.
 KEY, SECRET, TOKEN = "AKIAEXAMPLE", "the secret key of the machines' role", "a token of the machine"
 LIFETIME = "x-aws-ec2-metadata-token-ttl-seconds"
@@ -29,14 +25,7 @@ class Cloud:
 
     def __init__(self) -> None:
         self.requests: set[Request] = set()
-        self.moto = ThreadedMotoServer("127.0.0.1", 0, verbose=False)
-        self.moto.start()
-        logging.getLogger("werkzeug").setLevel(logging.ERROR)
-        host, port = self.moto.get_host_and_port()
-        self.url = f"http://{host}:{port}"
-        keys = {"aws_access_key_id": "operator", "aws_secret_access_key": "operator", "region_name": REGION}
-        self.secrets: Any = boto3.client("secretsmanager", endpoint_url=self.url, **keys)
-        self.dns: Any = boto3.client("route53", endpoint_url=self.url, **keys)
+        self.secrets, self.dns = emulator.client("secretsmanager"), emulator.client("route53")
 
     def answer(self, at: str, group: Callable[[], Group]) -> dict[str, str]:
         """Begins to answer machines, and returns what programs on them have to be told of it."""
@@ -73,24 +62,11 @@ class Cloud:
                 cloud.requests.add(of_service(signed[1], self.path, body))
                 # A change reaches all name servers only after a while.
                 changes = self.command == "POST" and signed[1] == "route53"
-                return self.forward(cloud.url, body, {b"INSYNC": b"PENDING"} if changes else {})
+                return self.forward(emulator.URL, body, {b"INSYNC": b"PENDING"} if changes else {})
 
         server = Server((at, 80), Handler)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         return {"AWS_EC2_METADATA_SERVICE_ENDPOINT": f"http://{at}", "AWS_ENDPOINT_URL": f"http://{at}"}
-
-    def keep_secret(self, arn: str, value: str) -> None:
-        name = arn.rpartition(":")[2]
-        try:
-            self.secrets.create_secret(Name=name, SecretString=value)
-        except self.secrets.exceptions.ResourceExistsException:
-            self.secrets.put_secret_value(SecretId=name, SecretString=value)
-
-    def forget_secret(self, arn: str) -> str:
-        """Removes it, and returns what it was."""
-        value = self.secrets.get_secret_value(SecretId=arn)["SecretString"]
-        self.secrets.delete_secret(SecretId=arn, ForceDeleteWithoutRecovery=True)
-        return str(value)
 
     def texts(self, zone: str, name: str) -> list[str] | None:
         """The TXT records of a name, `None` where it has none."""

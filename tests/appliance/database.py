@@ -13,12 +13,14 @@ CONNECTED = f"FROM pg_stat_activity WHERE usename = '{USER}' AND client_addr IS 
 
 
 class Database:
-    """`certificate` are the files of one for the name that the module knows it by, and of its key."""
+    """`certificate` are the files of one for the name that the module knows it by, and of its key. It is empty, or starts
+    from `snapshot`."""
 
     def __init__(
-        self, directory: Path, addresses: list[str], network: str, certificate: tuple[Path, Path], password: str
-    ) -> None:
-        self.directory, self.address = directory / "database", addresses[0]
+        self, directory: Path, addresses: list[str], network: str, certificate: tuple[Path, Path], password: str,
+        snapshot: Path | None = None,
+    ) -> None:  # fmt: skip
+        self.directory, self.address = directory / f"database-{addresses[0]}", addresses[0]
         self.directory.mkdir()
         for file in certificate:
             shutil.copy(file, self.directory)
@@ -34,16 +36,26 @@ class Database:
             "fsync": "off",
         }
         primary, standby = self.directory / "primary", self.directory / "standby"
-        run(*AS_POSTGRES, PROGRAMS / "initdb", "--auth-local=trust", f"--username={USER}", "--no-sync", "-D", primary)
-        with open(primary / "pg_hba.conf", "a") as rules:
-            rules.write(f"hostssl all all {network} scram-sha-256\n")
+        if snapshot:
+            snapshot.rename(primary)
+        else:
+            run(*AS_POSTGRES, PROGRAMS / "initdb", "--auth-local=trust", f"--username={USER}", "--no-sync", "-D", primary)
+            with open(primary / "pg_hba.conf", "a") as rules:
+                rules.write(f"hostssl all all {network} scram-sha-256\n")
         self.start(primary, addresses[0], {"synchronous_standby_names": "standby"})
         until("the database runs", lambda: self.answers(addresses[0]))
-        self.sql("SET synchronous_commit = local", f"ALTER USER {USER} PASSWORD '{password}'", f"CREATE DATABASE {USER}")
+        creation = [] if snapshot else [f"CREATE DATABASE {USER}"]
+        self.sql("SET synchronous_commit = local", f"ALTER USER {USER} PASSWORD '{password}'", *creation)
         origin = f"host={self.directory} user={USER} application_name=standby"
         run(*AS_POSTGRES, PROGRAMS / "pg_basebackup", "-D", standby, "-R", "-c", "fast", "--no-sync", "-d", origin)
         self.start(standby, addresses[1], {"unix_socket_directories": ""})
         until("the standby has what the database has", lambda: "sync" in self.sql("SELECT sync_state FROM pg_stat_replication"))
+
+    def snapshot(self) -> Path:
+        """Copies the running database."""
+        copy, origin = self.directory / "snapshot", f"host={self.directory} user={USER}"
+        run(*AS_POSTGRES, PROGRAMS / "pg_basebackup", "-D", copy, "-c", "fast", "--no-sync", "-d", origin)
+        return copy
 
     def start(self, data: Path, address: str, more: dict[str, str]) -> None:
         options = [f"-c{name}={value}" for name, value in (self.options | {"listen_addresses": address} | more).items()]

@@ -22,11 +22,11 @@ def meet(stage: Stage) -> None:
 
     options = tomllib.loads(machine.shell("cat", "/etc/eider/eider.toml"))
     secret = options["cluster"]["join_secret"].removeprefix("aws-secret:")
-    value = stage.cloud.forget_secret(secret)
+    stage.cloud.secrets.delete_secret(SecretId=secret)
     group.refusal = "AccessDenied"
     stage.store()
     until("the server names the secret", lambda: f"cluster.join_secret = aws-secret:{secret}" in machine.log())
-    stage.cloud.keep_secret(secret, value)
+    stage.cloud.secrets.restore_secret(SecretId=secret)
     until("the server says that the group refuses it", lambda: "AccessDenied" in machine.log())
     group.refusal = None
 

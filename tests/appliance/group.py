@@ -26,6 +26,9 @@ class Instance:
     until: float = 0
     told: str | None = None
     ends: bool = False
+    # Whether its hooks open only after the server's first answer, as they may on AWS, and whether the current hook is open.
+    late: bool = False
+    is_open: bool = True
     began: float = field(default_factory=time.monotonic)
 
     @property
@@ -48,6 +51,9 @@ class Group:
         self.refusal: str | None = None
         # How few have served at any time since somebody set this.
         self.fewest = 0
+        self.launched = 0
+        # The transitions at which a server has answered a hook that opened late.
+        self.answered_late: set[str] = set()
         self.lock = threading.RLock()
         threading.Thread(target=self.work, daemon=True).start()
 
@@ -89,7 +95,8 @@ class Group:
     def begin(self) -> None:
         zones = Counter(instance.machine.zone for instance in self.instances if not instance.ends)
         machine = self.launch(min(self.zones, key=lambda zone: (zones[zone], zone)))
-        instance = Instance(machine, self.template)
+        self.launched += 1
+        instance = Instance(machine, self.template, late=self.launched % 3 != 0)
         self.wait(instance, LAUNCHING)
         self.instances.append(instance)
 
@@ -99,7 +106,7 @@ class Group:
         self.wait(instance, TERMINATING)
 
     def wait(self, instance: Instance, transition: str) -> None:
-        instance.waits_at, instance.told = transition, None
+        instance.waits_at, instance.told, instance.is_open = transition, None, not instance.late
         instance.until = time.monotonic() + self.hooks[transition]["heartbeat_timeout"]
 
     def go_on(self, instance: Instance) -> None:
@@ -137,10 +144,17 @@ class Group:
             found = [one for one in self.instances if one.machine.name == form["InstanceId"]]
             waits_at = found[0].waits_at if found else None
             asked = (form["AutoScalingGroupName"], form["LifecycleHookName"])
+            no_action = f"No active Lifecycle Action found with instance ID {form['InstanceId']}"
+            completes = form["Action"] == "CompleteLifecycleAction"
             if not waits_at or asked != (self.name, self.hooks[waits_at]["name"]):
-                return f"No active Lifecycle Action found with instance ID {form['InstanceId']}"
-            if form["Action"] == "CompleteLifecycleAction":
+                return no_action
+            if not found[0].is_open:
+                found[0].is_open = completes
+                return no_action
+            if completes:
                 found[0].told = form["LifecycleActionResult"]
+                if found[0].late:
+                    self.answered_late.add(waits_at)
             else:
                 found[0].until = time.monotonic() + self.hooks[waits_at]["heartbeat_timeout"]
             return None

@@ -15,6 +15,7 @@ from typing import Any
 import faults
 from client import Client
 from clients import talking
+from group import LAUNCHING, TERMINATING
 from machine import Machine
 from rights import refused, unused
 from stage import DOMAIN, Stage
@@ -60,7 +61,7 @@ class Play:
 
     def log_in(self) -> None:
         """With the first account, as the module's output says."""
-        first = self.stage.service.state()["values"]["outputs"]["first_login"]["value"]
+        first = self.stage.service.output("first_login")
         words = shlex.split(first["password"])
         secret = words[words.index("--secret-id") + 1]
         self.account = first["account"]
@@ -125,10 +126,12 @@ def perform(play: Play, is_short: bool) -> None:
             change_program(play)
     if not is_short:
         begin_anew(play)
+        restore(play)
         play.check_rights()
+    assert play.group.answered_late == ({LAUNCHING} if is_short else {LAUNCHING, TERMINATING}), play.group.answered_late
     play.check_names()
     if is_short:
-        print("left out: more and fewer machines, upgrades, none at all; `tests/run appliance` has them")
+        print("left out: more and fewer machines, upgrades, none at all, a restore; `tests/run appliance` has them")
 
 
 def lose_the_leader(play: Play) -> None:
@@ -182,20 +185,49 @@ def change_program(play: Play) -> None:
     assert group.fewest == 3, f"only {group.fewest} served at times"
 
 
-def begin_anew(play: Play) -> None:
+def stop_all(play: Play) -> None:
+    play.group.wanted = 0
+    until("no machine is there", lambda: not play.group.instances, 300)
+
+
+def recover(play: Play) -> None:
     group = play.group
+    group.wanted = 3
+    until("three boot", lambda: len(group.instances) == 3)
+    first = group.instances[0].machine
+    [command] = until("it names the command", lambda: re.findall("create a new cluster with: (.*)", first.log()))
+    first.shell("runuser", "--user=eider", "--", *shlex.split(command))
+    play.cluster = None
+    play.settle()
+    play.log_in()
+
+
+def begin_anew(play: Play) -> None:
     with step("all machines end with their disks"):
-        group.wanted = 0
-        until("no machine is there", lambda: not group.instances, 300)
+        stop_all(play)
     with step("three new ones wait, one says with which command they begin anew, and after that the accounts are there"):
-        group.wanted = 3
-        until("three boot", lambda: len(group.instances) == 3)
-        first = group.instances[0].machine
-        [command] = until("it names the command", lambda: re.findall("create a new cluster with: (.*)", first.log()))
-        first.shell("runuser", "--user=eider", "--", *shlex.split(command))
-        play.cluster = None
-        play.settle()
-        play.log_in()
+        recover(play)
+
+
+def restore(play: Play) -> None:
+    stage, password = play.stage, "correct horse battery"
+    with step("a snapshot is taken between the creation of two accounts, and all machines end"):
+        machine = play.group.machines()[0]
+        machine.eider("user", "add", f"earlier@{DOMAIN}", said=password)
+        stage.take_snapshot("rehearsal")
+        machine.eider("user", "add", f"later@{DOMAIN}", said=password)
+        stop_all(play)
+    old = stage.database
+    with step("the module creates a database from the snapshot"):
+        stage.restore("rehearsal")
+    with step("three new machines serve from it, with the earlier account and without the later one"):
+        recover(play)
+        machines = play.group.machines()
+        assert stage.database.connected() == {machine.address for machine in machines} and not old.connected()
+        with Client(f"xmpp.{DOMAIN}", 5223, f"earlier@{DOMAIN}", password, stage.trusted):
+            pass
+        accounts = machines[0].eider("user", "list")
+        assert "earlier@" in accounts and "later@" not in accounts, accounts
 
 
 if __name__ == "__main__":

@@ -1,24 +1,24 @@
 """The service as the module plans it, with all that it stands on: network, names, bucket, authority, database, balancer."""
 
-import base64
 import json
+import re
 import secrets
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 from typing import Any
 
+import emulator
 import nameserver
 from authority import Authority
 from balancer import Balancer
 from bucket import Bucket
 from certificates import Certificates
-from cloud import ACCOUNT, KEY, REGION, SECRET, Cloud
+from cloud import KEY, SECRET, Cloud
 from database import USER, Database
 from group import Group
 from machine import Machine, Place
 from nameserver import NameServer
-from service import HERE as TERRAFORM
-from service import Service
+from service import PROVIDER, Workspace
 from steps import ROOT, run, until
 
 TOOLS = ROOT / "target/tools"
@@ -29,18 +29,25 @@ BUCKETS, AUTHORITY = "s3.test", "acme.test"
 TRUSTED = "/usr/local/share/ca-certificates/tests.crt"
 
 
+def with_test_names(text: str) -> str:
+    """Replaces the names that AWS gives to buckets, databases and load balancers with names that lead nowhere else."""
+    text = text.replace(f".s3.{emulator.REGION}.amazonaws.com", f".{BUCKETS}")
+    return re.sub(r"\.(rds|elb)\.amazonaws\.com", r".\1.test", text)
+
+
 class Stage:
     def __init__(self, eider: Path, directory: Path) -> None:
         self.directory = directory
-        run("ip", "link", "set", "lo", "up")
         self.certificates = Certificates(directory)
         self.cloud = Cloud()
-        zone = self.cloud.dns.create_hosted_zone(Name=DOMAIN, CallerReference="tests")["HostedZone"]["Id"]
-        self.zone = zone.removeprefix("/hostedzone/")
-        self.service = self.prepare()
+        self.zone = emulator.hosted_zone()
+        self.service = Workspace("terraform/aws")
+        self.service.configure({"provider": {"aws": PROVIDER}})
+        self.variables = self.inputs()
         self.apply(eider)
         self.network = IPv4Network(self.planned("aws_vpc")["cidr_block"])
         self.machines = 0
+        self.snapshots: dict[str, Path] = {}
         # Names that somebody asked for and that nobody has.
         self.unknown: set[str] = set()
         self.build_network()
@@ -48,15 +55,7 @@ class Stage:
         self.store()
         self.group: Group = self.begin()
 
-    def prepare(self) -> Service:
-        """The module, with names that lead nowhere else."""
-        service = Service()
-        answers = json.loads((TERRAFORM / "answers.json").read_text())
-        answers["aws_db_instance"]["address"] = "{id}.rds.test"
-        answers["aws_s3_bucket"]["bucket_regional_domain_name"] = "{id}." + BUCKETS
-        answers["aws_lb"] = {"dns_name": "{id}.elb.test"}
-        service.answer(answers)
-        (service.module / "authority.pem").write_text(self.certificates.authority.read_text())
+    def inputs(self) -> dict[str, Any]:
         options = {
             "uploads.bucket.endpoint": f"https://{BUCKETS}",
             # The gateway that stands for S3 takes no keys that come with a token, as those of a role do.
@@ -67,14 +66,14 @@ class Stage:
             "acme.authority": f"https://{AUTHORITY}/dir",
             "acme.trusted_authorities": TRUSTED,
         }
-        service.variables |= {"zone_id": self.zone, "options": json.dumps(options)}
-        return service
+        required = {"domain": DOMAIN, "zone_id": self.zone, "agree_terms": True}
+        return required | {"options": options, "database_ca_file": str(self.certificates.authority)}
 
     def apply(self, eider: Path) -> None:
         """With this program of the server."""
-        self.service.variables["binary"] = str(eider)
+        self.variables["binary"] = str(eider)
+        self.service.set_variables(self.variables)
         self.service.apply()
-        self.resources = self.service.state()["values"]["root_module"]["resources"]
 
     def upgrade(self, eider: Path) -> None:
         """Gives the service another program, as an operator does: the group replaces its machines by itself."""
@@ -84,8 +83,7 @@ class Stage:
 
     def all_planned(self, kind: str) -> dict[str, dict[str, Any]]:
         """The attributes of all resources of a type, by their keys."""
-        found = [one for one in self.resources if one["type"] == kind and one["mode"] == "managed"]
-        return {str(one.get("index", one["name"])): one["values"] for one in found}
+        return json.loads(with_test_names(json.dumps(self.service.resources(kind))))
 
     def planned(self, kind: str) -> dict[str, Any]:
         [found] = self.all_planned(kind).values()
@@ -104,7 +102,9 @@ class Stage:
         self.names_at, *services = (str(self.network[at]) for at in (2, -2, -3, -4))
         self.metadata_at, self.bucket_at, self.authority_at = services
         self.balancer_at = str(min(self.subnets("balancer").values()))
-        self.databases_at = [str(address) for address in sorted(self.subnets("database").values())[:2]]
+        # A primary and its standby, and the same for a restored database.
+        zones = sorted(self.subnets("database").values())[:2]
+        self.databases_at = [str(address + offset) for offset in (0, 1) for address in zones]
         run("mount", "-t", "tmpfs", "none", "/run/netns")
         resolver = self.directory / "resolv.conf"
         resolver.write_text(f"nameserver {self.names_at}\n")
@@ -118,7 +118,6 @@ class Stage:
             BUCKETS: self.bucket_at,
             self.planned("aws_s3_bucket")["bucket_regional_domain_name"]: self.bucket_at,
             AUTHORITY: self.authority_at,
-            self.planned("aws_db_instance")["address"]: self.databases_at[0],
             self.planned("aws_lb")["dns_name"]: self.balancer_at,
         }
         self.records = list(self.all_planned("aws_route53_record").values())
@@ -151,26 +150,41 @@ class Stage:
         self.trusted = self.directory / "trusted.pem"
         own = self.certificates.authority
         self.trusted.write_text(own.read_text() + self.authority.public(own))
-        database, password = self.planned("aws_db_instance"), secrets.token_hex()
-        [managed] = database["master_user_secret"]
-        self.managed = managed["secret_arn"]
-        self.database = Database(self.directory, self.databases_at, str(self.network), vouched(database["address"]), password)
-        self.cloud.keep_secret(self.managed, json.dumps({"username": USER, "password": password}))
-        for line in (self.service.cloud / "secrets.jsonl").read_text().splitlines():
-            stored = json.loads(line)
-            if "id" in stored:
-                self.cloud.keep_secret(f"arn:aws:secretsmanager:{REGION}:{ACCOUNT}:secret:{stored['id']}", stored["value"])
+        self.start_database(self.databases_at[:2])
+
+    def start_database(self, addresses: list[str], snapshot: Path | None = None) -> None:
+        """The one that the module has created last, with the password that RDS has chosen."""
+        database = self.planned("aws_db_instance")
+        self.addresses[database["address"]] = addresses[0]
+        self.managed = database["master_user_secret"][0]["secret_arn"]
+        password = json.loads(self.cloud.secrets.get_secret_value(SecretId=self.managed)["SecretString"])["password"]
+        certificate = self.certificates.make(database["address"])
+        self.database = Database(self.directory, addresses, str(self.network), certificate, password, snapshot)
+
+    def take_snapshot(self, name: str) -> None:
+        """moto keeps the record of the snapshot, and PostgreSQL's own tool copies the data."""
+        identifier = self.service.output("database")["identifier"]
+        emulator.client("rds").create_db_snapshot(DBInstanceIdentifier=identifier, DBSnapshotIdentifier=name)
+        self.snapshots[name] = self.database.snapshot()
+
+    def restore(self, name: str) -> None:
+        """Follows docs/aws.md. The old database keeps running."""
+        self.service.tofu("state", "rm", "aws_db_instance.main")
+        self.variables["restore_snapshot"] = name
+        self.upgrade(Path(self.variables["binary"]))
+        self.start_database(self.databases_at[2:], self.snapshots[self.planned("aws_db_instance")["snapshot_identifier"]])
 
     def change_password(self) -> None:
         """As RDS does by itself, and the database's machine changes at the same time."""
         password = secrets.token_hex()
-        self.cloud.keep_secret(self.managed, json.dumps({"username": USER, "password": password}))
+        value = json.dumps({"username": USER, "password": password})
+        self.cloud.secrets.put_secret_value(SecretId=self.managed, SecretString=value)
         self.database.change_password(password)
 
     def store(self) -> None:
         """Puts into the bucket what the module puts there."""
         for file in self.all_planned("aws_s3_object").values():
-            self.bucket.put(file["key"], self.service.module / file["source"])
+            self.bucket.put(file["key"], self.service.root / file["source"])
 
     def begin(self) -> Group:
         """The group's first machines boot."""
@@ -196,7 +210,7 @@ class Stage:
     def launch(self, zone: str) -> Machine:
         self.machines += 1
         address = self.subnets("machines")[zone] + self.machines
-        user_data = base64.b64decode(self.planned("aws_launch_template")["user_data"]).decode()
+        user_data = with_test_names(self.service.user_data())
         return Machine(self.place, self.machines, str(address), zone, user_data)
 
     def mount_cgroups(self) -> Path:

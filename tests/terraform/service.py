@@ -1,69 +1,47 @@
-#!/usr/bin/python3
-"""A service of terraform/aws, made by the real OpenTofu with a stand-in for AWS.
-
-    service.py [ANSWERS] [-var NAME=VALUE...]
-
-applies the module and prints its state, as `tofu show -json` does. ANSWERS is a file like answers.json, for what AWS would say.
-"""
+"""Runs OpenTofu with the real AWS provider on a copy of terraform/. The provider talks to emulator.py."""
 
 import base64
-import functools
 import json
 import os
-import re
 import shutil
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 from typing import Any, Self
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parent.parent
+import emulator
+
+ROOT = Path(__file__).resolve().parents[2]
 TOOLS = ROOT / "target/tools/terraform"
+CLUSTER, ONE_MACHINE = "../terraform/aws", "../terraform/aws/examples/one-machine"
+X86_64, ARM64 = 62, 183
+PROVIDER = {
+    "s3_use_path_style": True,
+    "skip_metadata_api_check": True,
+    "max_retries": 2,
+    "endpoints": [{"s3control": f"http://localhost:{emulator.PORT}"}],
+}
 
 
-def program(path: Path, processor: int, content: bytes = b"") -> Path:
-    """A file that begins as an executable for Linux does: 62 stands for x86-64, 183 for arm64."""
-    path.write_bytes(b"\x7fELF\x02\x01\x01" + bytes(9) + b"\x03\x00" + processor.to_bytes(2, "little") + b"\x01" + content)
-    return path
+def program(path: Path, processor: int, content: bytes = b"") -> str:
+    """Writes a file that begins like a static Linux binary."""
+    header = b"\x7fELF\x02\x01\x01" + bytes(9) + b"\x03\x00" + processor.to_bytes(2, "little") + b"\x01"
+    path.write_bytes(header.ljust(64, b"\0") + content)
+    return str(path)
 
 
-@functools.cache
-def schema() -> str:
-    """What the provider knows of the types that terraform/ uses."""
-    text = "".join(file.read_text() for file in (ROOT / "terraform").glob("**/*.tf"))
-    types = sorted(set(re.findall(r'^(?:resource|data|ephemeral) "(aws_\w+)"', text, re.MULTILINE)))
-    names = [found.removeprefix("aws_").replace("_", "-") for found in types]
-    files = [f"package/lib/{kind}{name}/index.js" for name in names for kind in ("", "data-aws-")]
-    package = next(TOOLS.glob("cdktf-provider-aws-*.tgz"))
-    with tempfile.TemporaryDirectory() as folder:
-        # Not each type is both a resource and a data source: tar says so, and goes on.
-        subprocess.run(["tar", "xzf", package, "-C", folder, *files], check=False, stderr=subprocess.DEVNULL)
-        printed = subprocess.run(["node", HERE / "schema.js", f"{folder}/package", *types], check=True, stdout=subprocess.PIPE)
-    return printed.stdout.decode()
+class Workspace:
+    """A temporary directory with a copy of terraform/. OpenTofu runs in its subdirectory `root`."""
 
-
-class Service:
-    """A folder with a copy of terraform/, where OpenTofu runs in one module of it.
-
-    The stand-in knows neither values that AWS refuses nor which changes make a resource anew.
-    """
-
-    def __init__(self, module: str = "aws") -> None:
+    def __init__(self, root: str = "root") -> None:
         self.folder = Path(tempfile.mkdtemp(prefix="eider-terraform-"))
-        shutil.copytree(ROOT / "terraform", self.folder / "terraform", ignore=shutil.ignore_patterns(".terraform*", "*.tfstate*"))
-        self.module = self.folder / "terraform" / module
-        self.cloud = self.folder / "cloud"
-        self.cloud.mkdir()
-        self.x86_64 = program(self.folder / "x86-64", 62)
-        self.arm64 = program(self.folder / "arm64", 183)
-        self.variables = {"domain": "example.org", "zone_id": "Z0123456789", "agree_terms": "true", "binary": str(self.arm64)}
-        self.answer(json.loads((HERE / "answers.json").read_text()))
-        (self.cloud / "schema.json").write_text(schema())
-        (self.folder / "tofu.rc").write_text(
-            f'provider_installation {{\n filesystem_mirror {{\n  path = "{TOOLS}/providers"\n }}\n}}\n'
-        )
+        self.root = self.folder / root
+        self.copy_modules()
+        self.root.mkdir(exist_ok=True)
+        # `tofu init` would make each later command compute the checksum of the provider's 1.3 GB.
+        [provider] = TOOLS.glob("provider/plugins/*/hashicorp/aws/*/*")
+        overrides = f'dev_overrides {{ "hashicorp/aws" = "{provider}" }}'
+        (self.folder / "tofu.rc").write_text(f"provider_installation {{\n{overrides}\n}}\n")
 
     def __enter__(self) -> Self:
         return self
@@ -71,88 +49,90 @@ class Service:
     def __exit__(self, *_: object) -> None:
         shutil.rmtree(self.folder)
 
-    def answer(self, answers: dict[str, dict[str, Any]]) -> None:
-        """Says what AWS fills in, by type and attribute."""
-        self.answers = answers
-        (self.cloud / "answers.json").write_text(json.dumps(answers))
+    def copy_modules(self) -> None:
+        shutil.rmtree(self.folder / "terraform", ignore_errors=True)
+        ignore = shutil.ignore_patterns(".terraform*", "*.tfstate*", "*.tfvars*")
+        shutil.copytree(ROOT / "terraform", self.folder / "terraform", ignore=ignore)
+        (self.folder / "server").mkdir(exist_ok=True)
+        shutil.copy(ROOT / "server/options.schema.json", self.folder / "server")
 
-    def tofu(self, *arguments: str, given: str | None = None, fails: bool = False) -> str:
-        """What a command of OpenTofu prints."""
+    def configure(self, configuration: dict[str, Any]) -> None:
+        """Writes a file of the root module, in the language's JSON syntax."""
+        (self.root / "test.tf.json").write_text(json.dumps(configuration))
+        self.tofu("get")
+
+    def set_variables(self, variables: dict[str, Any]) -> None:
+        (self.root / "terraform.tfvars.json").write_text(json.dumps(variables))
+
+    def deploy(self, deployments: dict[str, dict[str, Any]]) -> None:
+        """Calls a module for each name, as NAME.example.org. They share one run, because the provider starts slowly."""
+        common = {"source": CLUSTER, "zone_id": emulator.hosted_zone(), "agree_terms": True}
+        common["binary"] = program(self.folder / "arm64", ARM64)
+        modules = {name: common | {"domain": f"{name}.example.org"} | more for name, more in deployments.items()}
+        outputs = {name: {"value": f"${{module.{name}}}"} for name in modules}
+        self.configure({"provider": {"aws": PROVIDER}, "module": modules, "output": outputs})
+
+    def tofu(self, *arguments: str, fails: bool = False) -> str:
+        """Returns the standard output."""
         environment = {
-            **{name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "TF_"))},
-            **{f"TF_VAR_{name}": value for name, value in self.variables.items()},
+            "PATH": os.environ["PATH"],
+            "HOME": str(self.folder),
             "TF_CLI_CONFIG_FILE": str(self.folder / "tofu.rc"),
-            "TF_IN_AUTOMATION": "1",
-            "EIDER_STAND_IN": str(self.cloud),
+            "TF_CLI_ARGS": "-no-color",
+            "TF_INPUT": "0",
+            "AWS_ACCESS_KEY_ID": emulator.KEY,
+            "AWS_SECRET_ACCESS_KEY": emulator.KEY,
+            "AWS_REGION": emulator.REGION,
+            "AWS_ENDPOINT_URL": emulator.URL,
+            "AWS_EC2_METADATA_DISABLED": "true",
+            # The provider spends much of its start collecting garbage.
+            "GOGC": "400",
         }
-        if not (self.module / ".terraform").exists() and arguments[0] != "init":
-            self.tofu("init")
+        command = [TOOLS / "tofu", *arguments]
         ran = subprocess.run(
-            [TOOLS / "tofu", *arguments, *([] if arguments[0] in ("show", "console") else ["-no-color"])],
-            cwd=self.module,
-            env=environment,
-            input=given or "",
-            capture_output=True,
-            text=True,
-            check=False,
+            command, cwd=self.root, env=environment, capture_output=True, text=True, timeout=1800, check=False
         )
         if (ran.returncode != 0) != fails:
             last = "\n".join(ran.stdout.splitlines()[-20:])
-            raise AssertionError(f"tofu {' '.join(arguments)} ended with {ran.returncode}:\n{last}\n{ran.stderr}")
-        return ran.stdout + (ran.stderr if fails else "")
+            raise AssertionError(f"tofu {' '.join(arguments)} exited with {ran.returncode}:\n{last}\n{ran.stderr}")
+        return ran.stdout
+
+    def diagnostics(self, *arguments: str, fails: bool = True) -> list[str]:
+        """The errors of a command, or the warnings of one that succeeds."""
+        events = [json.loads(line) for line in self.tofu(*arguments, "-json", fails=fails).splitlines()]
+        found = [event["diagnostic"] for event in events if event["type"] == "diagnostic"]
+        return [
+            " ".join(f"{one['summary']}: {one['detail']}".split())
+            for one in found
+            if one["severity"] == ("error" if fails else "warning") and "development overrides" not in one["summary"]
+        ]
 
     def plan(self, *arguments: str) -> dict[str, Any]:
-        """What would change, as `tofu show -json` prints it."""
+        """Saves a plan as `plan`, and returns it."""
         self.tofu("plan", "-out=plan", *arguments)
-        shown: dict[str, Any] = json.loads(self.tofu("show", "-json", "plan"))
-        return shown
+        return json.loads(self.tofu("show", "-json", "plan"))
 
-    def apply(self) -> None:
-        self.plan()
-        self.tofu("apply", "plan")
+    def apply(self, *arguments: str) -> None:
+        # The provider waits after most requests, so many run at once.
+        self.tofu("apply", "-auto-approve", "-parallelism=100", *arguments)
 
     def state(self) -> dict[str, Any]:
-        shown: dict[str, Any] = json.loads(self.tofu("show", "-json"))
-        return shown
+        return json.loads((self.root / "terraform.tfstate").read_text())
 
-    def resources(self, kind: str) -> list[dict[str, Any]]:
-        """The attributes of all resources of a type."""
-        all_of_them = self.state()["values"]["root_module"]["resources"]
-        return [found["values"] for found in all_of_them if found["type"] == kind and found["mode"] == "managed"]
+    def output(self, name: str) -> Any:
+        return self.state()["outputs"][name]["value"]
 
-    def user_data(self) -> str:
-        """What a machine is told at its first start."""
-        for template in self.resources("aws_launch_template"):
-            return base64.b64decode(template["user_data"]).decode()
-        return str(self.resources("aws_instance")[0]["user_data"])
+    def resources(self, kind: str, deployment: str | None = None) -> dict[str, dict[str, Any]]:
+        """The attributes of the resources of a type, by their keys or names."""
+        wanted = ("managed", kind, deployment and f"module.{deployment}")
+        return {
+            key if isinstance(key := instance.get("index_key"), str) else resource["name"]: instance["attributes"]
+            for resource in self.state()["resources"]
+            if (resource["mode"], resource["type"], resource.get("module")) == wanted
+            for instance in resource["instances"]
+        }
 
-    def cloud_config(self) -> dict[str, Any]:
-        """The same, read as YAML."""
-        text = base64.b64encode(self.user_data().encode()).decode()
-        printed = self.tofu("console", given=f'jsonencode(yamldecode(base64decode("{text}")))')
-        read: dict[str, Any] = json.loads(json.loads(printed))
-        return read
-
-    def change(self, file: str, old: str, new: str) -> None:
-        """Changes the module itself, to see that a test notices."""
-        path = self.module / file
-        text = path.read_text()
-        assert old in text, f"{file} has no {old!r}"
-        path.write_text(text.replace(old, new))
-
-
-def main() -> None:
-    arguments = sys.argv[1:]
-    with Service() as service:
-        if arguments and not arguments[0].startswith("-"):
-            service.answer(json.loads(Path(arguments.pop(0)).read_text()))
-        for argument in arguments:
-            if argument != "-var":
-                name, _, value = argument.partition("=")
-                service.variables[name] = value
-        service.apply()
-        print(json.dumps(service.state()))
-
-
-if __name__ == "__main__":
-    main()
+    def user_data(self, deployment: str | None = None) -> str:
+        if templates := self.resources("aws_launch_template", deployment):
+            return base64.b64decode(templates["machine"]["user_data"]).decode()
+        return self.resources("aws_instance", deployment)["main"]["user_data"]

@@ -1,0 +1,206 @@
+"""The parts of the module that need no provider: the checks of its inputs, and the user data."""
+
+import contextlib
+import hashlib
+import http.server
+import io
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import tomllib
+import unittest
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import jinja2
+import yaml
+from service import ARM64, CLUSTER, ROOT, X86_64, Workspace, program
+
+EIDER = ROOT / "target/debug/eider"
+REQUIRED = {"domain": "example.org", "zone_id": "Z0123456789", "binary": "/usr/bin/true", "agree_terms": True}
+ARN = "arn:aws:secretsmanager:eu-central-1:123456789012:secret:gateway"
+
+
+def cloud_config(user_data: str) -> dict[str, Any]:
+    """Reads user data the way cloud-init does: as a Jinja template, and then as YAML."""
+    marker, _, template = user_data.partition("\n")
+    assert marker == "## template: jinja"
+    rendered = jinja2.Template(template, undefined=jinja2.StrictUndefined).render(v1={"availability_zone": "the zone"})
+    return yaml.safe_load(rendered)
+
+
+def server_options(user_data: str) -> str:
+    return cloud_config(user_data)["write_files"][0]["content"]
+
+
+def check_configuration(text: str, *arguments: str, environment: dict[str, str] | None = None) -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "eider.toml").write_text(text)
+        command = [EIDER, "--config", "eider.toml", "config", "check", *arguments]
+        variables = {"AWS_EC2_METADATA_DISABLED": "true"} | (environment or {})
+        ran = subprocess.run(command, cwd=folder, env=variables, capture_output=True, text=True, check=False)
+        assert ran.returncode == 0, ran.stdout + ran.stderr
+
+
+class Inputs(unittest.TestCase):
+    def setUp(self) -> None:
+        self.workspace = self.enterContext(Workspace("terraform/inputs"))
+        for name in ("variables.tf", "options.tf", "user-data.yaml.tftpl"):
+            shutil.copy(ROOT / "terraform/aws" / name, self.workspace.root)
+        arguments = "options = var.options, ssh_key = var.ssh_key, services = {}, proxy_networks = [], files = {}"
+        value = f'${{templatefile("user-data.yaml.tftpl", {{ {arguments}, disk = null }})}}'
+        self.workspace.configure({"output": {"user_data": {"value": value}}})
+
+    def user_data(self, **variables: Any) -> str:
+        self.workspace.set_variables(REQUIRED | variables)
+        self.workspace.apply()
+        return self.workspace.output("user_data")
+
+    def test_bad_inputs_are_refused(self) -> None:
+        for variables, message in [
+            ({"domain": "https://example.org"}, "A domain is wanted"),
+            ({"agree_terms": False}, "read the terms"),
+            ({"binary": "no-such-file"}, "no such file"),
+            ({"database_ca_file": "no-such-file"}, "no such file"),
+            ({"members_max": 2}, "Three machines"),
+            ({"secret_arns": [f"{ARN}#key"]}, "the ARN of a secret"),
+            ({"restore_snapshot": "a", "restore_point_in_time": {"source": "b"}}, "not both"),
+            ({"restore_point_in_time": {"source": "b", "time": "yesterday"}}, "in UTC"),
+            ({"options": {"archive.retention_day": 1}}, "no option archive.retention_day."),
+            ({"options": {"hosts.rooms.defaults.secret": True}}, "no option hosts[].rooms.defaults.secret."),
+            ({"options": {"federation.rules": [{"alow": True}]}}, "no option federation.rules[].alow."),
+            ({"options": {"federation.rules.allow": True}}, "no option federation.rules.allow."),
+            ({"options": {"hosts.archive": "sometimes"}}, 'one of ["always","roster","never"], not "sometimes"'),
+            ({"options": {"federation.rules": [{"allow": None}]}}, "contains null"),
+            ({"options": {"web.headers.{{ x }}": "a"}}, "dotted TOML key"),
+            ({"options": {"web.headers": {"a": "b"}}}, "each key of a table"),
+            ({"options": {"listeners.c2s": [{"port": 1}]}}, "cannot be replaced"),
+            ({"options": {"registration.instructions": "ü" * 5000}}, "10,000 bytes"),
+            ({"options": {"registration.instructions": "{" * 2000}}, "10,000 bytes"),
+        ]:
+            with self.subTest(message):
+                self.workspace.set_variables(REQUIRED | variables)
+                [error] = self.workspace.diagnostics("plan")
+                self.assertIn(message, error)
+
+    def test_secrets_in_options_cause_a_warning(self) -> None:
+        options = {
+            "components": [{"name": "irc.example.org", "secret": "plain"}],
+            "storage.dsn": "postgres://eider@db/eider?password=plain",
+            "storage.reader_dsn": "postgres://eider@db:5432/eider",
+            "uploads.bucket.secret_key": f"aws-secret:{ARN}",
+        }
+        self.workspace.set_variables(REQUIRED | {"options": options})
+        [warning] = self.workspace.diagnostics("plan", fails=False)
+        self.assertIn("The secret in components[].secret, storage.dsn is stored", warning)
+
+    def test_a_copy_without_the_schema_works(self) -> None:
+        (self.workspace.folder / "server/options.schema.json").unlink()
+        self.assertIn("archive.retention_days = 1\n", self.user_data(options={"archive.retention_days": 1}))
+
+    def test_options_arrive_unchanged(self) -> None:
+        text = '{{ 1 + 1 }} {{{ {% raw %} {# ${x} "a": null, \\u0026 & <ü> 🦆\n\\'
+        rules = [{"allow": False, "ban_lists": ["pubsub.example.net/bans"]}, {"allow": True}]
+        options = {
+            "hosts.name": "example.org",
+            "hosts.further_names": ["old-name.example.org"],
+            "hosts.rooms.defaults.public_log": True,
+            "registration.instructions": text,
+            "federation.rules": rules,
+            "components": [{"name": "irc.example.org", "secret": "x" * 20, "privileges": {"roster": "get"}}],
+            'logging.modules."eider::stream"': "debug",
+            "web.headers.X-Robots-Tag": "{{ v1.availability_zone }}",
+            "cluster.zone": "{{ v1.availability_zone }}",
+        }
+        user_data = self.user_data(options=options, ssh_key="ssh-ed25519 AAAA {{ me }}")
+        read = tomllib.loads(server_options(user_data))
+        self.assertEqual(read["registration"]["instructions"], text)
+        self.assertEqual(read["federation"]["rules"], rules)
+        self.assertEqual(read["components"], options["components"])
+        self.assertEqual(read["web"]["headers"], {"X-Robots-Tag": "{{ v1.availability_zone }}"})
+        self.assertEqual(read["cluster"]["zone"], "the zone")
+        self.assertEqual(cloud_config(user_data)["ssh_authorized_keys"], ["ssh-ed25519 AAAA {{ me }}"])
+        check_configuration(server_options(user_data), "--no-files")
+
+    def test_the_program_is_fetched_until_it_is_whole(self) -> None:
+        content = b"the program"
+        answers = [(404, b""), (200, b""), (200, b"half"), (200, content)]
+
+        class Bucket(http.server.BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                status, body = answers.pop(0)
+                self.send_response(status)
+                self.end_headers()
+                self.wfile.write(body)
+
+            def log_message(self, *_: object) -> None:
+                pass
+
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+        [script] = [file for file in cloud_config(self.user_data())["write_files"] if file["path"].endswith("fetch")]
+        with tempfile.TemporaryDirectory() as folder, http.server.HTTPServer(("127.0.0.1", 0), Bucket) as bucket:
+            threading.Thread(target=bucket.serve_forever, daemon=True).start()
+            path = Path(folder) / "eider"
+            wanted = hashlib.sha256(content).hexdigest()
+            address = f"http://127.0.0.1:{bucket.server_port}/program"
+            log = io.StringIO()
+            with (
+                mock.patch.object(sys, "argv", ["fetch", address, wanted, str(path), "755"]),
+                mock.patch.object(time, "sleep") as slept,
+                contextlib.redirect_stdout(log),
+            ):
+                exec(script["content"], {})  # noqa: S102 (the script under test)
+            bucket.shutdown()
+            self.assertEqual(path.read_bytes(), content)
+            self.assertEqual(path.stat().st_mode & 0o777, 0o755)
+            self.assertEqual(slept.call_count, 3)
+            self.assertRegex(log.getvalue(), r"HTTP Error 404.*\n.*its SHA-256 is .*\n.*its SHA-256 is ")
+
+
+class Binary(unittest.TestCase):
+    def setUp(self) -> None:
+        self.workspace = self.enterContext(Workspace())
+        self.file = self.workspace.folder / "binary"
+        module = {"source": f"{CLUSTER}/modules/binary", "path": str(self.file)}
+        output = {"value": "${module.binary.architecture}"}
+        self.workspace.configure({"module": {"binary": module}, "output": {"architecture": output}})
+        self.dynamic = Path("/usr/bin/true").read_bytes()
+
+    def refusal(self, content: bytes) -> str:
+        self.file.write_bytes(content)
+        [error] = self.workspace.diagnostics("plan")
+        return error
+
+    def test_the_architecture_is_found(self) -> None:
+        for processor, name in [(X86_64, "x86-64"), (ARM64, "arm64")]:
+            program(self.file, processor)
+            self.workspace.apply()
+            self.assertEqual(self.workspace.output("architecture"), name)
+
+    def test_a_binary_of_debian_is_accepted(self) -> None:
+        self.file.write_bytes(self.dynamic)
+        self.workspace.tofu("plan")
+
+    def test_other_files_are_refused(self) -> None:
+        riscv = self.dynamic[:18] + b"\xf3" + self.dynamic[19:]
+        freebsd = self.dynamic[:7] + b"\x09" + self.dynamic[8:]
+        for content in (b"", b"#!/bin/sh\n", b"\xcf\xfa\xed\xfe" * 1000, riscv, freebsd):
+            self.assertIn("is not a Linux binary for x86-64 or arm64", self.refusal(content))
+
+    def test_a_binary_of_nix_is_refused(self) -> None:
+        loader = f"/nix/store/{'a' * 32}-glibc-2.40-66/lib/ld-linux-aarch64.so.1"
+        header = next(at for at in range(64, 1024, 56) if self.dynamic[at : at + 4] == b"\x03\0\0\0")
+        for shift in range(3):
+            # As patchelf does it, the path is moved to the end of the file.
+            content = bytearray(self.dynamic + bytes(shift))
+            content[header + 8 : header + 16] = len(content).to_bytes(8, "little")
+            self.assertIn(f"needs the dynamic loader {loader}, ", self.refusal(content + loader.encode() + b"\0"))
+
+    def test_a_newer_glibc_is_refused(self) -> None:
+        for shift in range(3):
+            content = self.dynamic + bytes(shift) + b"GLIBC_2.41\0GLIBC_2.4\0GLIBC_2.42\0more"
+            self.assertIn("needs glibc 2.42, ", self.refusal(content))

@@ -1,0 +1,236 @@
+"""Whole life cycles with the real provider. Most of their time is the provider's waiting for RDS."""
+
+import json
+import shutil
+import subprocess
+import tomllib
+import unittest
+import zipfile
+from typing import Any
+
+import emulator
+from inputs import ARN, check_configuration, server_options
+from plans import EVERYTHING
+from rights import Request, refused, unused
+from service import ARM64, ONE_MACHINE, ROOT, Workspace, program
+
+RELEASE = "5b4d526"
+
+
+def changes(plan: dict[str, Any]) -> dict[str, list[str]]:
+    """The actions of a plan, by the addresses of resources."""
+    managed = [one for one in plan["resource_changes"] if one["mode"] == "managed"]
+    return {one["address"]: one["change"]["actions"] for one in managed if one["change"]["actions"] != ["no-op"]}
+
+
+def explain(plan: dict[str, Any]) -> str:
+    """The attributes that a plan changes."""
+    return "\n".join(
+        f"{one['address']}.{name}: {before} -> {after}"[:300]
+        for one in plan["resource_changes"]
+        for name, before in (one["change"]["before"] or {}).items()
+        if (after := (one["change"]["after"] or {}).get(name)) != before
+    )
+
+
+def txt_record(name: str, other_zone: bool = False, kind: str = "TXT") -> Request:
+    key = "route53:ChangeResourceRecordSets"
+    zone = f"arn:aws:route53:::hostedzone/{'Z0123456789' if other_zone else emulator.hosted_zone()}"
+    return Request(key, zone, {f"{key}NormalizedRecordNames": [name], f"{key}RecordTypes": [kind]})
+
+
+def requests(options: dict[str, Any]) -> tuple[list[Request], list[Request]]:
+    """The requests that a server with these options sends to AWS, and some that it must not be allowed."""
+    secrets = [options["first_account"]["password"], *(one["secret"] for one in options.get("components", []))]
+    needed = [txt_record("_acme-challenge.example.org"), txt_record("_acme-challenge.xmpp.example.org")]
+    needed += [Request("route53:GetChange", "arn:aws:route53:::change/C0123456789")]
+    others = [
+        txt_record("example.org"),
+        txt_record("_acme-challenge.example.org", kind="A"),
+        txt_record("_acme-challenge.example.org", other_zone=True),
+        Request("secretsmanager:GetSecretValue", "arn:aws:secretsmanager:eu-central-1:123456789012:secret:another"),
+        Request("iam:PassRole", "arn:aws:iam::123456789012:role/another"),
+    ]
+    if "cluster" in options:
+        secrets += [options["cluster"]["join_secret"], options["storage"]["password"]]
+        place = options["uploads"]["bucket"]
+        bucket = f"arn:aws:s3:::{place['name']}"
+        files = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject"]
+        needed += [Request(action, f"{bucket}/{place['prefix']}ab/abcdef") for action in files]
+        # A question for a file that is not there needs this right too, and names no prefix.
+        needed += [Request("s3:ListBucket", bucket, {"s3:prefix": [place["prefix"]]}), Request("s3:ListBucket", bucket)]
+        others += [Request(action, f"{bucket}/machine/program") for action in files]
+        others += [Request("s3:PutBucketPolicy", bucket)]
+        groups = "arn:aws:autoscaling:eu-central-1:123456789012:autoScalingGroup:0123:autoScalingGroupName/"
+        hooks = ["autoscaling:CompleteLifecycleAction", "autoscaling:RecordLifecycleActionHeartbeat"]
+        needed += [Request(action, groups + options["cluster"]["machine_group"]) for action in hooks]
+        others += [Request(action, groups + "another") for action in hooks]
+        others += [Request("autoscaling:SetDesiredCapacity", groups + options["cluster"]["machine_group"])]
+    for secret in secrets:
+        arn = secret.removeprefix("aws-secret:").partition("#")[0]
+        needed.append(Request("secretsmanager:GetSecretValue", arn))
+        others.append(Request("secretsmanager:PutSecretValue", arn))
+    return needed, others
+
+
+class LifeCycles(unittest.TestCase):
+    """The deployments share each run of OpenTofu."""
+
+    def test_apply_upgrade_restore_and_destroy(self) -> None:
+        self.workspace = self.enterContext(Workspace())
+        self.secrets, self.rds = emulator.client("secretsmanager"), emulator.client("rds")
+        gateway = self.secrets.create_secret(Name=ARN.rpartition(":")[2], SecretString="a secret of the gateway")["ARN"]
+        options = {
+            "components": [{"name": "irc.example.org", "secret": f"aws-secret:{gateway}"}],
+            "cluster.leave_seconds": 60,
+            "hosts.additional_names": ["a.example.org"],
+            "registration.instructions": "ü" * 4800,
+        }
+        self.deployments: dict[str, dict[str, Any]] = {
+            "default": {},
+            "everything": EVERYTHING | {"options": options, "secret_arns": [gateway]},
+            "existing": {"vpc": emulator.create_vpc()},
+            "one": {"source": ONE_MACHINE},
+        }
+        self.clusters = ["default", "everything", "existing"]
+        for step in (self.create, self.upgrade, self.update_debian, self.restore, self.destroy):
+            print(step.__name__, flush=True)
+            step()
+
+    def change(self, names: list[str], **inputs: Any) -> None:
+        for name in names:
+            self.deployments[name] |= inputs
+        self.workspace.deploy(self.deployments)
+
+    def assert_settled(self) -> None:
+        plan = self.workspace.plan()
+        with self.subTest("nothing is left to do"):
+            self.assertEqual(changes(plan), {}, explain(plan))
+
+    def create(self) -> None:
+        self.workspace.deploy(self.deployments)
+        self.workspace.apply()
+        # Newer images are no reason for a change.
+        self.newer_images = emulator.publish_newer_images()
+        self.assert_settled()
+        for check in (self.check_secrets, self.check_rights, self.check_options):
+            with self.subTest(check.__name__):
+                check()
+
+    def options(self, name: str) -> dict[str, Any]:
+        return tomllib.loads(server_options(self.workspace.user_data(name)))
+
+    def check_secrets(self) -> None:
+        with zipfile.ZipFile(self.workspace.root / "plan") as plan:
+            everywhere = "".join(plan.read(name).decode(errors="replace") for name in plan.namelist())
+        everywhere += json.dumps(self.workspace.state()) + "".join(map(self.workspace.user_data, self.deployments))
+        for name in self.deployments:
+            for key, secret in self.workspace.resources("aws_secretsmanager_secret", name).items():
+                value = self.secrets.get_secret_value(SecretId=secret["arn"])["SecretString"]
+                value = json.loads(value)["password"] if key == "database" else value
+                self.assertRegex(value, "^[0-9a-f]{32}$" if key == "join" else "^[0-9a-zA-Z]{32}$")
+                self.assertTrue(secret["arn"] in everywhere and value not in everywhere, secret["arn"])
+
+    def check_rights(self) -> None:
+        for name in self.deployments:
+            policy = json.loads(self.workspace.resources("aws_iam_role_policy", name)["machine"]["policy"])
+            needed, others = requests(self.options(name))
+            self.assertEqual(refused(policy, needed), [])
+            self.assertEqual(refused(policy, others), others)
+            self.assertEqual(unused(policy, needed), [], "rights that nobody needs")
+
+    def check_options(self) -> None:
+        access = {"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b", "AWS_ENDPOINT_URL": emulator.URL}
+        for name in self.deployments:
+            check_configuration(server_options(self.workspace.user_data(name)), environment=access)
+        overridden = self.options("everything")
+        self.assertEqual(overridden["cluster"]["leave_seconds"], 60)
+        self.assertEqual(overridden["hosts"][0]["further_names"], ["a.example.org"])
+        # Only the load balancer may send PROXY headers.
+        for name in self.clusters:
+            ids = self.workspace.output(name)["vpc"]["load_balancer_subnet_ids"]
+            ranges = [one["CidrBlock"] for one in emulator.client("ec2").describe_subnets(SubnetIds=ids)["Subnets"]]
+            self.assertCountEqual(self.options(name)["listeners"]["c2s"][0]["proxy_networks"], ranges)
+
+    def upgrade(self) -> None:
+        self.change([*self.deployments], binary=program(self.workspace.folder / "newer", ARM64, b"newer"))
+        machines = ["aws_autoscaling_group.members", "aws_launch_template.machine", 'aws_s3_object.machine["program"]']
+        machine = ["aws_instance.main", "aws_s3_object.program", "aws_volume_attachment.data", "aws_eip.main"]
+        expected = [f"module.{name}.{address}" for name in self.clusters for address in machines]
+        plan = self.workspace.plan()
+        with self.subTest("an upgrade changes only machines"):
+            self.assertCountEqual(changes(plan), expected + [f"module.one.{one}" for one in machine], explain(plan))
+        self.workspace.apply("plan")
+        self.assert_settled()
+
+    def update_debian(self) -> None:
+        self.workspace.apply("-replace=module.default.terraform_data.image")
+        self.assertIn(self.workspace.resources("aws_launch_template", "default")["machine"]["image_id"], self.newer_images)
+
+    def restore(self) -> None:
+        """Follows the manual, from a snapshot and from a point in time."""
+        before = {name: self.workspace.output(name)["database"] for name in ("default", "everything")}
+        self.rds.create_db_snapshot(DBInstanceIdentifier=before["default"]["identifier"], DBSnapshotIdentifier="before")
+        self.change(["default"], restore_snapshot="before")
+        self.change(["everything"], restore_point_in_time={"source": before["everything"]["identifier"]})
+        errors = self.workspace.diagnostics("plan")
+        self.assertEqual(["already has one" in error for error in errors], [True, True], errors)
+
+        self.workspace.tofu("state", "rm", *(f"module.{name}.aws_db_instance.main" for name in before))
+        self.workspace.apply()
+        for name, old in before.items():
+            new = self.workspace.output(name)["database"]
+            self.assertNotEqual(new["address"], old["address"])
+            self.assertIn(f"@{new['address']}:", self.options(name)["storage"]["dsn"])
+            self.assertIn(new["secret_arn"], self.options(name)["storage"]["password"])
+        databases = self.workspace.resources("aws_db_instance", "everything")
+        self.assertEqual(databases["reader"]["replicate_source_db"], databases["main"]["identifier"])
+
+        self.change([*before], restore_snapshot=None, restore_point_in_time=None)
+        self.assert_settled()
+        # The old databases are still there.
+        for old in before.values():
+            self.rds.modify_db_instance(DBInstanceIdentifier=old["identifier"], DeletionProtection=False)
+            self.rds.delete_db_instance(DBInstanceIdentifier=old["identifier"], SkipFinalSnapshot=True)
+
+    def destroy(self) -> None:
+        self.change(self.clusters, deletion_protection=False)
+        self.workspace.apply()
+        final = [self.workspace.output(name)["database"]["final_snapshot"] for name in self.clusters]
+        example = self.workspace.root / ONE_MACHINE / "main.tf"
+        example.write_text(example.read_text().replace("prevent_destroy = true", "prevent_destroy = false"))
+        self.workspace.apply("-destroy")
+        self.assertEqual(self.workspace.state()["resources"], [])
+        kept = [snapshot["DBSnapshotIdentifier"] for snapshot in self.rds.describe_db_snapshots()["DBSnapshots"]]
+        self.assertLessEqual(set(final), set(kept))
+
+        # A second deployment of the same domain needs another name for its final snapshot.
+        self.workspace.apply("-target=module.default.terraform_data.deployment")
+        plan = self.workspace.plan("-target=module.default.aws_db_instance.main")
+        [database] = [one["change"]["after"] for one in plan["resource_changes"] if one["type"] == "aws_db_instance"]
+        self.assertNotIn(database["final_snapshot_identifier"], kept)
+
+
+class Upgrade(unittest.TestCase):
+    def test_a_deployment_of_the_last_release_is_kept(self) -> None:
+        workspace = self.enterContext(Workspace())
+        shutil.rmtree(workspace.folder / "terraform")
+        released = subprocess.run(["git", "archive", RELEASE, "terraform"], cwd=ROOT, check=True, stdout=subprocess.PIPE)
+        subprocess.run(["tar", "--extract"], cwd=workspace.folder, input=released.stdout, check=True)
+        deployments = {"old": {}, "old-everything": EVERYTHING, "old-one": {"source": ONE_MACHINE}}
+        workspace.deploy(deployments)
+        workspace.apply()
+        outputs = {name: workspace.output(name) for name in deployments}
+
+        workspace.copy_modules()
+        workspace.deploy(deployments)
+        plan = workspace.plan()
+        # The example's instance is replaced, because its certificate gets two more names. Its volume is kept.
+        deleted = [address for address, actions in changes(plan).items() if "delete" in actions]
+        self.assertCountEqual(deleted, ["module.old-one.aws_instance.main", "module.old-one.aws_volume_attachment.data"])
+        self.assertNotRegex(" ".join(changes(plan)), "aws_iam|security_group|policy|aws_launch_template", explain(plan))
+        workspace.apply("plan")
+        for name, values in outputs.items():
+            self.assertEqual({key: workspace.output(name)[key] for key in values}, values)
+        plan = workspace.plan()
+        self.assertEqual(changes(plan), {}, explain(plan))

@@ -1,0 +1,172 @@
+"""What the real provider plans for new deployments, and what is refused before anything is created."""
+
+import json
+import re
+import unittest
+from typing import Any
+
+import emulator
+from service import ONE_MACHINE, ROOT, X86_64, Workspace, program
+
+TOPIC = "arn:aws:sns:eu-central-1:123456789012:operators"
+EVERYTHING = {"reader": True, "nat": True, "whole_domain": True, "ssh_key": "ssh-ed25519 AAAA you@example.org"}
+
+
+class Plans(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.workspace = cls.enterClassContext(Workspace())
+        cls.vpc = emulator.create_vpc()
+        # As AWS publishes the bundle: without text between the certificates.
+        bundle = cls.workspace.folder / "bundle.pem"
+        bundle.write_text(re.sub("(?m)^Amazon RDS .*\n", "", (ROOT / "terraform/aws/authority.pem").read_text()))
+        cls.workspace.deploy(
+            {
+                "default": {},
+                "everything": EVERYTHING | {"alarm_actions": [TOPIC], "restore_snapshot": "before"},
+                "existing": {
+                    "vpc": cls.vpc,
+                    "nat": True,
+                    "binary": program(cls.workspace.folder / "x86-64", X86_64),
+                    "database_ca_file": str(bundle),
+                    "deletion_protection": False,
+                    "restore_point_in_time": {"source": "eider-1"},
+                },
+                "one": {"source": ONE_MACHINE},
+            }
+        )
+        cls.plan = cls.workspace.plan()
+
+    def planned(self, deployment: str, kind: str) -> dict[str, dict[str, Any]]:
+        """The known attributes of the resources of a type, by their keys or names."""
+        return {
+            one["index"] if isinstance(one.get("index"), str) else one["name"]: one["change"]["after"]
+            for one in self.plan["resource_changes"]
+            if (one.get("module_address"), one["type"], one["mode"]) == (f"module.{deployment}", kind, "managed")
+        }
+
+    def records(self, deployment: str, kind: str) -> dict[str, Any]:
+        records = self.planned(deployment, "aws_route53_record").values()
+        return {record["name"]: record.get("records") for record in records if record["type"] == kind}
+
+    def test_the_modules_are_formatted_and_valid(self) -> None:
+        self.workspace.tofu("fmt", "-check", "-recursive", str(ROOT / "terraform"))
+        found = json.loads(self.workspace.tofu("validate", "-json"))["diagnostics"]
+        self.assertEqual([one for one in found if "development overrides" not in one["summary"]], [])
+
+    def test_machines(self) -> None:
+        group = self.planned("default", "aws_autoscaling_group")["members"]
+        self.assertEqual((group["min_size"], group["max_size"], group["health_check_type"]), (3, 6, "EC2"))
+        for policy in group["instance_maintenance_policy"] + group["instance_refresh"][0]["preferences"]:
+            self.assertEqual(policy["min_healthy_percentage"], 100)
+            self.assertGreater(policy["max_healthy_percentage"], 100)
+        hooks = {hook["name"]: hook for hook in group["initial_lifecycle_hook"]}
+        results = {name: hook["default_result"] for name, hook in hooks.items()}
+        self.assertEqual(results, {"begins": "ABANDON", "ends": "CONTINUE"})
+        # A member may extend its hook for as long as the hook lasts, and then fail to answer it.
+        self.assertGreater(int(group["timeouts"]["delete"].removesuffix("m")) * 60, 2 * hooks["ends"]["heartbeat_timeout"])
+        for deployment, size, public in [("default", "t4g.small", "true"), ("existing", "t3.small", "false")]:
+            template = self.planned(deployment, "aws_launch_template")["machine"]
+            self.assertEqual(template["instance_type"], size)
+            self.assertEqual(template["network_interfaces"][0]["associate_public_ip_address"], public)
+            self.assertEqual(template["metadata_options"][0]["http_tokens"], "required")
+
+    def test_load_balancer(self) -> None:
+        listeners = self.planned("default", "aws_lb_listener").values()
+        self.assertEqual({listener["port"] for listener in listeners}, {80, 443, 5222, 5223, 5269, 5270})
+        # The server probes a silent client after 300 seconds, and waits 60 more.
+        self.assertGreater(min(listener["tcp_idle_timeout_seconds"] for listener in listeners), 360)
+        for name, group in self.planned("default", "aws_lb_target_group").items():
+            self.assertEqual(group["proxy_protocol_v2"], name != "plain")
+            self.assertEqual(group["preserve_client_ip"], "false")
+            self.assertFalse(group["connection_termination"])
+            self.assertFalse(group["target_health_state"][0]["enable_unhealthy_connection_termination"])
+
+    def test_database(self) -> None:
+        [database] = self.planned("default", "aws_db_instance").values()
+        for setting in ("multi_az", "deletion_protection", "storage_encrypted", "manage_master_user_password"):
+            self.assertTrue(database[setting], setting)
+        self.assertGreaterEqual(database["backup_retention_period"], 7)
+        self.assertFalse(self.planned("existing", "aws_db_instance")["main"]["deletion_protection"])
+
+    def test_reader(self) -> None:
+        databases = self.planned("everything", "aws_db_instance")
+        self.assertIsNone(databases["main"]["manage_master_user_password"])
+        self.assertEqual(databases["reader"]["max_allocated_storage"], databases["main"]["max_allocated_storage"])
+
+    def test_restores(self) -> None:
+        self.assertEqual(self.planned("everything", "aws_db_instance")["main"]["snapshot_identifier"], "before")
+        [point] = self.planned("existing", "aws_db_instance")["main"]["restore_to_point_in_time"]
+        self.assertEqual((point["source_db_instance_identifier"], point["use_latest_restorable_time"]), ("eider-1", True))
+
+    def test_alarms(self) -> None:
+        alarms = self.planned("everything", "aws_cloudwatch_metric_alarm")
+        self.assertEqual(alarms.keys(), {"database", "reader", "unhealthy", "too-few"})
+        self.assertEqual([alarm["alarm_actions"] for alarm in alarms.values()], [[TOPIC]] * 4)
+
+    def test_names(self) -> None:
+        for deployment in ("default", "one"):
+            domain = f"{deployment}.example.org"
+            self.assertEqual(
+                {name: set(records) for name, records in self.records(deployment, "SRV").items()},
+                {
+                    f"_xmpp-client._tcp.{domain}": {f"5 0 5222 xmpp.{domain}."},
+                    f"_xmpps-client._tcp.{domain}": {f"5 0 5223 xmpp.{domain}.", f"10 0 443 xmpp.{domain}."},
+                    f"_xmpp-server._tcp.{domain}": {f"5 0 5269 xmpp.{domain}."},
+                    f"_xmpps-server._tcp.{domain}": {f"5 0 5270 xmpp.{domain}."},
+                },
+            )
+            for label in ("xmpp", "conference", "pubsub"):
+                self.assertIn(f"{label}.{domain}", self.records(deployment, "A"))
+            self.assertNotIn(domain, self.records(deployment, "A"))
+        for kind in ("A", "AAAA"):
+            self.assertIn("everything.example.org", self.records("everything", kind))
+
+    def test_host_meta(self) -> None:
+        outputs = self.plan["output_changes"]
+        served = json.loads(outputs["default"]["after"]["host_meta"]["/.well-known/host-meta.json"])
+        self.assertEqual(served["links"][0]["href"], "wss://xmpp.default.example.org/ws")
+        self.assertIsNone(outputs["everything"]["after"]["host_meta"])
+
+    def test_private_machines(self) -> None:
+        self.assertEqual(len(self.planned("everything", "aws_nat_gateway")), 3)
+        associations = self.planned("everything", "aws_route_table_association")
+        self.assertEqual(len(associations), 6)
+        self.assertEqual([name for name in associations if name.startswith("machines-")], [])
+
+    def test_ssh_is_not_open_to_the_internet(self) -> None:
+        self.assertEqual(len(self.planned("everything", "aws_ec2_instance_connect_endpoint")), 1)
+        rules = self.planned("everything", "aws_vpc_security_group_ingress_rule").values()
+        self.assertEqual([(one["cidr_ipv4"], one["cidr_ipv6"]) for one in rules if one["to_port"] == 22], [(None, None)])
+
+    def test_an_existing_vpc_is_used_and_not_changed(self) -> None:
+        for kind in ("vpc", "subnet", "route_table", "internet_gateway", "nat_gateway", "vpc_endpoint"):
+            self.assertEqual(self.planned("existing", f"aws_{kind}"), {})
+        self.assertEqual(self.planned("existing", "aws_default_security_group"), {})
+        balancer = self.planned("existing", "aws_lb")["main"]
+        self.assertCountEqual(balancer["subnets"], self.vpc["load_balancer_subnet_ids"])
+        self.assertEqual((balancer["ip_address_type"], self.records("existing", "AAAA")), ("ipv4", {}))
+        group = self.planned("existing", "aws_autoscaling_group")["members"]
+        self.assertCountEqual(group["vpc_zone_identifier"], self.vpc["instance_subnet_ids"])
+
+
+class Refusals(unittest.TestCase):
+    def test_each_is_refused_for_its_own_reason(self) -> None:
+        workspace = self.enterContext(Workspace())
+        vpc, other = emulator.create_vpc(), emulator.create_vpc()
+        bundle = workspace.folder / "other-regions.pem"
+        certificates = (ROOT / "terraform/aws/authority.pem").read_text()
+        bundle.write_text(re.sub(f"(?s)Amazon RDS {emulator.REGION} Root CA RSA2048.*?END.*?\n", "", certificates))
+        cases = {
+            "which example.net does not belong to": {"domain": "example.net"},
+            "which myexample.org does not belong to": {"domain": "myexample.org"},
+            'lacks the certificate "Amazon RDS eu-central-1 Root CA RSA2048 G1"': {"database_ca_file": str(bundle)},
+            "is built for x86-64": {"source": ONE_MACHINE, "binary": program(workspace.folder / "x86-64", X86_64)},
+            "must cover three": {"vpc": vpc | {"instance_subnet_ids": vpc["instance_subnet_ids"][:2]}},
+            "a subnet in each zone": {"vpc": vpc | {"load_balancer_subnet_ids": vpc["load_balancer_subnet_ids"][:2]}},
+            f"belongs to {other['id']}": {"vpc": vpc | {"database_subnet_ids": other["database_subnet_ids"][:1]}},
+            "is not an S3 endpoint of": {"vpc": vpc | {"s3_endpoint_id": other["s3_endpoint_id"]}},
+        }
+        workspace.deploy({f"case{number}": inputs for number, inputs in enumerate(cases.values())})
+        errors = workspace.diagnostics("plan")
+        self.assertCountEqual([next((case for case in cases if case in error), error) for error in errors], cases.keys())
