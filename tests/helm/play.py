@@ -58,6 +58,8 @@ def main() -> None:
             recovery.check_lost_volumes(cluster)
             recovery.check_cluster_restore(cluster)
             members.check_changes(cluster)
+            cluster.helm("uninstall")
+            recovery.check_move_to_cluster(kubernetes)
     except BaseException:
         explain(directory)
         raise

@@ -2,11 +2,12 @@
 
 import json
 import re
+import secrets
 import subprocess
 from pathlib import Path
 
 from installed import Release
-from kubernetes import GATEWAY
+from kubernetes import GATEWAY, Kubernetes
 from members import Cluster, is_alive
 from steps import run, step, until
 
@@ -107,7 +108,7 @@ def check_scheduled_backup(release: Release) -> None:
         assert release.chat().request("GET", url) == (200, b"another file")
 
 
-def cluster_id(cluster: Cluster) -> str:
+def cluster_id(cluster: Release) -> str:
     return json.loads(cluster.eider(0, "--json", "cluster", "status"))["cluster"]
 
 
@@ -141,17 +142,40 @@ def check_lost_volumes(cluster: Cluster) -> None:
         assert cluster.chat().archive() == ["in a cluster"]
 
 
+def use_new_database(release: Release, name: str) -> None:
+    run("createdb", f"--host={GATEWAY}", "--username=eider", name)
+    dsn = f"--from-literal=storage.dsn=postgres://eider@{GATEWAY}/{name}"
+    release.kubectl("create", "secret", "generic", name, dsn)
+    release.arguments.append(rf"--set=secrets.storage\.dsn={name}")
+
+
 def check_cluster_restore(cluster: Cluster) -> None:
     with step("a cluster is backed up, deleted and restored into an empty database"):
         backup = fetch_backup(cluster)
         delete_everything(cluster)
-        run("createdb", f"--host={GATEWAY}", "--username=eider", "restored")
-        dsn = f"--from-literal=storage.dsn=postgres://eider@{GATEWAY}/restored"
-        cluster.kubectl("create", "secret", "generic", "restored", dsn)
-        cluster.arguments.append(r"--set=secrets.storage\.dsn=restored")
+        use_new_database(cluster, "restored")
         enter_maintenance(cluster)
         restore(cluster, backup)
         leave_maintenance(cluster)
         cluster.members(3)
         assert cluster.chat().archive() == ["in a cluster"]
         cluster.steady()
+
+
+def check_move_to_cluster(kubernetes: Kubernetes) -> None:
+    with step("a single server moves from SQLite to a cluster with its messages"):
+        release = Release(kubernetes, "moved")
+        release.upgrade()
+        release.settled()
+        release.add_accounts()
+        release.chat().send("on SQLite")
+        enter_maintenance(release)
+        backup = fetch_backup(release)
+        use_new_database(release, "moved")
+        release.kubectl("create", "secret", "generic", "join", f"--from-literal=secret={secrets.token_hex()}")
+        release.arguments.append(r"--set=replicas=3,secrets.cluster\.join_secret=join/secret")
+        enter_maintenance(release)
+        restore(release, backup)
+        leave_maintenance(release)
+        assert json.loads(release.eider(2, "--json", "cluster", "status"))["cluster"] == cluster_id(release)
+        assert release.chat().archive() == ["on SQLite"]
