@@ -133,15 +133,6 @@ pub async fn changes_are_whole(bench: &mut Bench) {
     let changed = s.room_change(coven, None, std::slice::from_ref(&admin));
     changed.await.unwrap();
     assert_eq!(there(s, "coven").await.1[0], admin);
-    // The last entry for a JID wins.
-    let repeated = [
-        affiliated("bob@example.org", "none", None),
-        affiliated("bob@example.org", "member", None),
-        affiliated("elsewhere.example", "member", None),
-        affiliated("elsewhere.example", "none", None),
-    ];
-    s.room_change(coven, None, &repeated).await.unwrap();
-    assert_eq!(there(s, "coven").await.1, repeated[1..2]);
     // Who wears something is known without an affiliation.
     let worn = RoomAffiliation {
         hats: "scribe".into(),
@@ -184,6 +175,19 @@ pub async fn changes_are_whole(bench: &mut Bench) {
         .iter()
         .filter(|count| count.table.starts_with("room"));
     assert_eq!(left.map(|count| count.rows).sum::<u64>(), 0);
+}
+
+pub async fn the_last_affiliation_of_a_change_wins(bench: &mut Bench) {
+    let s = &bench.storage;
+    let coven = make(s, "coven", "alice@example.org").await;
+    let repeated = [
+        affiliated("alice@example.org", "none", None),
+        affiliated("alice@example.org", "admin", None),
+        affiliated("bob@example.org", "member", None),
+        affiliated("bob@example.org", "none", None),
+    ];
+    s.room_change(coven, None, &repeated).await.unwrap();
+    assert_eq!(there(s, "coven").await.1, repeated[1..2]);
 }
 
 pub async fn lists_of_rooms(bench: &mut Bench) {
