@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::channel::Doors;
 use super::crowd::{self, Crowd};
-use super::delay::Proxies;
+use super::delay::{self, Proxies};
 use super::remote::{self, Remote};
 use super::run::Options;
 use super::verdict::Verdict;
@@ -74,6 +74,9 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
         config(options, HOST) + &remote.as_ref().map(Remote::config).unwrap_or_default();
     if let Some(seconds) = options.settle {
         extra += &format!("\n[cluster]\nsettle_seconds = {seconds}\n");
+    }
+    if options.delays.is_some() {
+        extra += delay::CONFIG;
     }
     let cluster = block_in_place(|| {
         let cluster = match options.scale {
