@@ -138,7 +138,8 @@ def databases() -> None:
     @around(DBInstance)
     def __init__(original, database, *args, **kwargs):
         """The provider finds an instance by its resource ID, which moto makes the same for all."""
-        original(database, *args, **kwargs)
+        # AWS's default CA. With another one, the provider waits for a modification after the creation.
+        original(database, *args, **{"ca_certificate_identifier": "rds-ca-rsa2048-g1"} | kwargs)
         database.dbi_resource_id = f"db-{secrets.token_hex(13).upper()}"
 
     @around(DBInstance)
