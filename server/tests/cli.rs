@@ -67,7 +67,11 @@ impl Place {
     }
 
     fn serve(&self) -> Server {
-        let mut child = command(&self.config)
+        self.serve_with(&mut command(&self.config))
+    }
+
+    fn serve_with(&self, command: &mut Command) -> Server {
+        let mut child = command
             .arg("serve")
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
@@ -307,6 +311,19 @@ fn a_reload_says_what_changed_and_keeps_the_old_one_where_it_is_wrong() {
     std::fs::write(&place.config, text).unwrap();
     assert_eq!(place.json(&["status"], "")[0]["state"], "ready");
     assert_eq!(server.terminate(), Some(0));
+}
+
+#[test]
+fn a_reload_needs_no_access_to_the_credentials() {
+    let place = Place::new("reload-credentials");
+    let text = std::fs::read_to_string(&place.config).unwrap();
+    let first = "[first_account]\naddress = 'anna@localhost'\n";
+    std::fs::write(&place.config, text + first).unwrap();
+    std::fs::write(place.folder.join("first_account.password"), "pencil").unwrap();
+    assert_eq!(place.failure(&["reload"], "").0, 6);
+    let _server =
+        place.serve_with(command(&place.config).env("CREDENTIALS_DIRECTORY", &place.folder));
+    place.json(&["reload"], "");
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use std::fs::Metadata;
 use std::io;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,6 +22,7 @@ use crate::admin::rooms::RoomRequest;
 use crate::admin::sessions::SILENT_MEMBERS;
 use crate::admin::socket::ControlClient;
 use crate::cluster::member::recovery;
+use crate::config::control_socket;
 use crate::lifecycle::DataDirectory;
 
 /// The hint for a command that cannot access the server's files.
@@ -62,8 +63,7 @@ pub async fn ask_with(
     request: Request,
     mut on_reply: impl FnMut(Reply),
 ) -> Result<Value, Failure> {
-    let config = global.load_without_secrets()?;
-    let socket = config.control_socket();
+    let socket = find_socket(global, &request)?;
     let client = ControlClient::start(&socket, &request).await.map_err(|e| {
         let what = format!(
             "cannot connect to the control socket {}: {e}",
@@ -89,6 +89,20 @@ pub async fn ask_with(
             }
             Err(e) => return Err(Failure::new(FailureKind::Failed, e.to_string())),
         }
+    }
+}
+
+/// systemd hides a service's credentials from its `ExecReload` command, to which the configuration then looks incomplete. So a
+/// reload leaves the validation to the server.
+fn find_socket(global: &Global, request: &Request) -> Result<PathBuf, Failure> {
+    match global.load_without_secrets() {
+        Ok(config) => Ok(config.control_socket()),
+        Err(failure) if matches!(request, Request::Reload) => {
+            let directory = global.sources().data_directory();
+            let socket = directory.as_deref().map(control_socket);
+            socket.filter(|socket| socket.exists()).ok_or(failure)
+        }
+        Err(failure) => Err(failure),
     }
 }
 

@@ -117,11 +117,32 @@ impl Sources {
     /// # Errors
     /// [`Error::Read`] where the file cannot be read, else every problem found.
     pub fn load(&self) -> Result<Config, Error> {
-        let mut layers = Vec::new();
         let read: ReadSecret = match self.leaves_secret_files {
             true => leave_unread,
             false => read_text,
         };
+        merge(self.layers(read)?, self.credentials.as_deref(), read)
+    }
+
+    /// The data directory alone, even if other options are invalid or secrets are missing.
+    pub fn data_directory(&self) -> Option<PathBuf> {
+        let sources = Sources {
+            leaves_secrets: true,
+            ..self.clone()
+        };
+        let layers = sources.layers(leave_unread).ok()?;
+        let last = layers
+            .iter()
+            .rev()
+            .find_map(|layer| layer.values.get("data_directory"));
+        match last {
+            Some(value) => value.as_str().map(PathBuf::from),
+            None => Some(Config::default().data_directory),
+        }
+    }
+
+    fn layers(&self, read: ReadSecret) -> Result<Vec<Layer>, Error> {
+        let mut layers = Vec::new();
         let directory = self.credentials.as_deref();
         layers.extend(directory.map(|directory| credentials(directory, read)));
         if let Some(path) = &self.file {
@@ -144,7 +165,7 @@ impl Sources {
         if !self.leaves_secrets {
             layers.iter_mut().for_each(Layer::ask_for_secrets);
         }
-        merge(layers, directory, read)
+        Ok(layers)
     }
 }
 

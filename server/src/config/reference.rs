@@ -1,7 +1,4 @@
 //! Generates `docs/options.md` from the schema.
-//!
-//! `tests/helm/schema.py` builds the Helm chart's schema from that page. It reads the `##` headings, the first two columns
-//! and the "Old name" notes.
 
 use std::fmt::Write;
 
