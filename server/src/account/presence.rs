@@ -10,6 +10,7 @@ mod cross_member;
 mod directed;
 mod inbound;
 mod last_activity;
+mod recent;
 mod records;
 mod resync;
 mod subscriptions;
@@ -42,6 +43,7 @@ use crate::spec::Component;
 
 use backlog::Backlog;
 use last_activity::LastActivities;
+use recent::Recent;
 use records::Records;
 use resync::Gaps;
 pub use subscriptions::{Effects, roster_limits, roster_push};
@@ -115,6 +117,7 @@ pub struct Presence {
     last_activities: LastActivities,
     backlog: Backlog,
     gaps: Gaps,
+    recent: Recent,
     records: Records,
     watchers: OnceLock<Vec<Arc<dyn PresenceWatcher>>>,
     stamp: OnceLock<Arc<dyn PresenceStamp>>,
@@ -156,6 +159,7 @@ impl Presence {
             remote_domains,
             backlog: Backlog::default(),
             gaps: Gaps::default(),
+            recent: Recent::default(),
             records: Records::default(),
             watchers: OnceLock::new(),
             stamp: OnceLock::new(),
@@ -276,6 +280,7 @@ impl Presence {
             initial
         });
         from.set_arriving(false);
+        self.note_change(from);
         // Read again: who was approved meanwhile either finds the presence set or stands here.
         let own = self.own(&from.bare).await;
         self.to_own(from, &stamped);
@@ -432,6 +437,7 @@ impl Presence {
         }
         let own = own.unwrap_or_default();
         if was_shown {
+            self.note_change(from);
             self.to_own(from, stanza);
             self.broadcast(&own, stanza, None).await;
         }

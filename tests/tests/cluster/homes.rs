@@ -72,8 +72,20 @@ pub async fn at_home(cluster: &Cluster, member: usize, count: usize) -> Result<V
     Ok(there.map(|(user, _)| user).take(count).collect())
 }
 
+/// Waits until the member with a client's socket has noticed that the client's home has crashed. Before that, it forwards new
+/// streams to the dead home, and later disconnects them too.
+pub async fn until_cut(client: &mut Client) -> Result<()> {
+    loop {
+        match client.read(PATIENCE).await? {
+            Received::Cut => return Ok(()),
+            Received::Node(_) => {}
+            other => anyhow::bail!("the stream is not cut: {other:?}"),
+        }
+    }
+}
+
 /// Takes a session up again; with how many stanzas the server says that it has handled.
-async fn resumed(server: &Server, user: &str, old: &Client) -> Result<(Client, String)> {
+pub async fn resumed(server: &Server, user: &str, old: &Client) -> Result<(Client, String)> {
     let mut client = authenticated(server, user, PASSWORD).await?;
     let (id, h) = (xml::escape(&old.management.id), old.management.h);
     let resume = format!("<resume xmlns='{SM}' previd='{id}' h='{h}'/>");
@@ -114,14 +126,7 @@ async fn a_session_outlives_its_homes() -> Result<()> {
             .until(|node| node.is("a", SM) && node.attr("h") == Some(handled))
             .await?;
         first.kill();
-        // Until the survivor has noticed the crash, it forwards new streams to the dead home, and later disconnects them too.
-        loop {
-            match client.read(PATIENCE).await? {
-                Received::Cut => break,
-                Received::Node(_) => {}
-                other => anyhow::bail!("round {round}: the stream is not cut: {other:?}"),
-            }
-        }
+        until_cut(&mut client).await?;
         let (back, h) = resumed(second, &user[0], &client).await?;
         ensure!(h == handled, "round {round}: {h} are handled");
         block_in_place(|| cluster.run(&[0]).and_then(|()| cluster.spread()))?;

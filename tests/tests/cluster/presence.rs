@@ -6,10 +6,11 @@ use anyhow::{Context, Result, bail, ensure};
 use eider_tests::harness::Cluster;
 use eider_tests::scripts::client::{Client, PATIENCE, Received};
 use eider_tests::scripts::run::PASSWORD;
+use eider_tests::scripts::xml::Node;
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
-use super::homes::{at_home, pin};
+use super::homes::{at_home, pin, resumed, until_cut};
 use super::{authenticated, log_in};
 
 /// Logs in a new account at each of two different members, which is also its home.
@@ -65,6 +66,30 @@ async fn initial_presence_is_shown_only_after_its_session_record_is_stored() -> 
     let records = sql("SELECT count(*) FROM session_record WHERE resource = 'second'")?;
     ensure!(records.trim() == "1", "{records} records");
     Ok(())
+}
+
+/// The contact's home cannot know whether the presence reached the viewer's mirror before the crash.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn recent_presence_is_repeated_when_the_viewers_home_fails() -> Result<()> {
+    let cluster = Cluster::start(3, "")?;
+    block_in_place(|| cluster.stands_a_death())?;
+    let [at_home, mut contact] = log_in_at_homes(&cluster, [0, 1]).await?;
+    let (user, _) = at_home.jid.split_once('@').context("no localpart")?;
+    let mut viewer = authenticated(&cluster.members[1], user, PASSWORD).await?;
+    viewer.bind("viewer").await?;
+    viewer.manage(true, true).await?;
+    subscribe(&mut viewer, &mut contact).await?;
+    viewer.send(b"<presence/>").await?;
+    viewer.barrier().await?;
+    contact.send(b"<presence type='unavailable'/>").await?;
+    let has_left = |node: &Node| {
+        node.attr("from") == Some(&contact.jid) && node.attr("type") == Some("unavailable")
+    };
+    viewer.until(has_left).await?;
+    cluster.members[0].kill();
+    until_cut(&mut viewer).await?;
+    let (mut viewer, _) = resumed(&cluster.members[1], user, &viewer).await?;
+    viewer.until(has_left).await.map(drop)
 }
 
 /// The room's home dies with the newcomer's session, normally before it has stored the occupants.

@@ -201,7 +201,10 @@ impl Presence {
                     match self.record_of(jid, *account) {
                         (record, true) => kept.push(record),
                         // A record stays until the unavailable presence has arrived: if this run dies, the next home sends it.
-                        _ if unsent.contains(&slot(jid)) || self.backlog.is_deferred(jid) => {
+                        _ if unsent.contains(&slot(jid))
+                            || self.backlog.is_deferred(jid)
+                            || self.recent.is_unmirrored(jid) =>
+                        {
                             self.records.change(jid.clone(), *account);
                         }
                         (record, false) => removed.push(record),

@@ -76,6 +76,7 @@ impl Taker for Dispatcher {
             self.facts
                 .forget_where(|name| !peers.serves(peers.slot(name)));
             self.rosters.forget_all();
+            self.repeat_presence(dead);
             let (mirrors, dead) = (self.mirrors.clone(), dead.to_vec());
             tokio::spawn(async move {
                 tokio::time::sleep(MIRRORS_KEPT).await;
@@ -103,6 +104,26 @@ impl Taker for Dispatcher {
 }
 
 impl Dispatcher {
+    /// Repeats the presence that these runs may have accepted, but not passed on.
+    fn repeat_presence(&self, dead: &[Run]) {
+        let Some(views) = self.parts.sessions.peers.views() else {
+            return;
+        };
+        let before = views.borrow().clone();
+        let failed: Slots = Slot::all()
+            .filter(|slot| dead.contains(&before.home(*slot)))
+            .collect();
+        if !failed.is_empty() {
+            let repeating = self.parts.presence.clone().repeat_recent(failed);
+            tokio::spawn(
+                self.parts
+                    .draining
+                    .clone()
+                    .run_until_cancelled_owned(repeating),
+            );
+        }
+    }
+
     /// Repairs presence and room state for remote servers and components whose previous home did not hand them over cleanly.
     fn streams_ended(&self, homes: &Slots, dead: &[Run]) {
         let Some(views) = self.parts.sessions.peers.views() else {

@@ -1,0 +1,102 @@
+//! Repeats recent presence after a failover.
+//!
+//! A home accepts a presence before the recipient's mirror has it. If the home fails in between, the recipient resumes its session
+//! without that presence. So each member remembers which of its sessions have recently changed their presence, and sends their
+//! current state again to the contacts of a failed home.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_storage::AccountId;
+use eider_xmpp::jid::Jid;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::{Presence, unavailable_of};
+use crate::cluster::peers::messages;
+use crate::cluster::slots::Slots;
+use crate::sessions::SessionHandle;
+
+/// How long a change is remembered: longer than it takes to detect a failure and to take over the slots.
+const RETENTION: Duration = Duration::from_secs(30);
+/// After this time a presence has reached the mirrors of its recipients on this member.
+const MIRRORED_AFTER: Duration = Duration::from_secs(3);
+/// Sessions that are remembered; changes of further ones are not repeated.
+const SESSIONS_MAX: usize = 100_000;
+
+/// The sessions whose presence has recently changed, with the time of the last change.
+#[derive(Default)]
+pub(super) struct Recent(Mutex<Changes>);
+
+#[derive(Default)]
+struct Changes {
+    by_session: HashMap<Jid, (AccountId, Instant)>,
+    swept_at: Option<Instant>,
+}
+
+impl Recent {
+    fn add(&self, session: Jid, account: AccountId) {
+        let (mut changes, now) = (self.0.lock(), Instant::now());
+        if changes.swept_at.is_none_or(|at| at + RETENTION <= now) {
+            changes.swept_at = Some(now);
+            changes
+                .by_session
+                .retain(|_, (_, at)| *at + RETENTION > now);
+        }
+        if changes.by_session.len() < SESSIONS_MAX {
+            changes.by_session.insert(session, (account, now));
+        }
+    }
+
+    /// Whether the session's last change could still be lost together with this member.
+    pub(super) fn is_unmirrored(&self, session: &Jid) -> bool {
+        let changed = self.0.lock().by_session.get(session).copied();
+        changed.is_some_and(|(_, at)| at.elapsed() < MIRRORED_AFTER)
+    }
+}
+
+impl Presence {
+    /// Remembers that a session has broadcast its presence.
+    pub(super) fn note_change(&self, session: &SessionHandle) {
+        if let Some(account) = session.account.filter(|_| self.sessions.peers.is_member()) {
+            self.recent.add(session.full.clone(), account);
+        }
+    }
+
+    /// Sends recently changed presence again to the contacts in these slots, whose home has failed.
+    pub async fn repeat_recent(self: Arc<Self>, slots: Slots) {
+        let mut changes = self.recent.0.lock().by_session.clone();
+        changes.retain(|_, (_, at)| at.elapsed() < RETENTION);
+        let peers = &self.sessions.peers;
+        for (jid, (account, _)) in changes {
+            let own = self.own_when_available(&jid.bare()).await;
+            // The account may have been removed, and its name registered again.
+            if own.facts.as_ref().is_none_or(|facts| facts.id != account) {
+                continue;
+            }
+            for contact in own.contacts.iter().filter(|contact| contact.state.from()) {
+                let slot = peers.slot(contact.jid.as_str());
+                let address = contact.jid.to_jid();
+                if !slots.contains(&slot)
+                    || self.remote_domains.has(&address)
+                    || own.blocks(&address)
+                {
+                    continue;
+                }
+                if peers.is_busy() {
+                    self.gaps.pace().await;
+                }
+                // Under the account's lock, so that it overtakes no newer presence.
+                self.sessions.with(jid.bare_str(), |entry| {
+                    let current = entry.and_then(|entry| entry.find(jid.resource()?)?.presence());
+                    let stanza = current.unwrap_or_else(|| unavailable_of(&jid));
+                    if self.is_served(&jid) {
+                        let to = contact.jid.clone();
+                        peers.send(slot, &messages::Presence { to, stanza }, drop);
+                    }
+                });
+            }
+        }
+    }
+}
