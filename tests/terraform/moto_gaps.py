@@ -5,7 +5,7 @@ import secrets
 from collections.abc import Callable
 from typing import Any
 
-from moto.autoscaling.models import FakeScalingPolicy
+from moto.autoscaling.models import AutoScalingBackend, FakeScalingPolicy
 from moto.autoscaling.responses import AutoScalingResponse
 from moto.core.responses import ActionResult
 from moto.ec2.models import EC2Backend
@@ -109,6 +109,19 @@ def auto_scaling() -> None:
         policy.enabled = True
         if not policy.predictive_scaling_configuration:
             policy.predictive_scaling_configuration = None
+
+    @around(AutoScalingBackend)
+    def put_scaling_policy(original, backend, *args, **kwargs):
+        """The name of a policy is unique only within its group."""
+        policy = original(backend, *args, **kwargs)
+        backend.policies[policy.auto_scaling_group_name, policy.name] = backend.policies.pop(policy.name)
+        return policy
+
+    @around(AutoScalingResponse)
+    def delete_policy(original, response):
+        request = response._get_params()
+        response.autoscaling_backend.delete_policy((request["AutoScalingGroupName"], request["PolicyName"]))
+        return original(response)
 
     # The refresh is accepted, and replaces nothing. tests/appliance rehearses the replacement.
     AutoScalingResponse.start_instance_refresh = lambda _: ActionResult({"InstanceRefreshId": secrets.token_hex(8)})
