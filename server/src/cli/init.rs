@@ -24,8 +24,7 @@ use crate::admin::check::dns::records_for;
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::config::{Config, Proof, load};
 
-/// The data directory and the user of the systemd unit.
-const SYSTEM_DATA: &str = "/var/lib/eider";
+/// The user of the systemd unit.
 const SYSTEM_USER: &str = "eider";
 
 /// A user id and a group id.
@@ -52,11 +51,12 @@ struct Outcome {
 pub async fn run(global: &Global, init: Init) -> Result<(), Failure> {
     let path = destination(global)?;
     let is_system = path == Path::new(SYSTEM_FILE);
-    let kept = settings::replaceable(&path, init.force)?;
-    let named = global.data_directory.as_deref().map(absolute).transpose()?;
-    let system = is_system.then(|| PathBuf::from(SYSTEM_DATA));
+    let kept = settings::kept(&path, init.force)?;
+    let variable = || std::env::var_os("EIDER_DATA_DIRECTORY").map(PathBuf::from);
+    let named = global.data_directory.clone().or_else(variable);
+    let named = named.as_deref().map(absolute).transpose()?;
     let answers = Answers::ask(&init)?;
-    let text = settings::render(&answers, named.or(kept).or(system), &global.set)?;
+    let text = settings::render(&answers, kept, (named, is_system), &global.set)?;
     let config = load::from_text(&path, &text).map_err(|e| {
         Failure::new(
             FailureKind::Configuration,
@@ -70,6 +70,10 @@ pub async fn run(global: &Global, init: Init) -> Result<(), Failure> {
     let install = || {
         write(&draft, &text, owner).map_err(|e| cannot_write(&path, &e))?;
         let is_new = add_account(&draft, &answers.admin, &password.0, owner)?;
+        if init.force && path.exists() {
+            let old = path.with_extension("toml.old");
+            std::fs::copy(&path, &old).map_err(|e| cannot_write(&old, &e))?;
+        }
         std::fs::rename(&draft, &path).map_err(|e| cannot_write(&path, &e))?;
         Ok::<_, Failure>(is_new)
     };

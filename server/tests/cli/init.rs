@@ -52,9 +52,13 @@ fn init_writes_a_configuration_and_names_the_records_and_ports() {
     );
 
     assert_eq!(place.failure(&words(line), "pencil\n").0, 4);
+    std::fs::write(&place.config, text + "[storage]\nlogin_connections = 7\n").unwrap();
     let again = "init --domain example.org --admin anna@example.org --certificates local --force";
     let done = &place.json(&words(again), "other\n")[0];
     assert_eq!(done["admin_created"], false);
+    let text = std::fs::read_to_string(&place.config).unwrap();
+    assert!(text.contains("login_connections = 7"), "{text}");
+    assert!(place.folder.join("eider.toml.old").exists());
     assert_eq!(done["tcp_ports"], json!([5222, 5223, 5269, 5270, 5443]));
 }
 

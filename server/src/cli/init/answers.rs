@@ -32,7 +32,7 @@ pub struct Init {
     /// An email address at which the certificate authority can reach you
     #[arg(long, value_name = "ADDRESS")]
     email: Option<String>,
-    /// Replace an existing configuration; accounts and messages are kept
+    /// Replace an existing configuration; the settings that locate the data are kept, and the old file gets the ending .old
     #[arg(long)]
     pub(super) force: bool,
 }

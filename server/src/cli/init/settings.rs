@@ -9,37 +9,55 @@ use super::answers::Answers;
 use crate::admin::protocol::{Failure, FailureKind};
 
 const DATA_DIRECTORY: &str = "data_directory";
+const DEFAULT_DATA: &str = "eider-data";
+/// The data directory of the systemd unit.
+const SYSTEM_DATA: &str = "/var/lib/eider";
+/// The settings that say where a server's data is.
+const LOCATE_DATA: [&str; 4] = [DATA_DIRECTORY, "storage", "uploads", "cluster"];
 const HEAD: &str = "\
 # Eider's configuration. `eider config example` shows all options.
 # After a change, run `eider reload`. It says if a restart is needed.
 
 ";
 
-/// Fails unless the file is missing, sets at most the data directory, or may be replaced by `force`. Returns the data
-/// directory that it sets.
-pub(super) fn replaceable(path: &Path, force: bool) -> Result<Option<PathBuf>, Failure> {
+/// The settings of an existing file that the new one keeps. Fails unless the file is missing, sets at most the data directory, or
+/// may be replaced by `force`.
+pub(super) fn kept(path: &Path, force: bool) -> Result<Table, Failure> {
     let name = path.display();
     let existing = match std::fs::read(path) {
         Ok(bytes) => crate::text::decode(bytes)
             .ok()
             .and_then(|text| text.parse::<Table>().ok()),
-        Err(e) if e.kind() == ErrorKind::NotFound => return Ok(None),
+        Err(e) if e.kind() == ErrorKind::NotFound => return Ok(Table::new()),
         Err(e) => return Err(super::cannot_write(path, &e)),
     };
-    let is_bare = |table: &Table| table.keys().all(|key| key == DATA_DIRECTORY);
-    if !force && !existing.as_ref().is_some_and(is_bare) {
-        let what = format!("{name} already contains a configuration");
-        let hint = "edit that file, or replace it by adding --force";
-        return Err(Failure::new(FailureKind::Exists, what).hint(hint));
+    let Some(mut table) = existing else {
+        let what = format!("{name} exists, and is not a TOML file");
+        return Err(Failure::new(FailureKind::Exists, what).hint("correct it, or move it away"));
+    };
+    if table.keys().any(|key| key != DATA_DIRECTORY) {
+        if !force {
+            let what = format!("{name} already contains a configuration");
+            let hint = "edit that file, or replace it by adding --force";
+            return Err(Failure::new(FailureKind::Exists, what).hint(hint));
+        }
+        // The old file meant the default, which is relative to the working directory.
+        let default = super::absolute(Path::new(DEFAULT_DATA))?;
+        table.entry(DATA_DIRECTORY).or_insert(path_value(&default));
     }
-    let directory = existing.and_then(|mut table| table.remove(DATA_DIRECTORY));
-    Ok(directory.and_then(|value| value.as_str().map(PathBuf::from)))
+    table.retain(|key, _| LOCATE_DATA.contains(&key));
+    Ok(table)
+}
+
+fn path_value(path: &Path) -> Value {
+    path.to_string_lossy().as_ref().into()
 }
 
 /// The file's text. `overrides` are the arguments of `--set`.
 pub(super) fn render(
     answers: &Answers,
-    data_directory: Option<PathBuf>,
+    kept: Table,
+    (data_directory, is_system): (Option<PathBuf>, bool),
     overrides: &[(String, String)],
 ) -> Result<String, Failure> {
     let (domain, admin) = (answers.domain.as_str(), answers.admin.as_str());
@@ -51,12 +69,12 @@ pub(super) fn render(
         contact.abuse = [contact]
     };
     // It is always written, because the default depends on the working directory.
-    let directory = data_directory.unwrap_or_else(|| "eider-data".into());
-    set(
-        &mut table,
-        DATA_DIRECTORY,
-        directory.to_string_lossy().as_ref().into(),
-    );
+    let default = if is_system { SYSTEM_DATA } else { DEFAULT_DATA };
+    set(&mut table, DATA_DIRECTORY, default.into());
+    table.extend(kept);
+    if let Some(directory) = data_directory {
+        set(&mut table, DATA_DIRECTORY, path_value(&directory));
+    }
     if let Some(name) = &answers.public_name {
         set(&mut table, "public_name", name.as_str().into());
     }
