@@ -18,10 +18,10 @@ use serde::Serialize;
 use super::request::ask;
 use super::{Global, output};
 use crate::admin::commands::{new_file, running};
-use crate::admin::protocol::{Failure, FailureKind, Request, Tables};
+use crate::admin::protocol::{Failure, FailureKind, Request, Table, Tables};
 use crate::admin::socket::ControlClient;
 use crate::config::{Config, Engine, UploadPlace};
-use crate::uploads::store::{Folder, new_id};
+use crate::uploads::store::{BlobStore as _, Folder, new_id};
 
 /// The file name that stands for standard output or input.
 pub(super) const STREAM: &str = "-";
@@ -115,13 +115,21 @@ async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary
     let config = global.load_without_secrets()?;
     let uploads = backup.uploads.then(|| upload_folder(&config)).transpose()?;
     let directory = backup.temp_dir.as_ref().unwrap_or(&config.data_directory);
+    if backup.temp_dir.is_some() && !directory.is_dir() {
+        let what = format!("--temp-dir: {} is not a directory", directory.display());
+        return Err(Failure::new(FailureKind::Usage, what));
+    }
     remove_leftovers(directory, |name| name.starts_with(TEMPORARY));
     let temporary = new_file(&directory.join(format!("{TEMPORARY}{}", new_id())))?;
     let target = temporary.clone();
     let tables = ask(global, Request::Backup { target }).await?;
+    let opened = File::open(&temporary);
+    let _ = std::fs::remove_file(&temporary);
+    if let Some(uploads) = &uploads {
+        check_mounted(uploads, &tables)?;
+    }
     let copy = || {
-        let mut database = File::open(&temporary)?;
-        std::fs::remove_file(&temporary)?;
+        let mut database = opened?;
         // The files are read after the database, so that every upload that it knows is among them.
         match &uploads {
             Some(uploads) => archive::write(&mut database, uploads, BufWriter::new(to)).map(Some),
@@ -138,14 +146,20 @@ fn upload_folder(config: &Config) -> Result<Folder, Failure> {
         let hint = "leave out --uploads; back up a bucket with its provider's tools";
         return Err(Failure::new(FailureKind::Usage, what).hint(hint));
     };
-    let folder = Folder::new(path.clone());
-    if !folder.has_marker() {
-        output::warn(format_args!(
-            "{} has no marker file: either no server has used it yet, or it is not mounted",
-            path.display()
-        ));
+    Ok(Folder::new(path))
+}
+
+/// An unmounted directory would give a backup without files, in favour of which `--keep` would delete good ones.
+fn check_mounted(uploads: &Folder, tables: &Tables) -> Result<(), Failure> {
+    let has_rows = |table: &Table| table.table == "upload" && table.rows > 0;
+    if uploads.has_marker() || !tables.tables.iter().any(has_rows) {
+        return Ok(());
     }
-    Ok(folder)
+    let what = format!(
+        "the database lists uploaded files, but {} has no marker file",
+        uploads.place()
+    );
+    Err(Failure::new(FailureKind::Failed, what).hint("check that the directory is mounted"))
 }
 
 fn remove_leftovers(directory: &Path, is_temporary: impl Fn(&str) -> bool) {
@@ -230,7 +244,7 @@ impl Summary {
     fn totals(&self) -> String {
         let rows = self.tables.rows;
         match self.uploads {
-            Some(files) => format!("{rows} rows, {files} uploaded files"),
+            Some(files) => format!("{rows} rows; also copied {files} uploaded files"),
             None => format!("{rows} rows"),
         }
     }

@@ -38,13 +38,16 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     let config = global.load()?;
     stopped(&config, "restoring a backup").await?;
     let _directory = own_data_directory(&config.data_directory).await?;
+    let database = config.storage_config();
+    // Before unpacking, which writes the uploaded files.
+    let checked = patiently(eider_storage::check_restorable(&database)).await;
+    checked.map_err(|e| not_empty(e, &config))?;
     let parent = restore.temp_dir.as_ref().unwrap_or(&config.data_directory);
     let scratch = Scratch(parent.join("eider-restore.tmp"));
     let (file, uploads) = tokio::task::block_in_place(|| input.unpack(&config, &scratch))?;
     announce_if_new(&config).await?;
     let progress = Mutex::new(Progress::new(global));
     let show = |table: &str, rows: u64| progress.lock().show(table, rows);
-    let database = config.storage_config();
     let restored = patiently(eider_storage::restore(&file, &database, &show)).await;
     progress.lock().end();
     let tables = Tables::from(restored.map_err(|e| not_empty(e, &config))?);

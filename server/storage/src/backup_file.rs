@@ -1,9 +1,38 @@
 //! A backup file is written under a temporary name, so that a file with the final name is always complete.
 
 use std::fs::File;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::Error;
+
+/// Refuses a backup that is shorter than its SQLite header says. SQLite itself would read the end of a partial page as zeros.
+pub(crate) fn check_complete(path: &Path) -> Result<(), Error> {
+    let mut header = [0; 32];
+    let read = File::open(path).and_then(|file| {
+        file.read_exact_at(&mut header, 0)?;
+        Ok(file.metadata()?.len())
+    });
+    // Opening the file as a database reports anything else that is wrong with it.
+    let Some(length) = read
+        .ok()
+        .filter(|_| header.starts_with(b"SQLite format 3\0"))
+    else {
+        return Ok(());
+    };
+    let page_bytes = match u16::from_be_bytes([header[16], header[17]]) {
+        1 => 65_536,
+        bytes => u64::from(bytes),
+    };
+    let pages = u32::from_be_bytes([header[28], header[29], header[30], header[31]]);
+    let expected = page_bytes * u64::from(pages);
+    if length < expected {
+        return Err(Error::Other(format!(
+            "the backup is incomplete: it has {length} of {expected} bytes"
+        )));
+    }
+    Ok(())
+}
 
 /// Removes what it wrote unless it was finished.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use rusqlite::Connection;
 
-use crate::backup_file::BackupFile;
+use crate::backup_file::{self, BackupFile};
 use crate::postgres::pool::Lease;
 use crate::postgres::{NOW_US, Postgres, migrate as postgres_migrate, tables as postgres_tables};
 use crate::sqlite::maintenance::open_to_read;
@@ -66,6 +66,7 @@ pub async fn restore(
     if !backup.exists() {
         return Err(Error::Other(format!("{}: no such file", backup.display())));
     }
+    backup_file::check_complete(backup)?;
     let now = match to {
         Config::Sqlite(_) => "(unixepoch() * 1000000)",
         Config::Postgres(_) => NOW_US,
@@ -82,6 +83,14 @@ pub async fn restore(
     ];
     let from = Config::Sqlite(SqliteConfig::new(backup));
     fill(&from, to, progress, &skip).await
+}
+
+/// Fails with `Conflict` unless a restore could fill this database: it is missing, empty, or holds an unfinished copy.
+pub async fn check_restorable(to: &Config) -> Result<(), Error> {
+    if !crate::exists(to).await? {
+        return Ok(());
+    }
+    check_target(&mut Side::target(to).await?, None).await
 }
 
 /// A backup: everything that `source` sees in its snapshot, into a new file that is on the disk when this returns.
@@ -333,8 +342,8 @@ fn without_mark(mut counts: Vec<TableCount>, mark: &str) -> Vec<TableCount> {
     counts
 }
 
-/// True where the target holds a part of this copy; `Conflict` where it holds anything else.
-async fn check_target(target: &mut Side, from: &str) -> Result<(), Error> {
+/// Fails with `Conflict` unless the target is empty or holds a part of the copy from `from`. `None` stands for any source.
+async fn check_target(target: &mut Side, from: Option<&str>) -> Result<(), Error> {
     let mark = target
         .batch(&TABLES[0], None)
         .await?
@@ -344,7 +353,7 @@ async fn check_target(target: &mut Side, from: &str) -> Result<(), Error> {
             _ => None,
         });
     match mark {
-        Some(mark) if mark == from.as_bytes() => return Ok(()),
+        Some(mark) if from.is_none_or(|from| mark == from.as_bytes()) => return Ok(()),
         Some(_) => {
             return Err(Error::Conflict(
                 "the target contains an unfinished copy from another source",
@@ -366,7 +375,7 @@ async fn run(
     from: &str,
     progress: Progress<'_>,
 ) -> Result<Vec<TableCount>, Error> {
-    check_target(target, from).await?;
+    check_target(target, Some(from)).await?;
     target.set_mark(from).await?;
     let mut left_out = LeftOut::default();
     for table in TABLES {

@@ -44,7 +44,7 @@ pub use archive::{
 };
 pub use backup_file::BackupFile;
 pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
-pub use copy::{copy, restore};
+pub use copy::{check_restorable, copy, restore};
 pub use dsn::split_dsn;
 pub use error::Error;
 pub use maintenance::{

@@ -82,8 +82,10 @@ fn a_backup_passes_through_pipes() {
         let target = Place::new("pipe-target");
         let (_, said) = target.failure(&["restore", "-"], "");
         assert!(said.contains("it is empty"), "{said}");
-        let (code, said) = target.failure(&["restore", "-"], &backup[..backup.len() / 2]);
-        assert_ne!(code, 0, "{said}");
+        for length in [backup.len() / 2, backup.len() - 1] {
+            let (code, said) = target.failure(&["restore", "-"], &backup[..length]);
+            assert!(code != 0 && said.contains("incomplete"), "{said}");
+        }
         target.json(&["restore", "-"], &backup);
         assert_eq!(
             target.json(&["user", "list"], "")[0]["account"],
@@ -124,6 +126,9 @@ fn a_backup_includes_uploads_and_is_refused_if_it_was_cut_short() {
         assert_eq!(std::fs::read(&restored).unwrap(), content);
         assert_eq!(restored.parent().unwrap().read_dir().unwrap().count(), 1);
         assert!(target.folder.join(marker).exists());
+        std::fs::remove_file(&restored).unwrap();
+        assert_eq!(target.failure(&["restore", name], input).0, 4);
+        assert!(!restored.exists());
         assert_eq!(
             target.json(&["user", "list"], "")[0]["account"],
             "anna@localhost"
