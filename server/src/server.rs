@@ -18,7 +18,6 @@ use std::time::{Duration, Instant};
 use aws_lc_rs::rand::SystemRandom;
 use axum::Router;
 use eider_storage::Storage;
-use eider_xmpp::sasl::DecoySecret;
 use tokio::sync::watch;
 
 use self::core::{Core, Ground};
@@ -212,14 +211,13 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
     let core = build(&begun, &storage, files.as_ref(), shown, ended, peers).await?;
     let hosts = core.open_outbound().await?;
     restore_sessions(&core, lifecycle).await?;
-    let random = SystemRandom::new();
-    let decoys = stream::decoy_secret(&config.data_directory, &random)
+    let keys = stream::LoginKeys::in_directory(&config.data_directory, &SystemRandom::new())
         .map_err(Error::system(config.data_directory.display().to_string()))?;
     let streams = Arc::new(begun.streams(
         (tls, policy),
         storage.clone(),
         core.parts.sessions.revocations.clone(),
-        decoys,
+        keys,
         core.extensions.registration.clone(),
     ));
     let parts = core.parts.clone();
@@ -366,7 +364,7 @@ impl Begun {
         (tls, policy): (Arc<TlsContext>, Arc<Policy>),
         storage: Arc<dyn Storage>,
         revocations: Arc<Revocations>,
-        decoys: DecoySecret,
+        keys: stream::LoginKeys,
         before_login: Arc<dyn BeforeLogin>,
     ) -> StreamParts {
         let workers = std::thread::available_parallelism().map_or(1, usize::from);
@@ -380,7 +378,8 @@ impl Begun {
             revocations,
             metrics: self.metrics.clone(),
             passwords: PasswordWorkers::new(workers),
-            decoys,
+            keys,
+            all_have_sasl2: None,
             random: Arc::new(SystemRandom::new()),
             features: host_features(self.reloader.watch()),
             before_login: Some(before_login),

@@ -126,7 +126,7 @@ pub struct AccountChanges {
     /// Tells contacts of accounts that are removed.
     presence: Arc<Presence>,
     /// Where accounts are.
-    storage: Arc<dyn Storage>,
+    pub(super) storage: Arc<dyn Storage>,
 }
 
 impl AccountChanges {
@@ -406,7 +406,7 @@ impl AccountChanges {
     }
 }
 
-async fn end(handles: &[Arc<SessionHandle>], kick: Kick) -> usize {
+pub(super) async fn end(handles: &[Arc<SessionHandle>], kick: Kick) -> usize {
     let mut ended = 0;
     for handle in handles {
         if handle.mailbox.control(Control::Kick(kick)).is_ok() {

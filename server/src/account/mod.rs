@@ -2,6 +2,7 @@
 
 pub mod cache;
 pub mod changes;
+pub mod clients;
 pub mod contacts;
 pub mod cross_member;
 pub mod delivery;

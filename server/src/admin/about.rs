@@ -53,6 +53,9 @@ pub struct Part {
     /// Whether it moves all slots, pinned ones too, away from members that cannot reach another member.
     #[serde(default)]
     pub avoids_gaps: bool,
+    /// Whether it can complete a SASL2 login that another member has begun.
+    #[serde(default)]
+    pub sasl2: bool,
     /// Whether it can take over the vote of a lone voter that stops.
     #[serde(default)]
     pub takes_vote: bool,

@@ -220,6 +220,9 @@ impl Commands {
                 json(sessions::list(all, account.as_deref(), replies).await)
             }
             Request::SessionKick { jid } => self.kick(&jid).await,
+            Request::Client(wanted) => {
+                json(super::clients::answer(self, self.live()?, wanted).await?)
+            }
             Request::Room(wanted) => self.room(wanted).await,
             Request::Pubsub(wanted) => self.pubsub(wanted).await,
             Request::ReportList { host, limit } => self.reports(host.as_deref(), limit).await,

@@ -133,6 +133,10 @@ async fn once(
     let mut rows = delivered(storage, now, walk).await;
     if let Some(now) = now {
         rows += done("deleting expired pubsub items", expire(storage, now).await);
+        rows += done(
+            "deleting the records of unused clients",
+            forget_clients(storage, config, now).await,
+        );
     }
     for host in &config.hosts {
         let keep = keep(config, host, now);
@@ -144,6 +148,23 @@ async fn once(
         }
     }
     rows
+}
+
+/// Deletes the clients that have not logged in for `login.client_days`.
+async fn forget_clients(
+    storage: &dyn Storage,
+    config: &Config,
+    now: Timestamp,
+) -> Result<u64, Error> {
+    let before = Timestamp(now.0 - i64::from(config.login.client_days) * 86_400 * 1_000_000);
+    let mut rows = 0;
+    loop {
+        match storage.clients_forget(before, ROWS_PER_STEP).await? {
+            0 => return Ok(rows),
+            deleted => rows += deleted,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
 }
 
 fn done(what: &str, result: Result<u64, Error>) -> u64 {

@@ -6,6 +6,7 @@ pub mod accounts;
 pub mod calls;
 pub mod certificates;
 pub mod check;
+pub mod clients;
 mod cluster;
 pub mod commands;
 pub mod components;

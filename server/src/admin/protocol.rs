@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::clients::ClientRequest;
 pub use super::cluster::{ClusterMember, ClusterStatus, NameHome, Talker};
 use super::components::ComponentRequest;
 use super::federation::FederationRequest;
@@ -76,6 +77,8 @@ pub enum Request {
     },
     /// Something about group chats.
     Room(RoomRequest),
+    /// Lists or revokes the clients of an account.
+    Client(ClientRequest),
     /// Something about nodes of publish-subscribe services.
     Pubsub(PubsubRequest),
     /// Something about other servers.
@@ -180,6 +183,7 @@ impl Request {
             | Self::Component(_)
             | Self::Trace { .. } => true,
             Self::Status
+            | Self::Client(_)
             | Self::ReportList { .. }
             | Self::Database
             | Self::Reload

@@ -1,11 +1,11 @@
 //! RFC 6120 §7 and XEP-0198 §5: an authenticated stream binds a resource for a new session, or resumes an existing one.
 
+mod inline;
+
 use std::sync::Arc;
 use std::time::Duration;
 
-use aws_lc_rs::rand::{SecureRandom, SystemRandom};
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use aws_lc_rs::rand::SystemRandom;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError, StreamCondition, StreamError};
 use eider_xmpp::framing::Frame;
@@ -25,7 +25,7 @@ use crate::sessions::resumable::Lineage;
 use crate::sessions::{NoPlace, SessionHandle, Sessions};
 use crate::stream::Kick;
 use crate::stream::wire::{Read, Wire};
-use crate::stream::{Authenticated, GoesOn, Identity, LoginBasis};
+use crate::stream::{Authenticated, GoesOn, Identity, Inline, LoginBasis, random};
 
 /// How long a client has to receive the last bytes after its stream is closed.
 const CLOSE_TIME: Duration = Duration::from_secs(2);
@@ -67,11 +67,24 @@ async fn bound(
         Ok(Outcome::Bound(handle)) => {
             let is_late = binding.is_late();
             // If the account's sessions were closed between login and binding, this one was missed.
-            if let Some(kick) = binding.revoked().await {
+            if let Some(kick) = binding
+                .record_resource(&handle)
+                .await
+                .or(binding.revoked().await)
+            {
                 let _ = handle.mailbox.control(Control::Kick(kick));
             }
-            let Binding { wire, identity, .. } = *binding;
+            let bound = binding.bound_element(&handle).await;
+            let Binding {
+                wire,
+                identity,
+                inline,
+                ..
+            } = *binding;
             let mut session = Session::new(parts, handle, identity, wire?);
+            if let Some((inline, bound)) = inline.zip(bound) {
+                session.complete_login(&inline, bound);
+            }
             if is_late {
                 session.drain();
             }
@@ -83,7 +96,10 @@ async fn bound(
             }
             None
         }
-        Ok(Outcome::HandedOver) => None,
+        Ok(Outcome::HandedOver) => {
+            binding.record_resumed().await;
+            None
+        }
         Ok(Outcome::Ended(error)) => {
             end(*binding, error).await;
             None
@@ -187,17 +203,24 @@ pub async fn superseded(mut wire: Wire) {
     flush_and_close(wire).await;
 }
 
-/// Closes a stream whose session ended before the stream could resume it.
+/// Handles a stream whose session ended before the stream could resume it. Only a SASL2 login goes on.
 pub async fn resume_failed((mut wire, resume): (Wire, Resume)) {
-    if matches!(resume, Resume::Asked { .. }) {
-        wire.send(failed(StanzaCondition::ItemNotFound).to_xml().as_bytes());
+    match resume {
+        Resume::Asked {
+            login: Some(login), ..
+        } => return drop(login.failed.send(wire)),
+        Resume::Asked { .. } => {
+            wire.send(failed(StanzaCondition::ItemNotFound).to_xml().as_bytes())
+        }
+        Resume::Carried(_) => {}
     }
     // Normally the client would bind now. It has to do so on a new connection, after this one closes cleanly.
     wire.end(None);
     flush_and_close(wire).await;
 }
 
-fn failed(condition: StanzaCondition) -> Element {
+/// The `<failed/>` of stream management.
+pub(super) fn failed(condition: StanzaCondition) -> Element {
     Element::new("failed", ns::SM).with_child(Element::new(condition.as_str(), ns::STANZA_ERRORS))
 }
 
@@ -220,6 +243,10 @@ struct Binding {
     failed: Lineage,
     wire: Option<Wire>,
     goes_on: Option<Box<GoesOn>>,
+    /// The requests of a SASL2 login, until `<success/>` is sent.
+    inline: Option<Box<Inline>>,
+    /// The session that the stream was last passed to.
+    resumed: Option<Arc<SessionHandle>>,
 }
 
 impl Binding {
@@ -234,8 +261,11 @@ impl Binding {
         let tls = (authenticated.tls.version, authenticated.tls.suite);
         let grounds = std::mem::take(&mut authenticated.grounds);
         let goes_on = authenticated.goes_on.take();
+        let inline = authenticated.inline.take();
         let wire = Some(wire(authenticated));
         Binding {
+            inline,
+            resumed: None,
             goes_on,
             tls,
             failed: Lineage::new(),
@@ -271,6 +301,9 @@ impl Binding {
             return self
                 .hand_over(&id, Resume::Carried(*how))
                 .unwrap_or(Outcome::Unfinished);
+        }
+        if let Some(outcome) = self.answer_inline().await {
+            return outcome;
         }
         loop {
             let frame = match self.next_frame().await {
@@ -454,7 +487,10 @@ impl Binding {
         self.describe(&handle);
         let resume = Control::Resume(Box::new((self.wire.take()?, resume)));
         match handle.mailbox.control(resume) {
-            Ok(()) => Some(Outcome::HandedOver),
+            Ok(()) => {
+                self.resumed = Some(handle);
+                Some(Outcome::HandedOver)
+            }
             Err(Control::Resume(refused)) => {
                 self.wire = Some(refused.0);
                 None
@@ -473,17 +509,25 @@ impl Binding {
         let resume = Resume::Asked {
             previd: previd.to_owned(),
             h,
+            login: None,
         };
-        if let Some(outcome) = self.hand_over(previd, resume) {
-            return Some(outcome);
+        let outcome = self
+            .hand_over(previd, resume)
+            .or_else(|| self.not_resumed(previd));
+        if outcome.is_none() {
+            self.send(failed(StanzaCondition::ItemNotFound).to_xml().as_bytes());
         }
+        outcome
+    }
+
+    /// Records a failed resumption. Returns an outcome if the client must try again on a new connection instead.
+    fn not_resumed(&mut self, previd: &str) -> Option<Outcome> {
         if self.is_late() {
             // The session may already be saved, and the next process or home will have it.
             return Some(Outcome::Unfinished);
         }
         self.parts.metrics.resumption_failures.inc();
         self.failed = self.parts.resumables.read(previd);
-        self.send(failed(StanzaCondition::ItemNotFound).to_xml().as_bytes());
         None
     }
 }
@@ -523,13 +567,8 @@ pub fn acknowledged(watermark: &eider_storage::Watermark) -> Acknowledged {
 
 /// Generates a unique resource from 72 random bits.
 fn random_resource(account: &BareJid) -> FullJid {
-    let mut bytes = [0u8; 9];
-    SystemRandom::new()
-        .fill(&mut bytes)
-        .expect("the system has randomness");
-    let resource = URL_SAFE_NO_PAD.encode(bytes);
     account
-        .with_resource(&resource)
+        .with_resource(&random::token::<9>(&SystemRandom::new()))
         .expect("the base64 alphabet is a resource's")
 }
 

@@ -21,6 +21,8 @@ pub struct Owed {
     pub position: i64,
     /// The stanza with its stanza-id and the time it was received (XEP-0203).
     pub stanza: Stanza,
+    /// Whether an archive query can return it.
+    pub is_archived: bool,
 }
 
 /// A page read.
@@ -49,6 +51,8 @@ pub struct CatchUp {
     pub page: Option<Page>,
     /// Another session has given debts back meanwhile: they may lie behind the cursor.
     pub again: bool,
+    /// Until when a Bind 2 client has time to fetch the messages from the archive itself.
+    pub fetch_until: Option<tokio::time::Instant>,
 }
 
 /// Reads owed messages.
@@ -128,6 +132,7 @@ impl OwedMessages {
         let stanza = self.delivery.identified(&stanza, bare, Some(stored));
         Some(Owed {
             position: row.pos.0,
+            is_archived: row.flags.archived,
             stanza,
         })
     }

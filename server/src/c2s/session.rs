@@ -6,6 +6,7 @@
 mod carried;
 mod deliver;
 mod end;
+mod fetch;
 mod frames;
 mod mirror;
 mod owed;
@@ -63,6 +64,8 @@ pub struct SessionParts {
     pub presence: Arc<Presence>,
     /// The database.
     pub storage: Arc<dyn Storage>,
+    /// Makes the ids of archived messages.
+    pub stanza_ids: Arc<crate::account::stanza_ids::StanzaIds>,
     /// Saves sessions for the next start or the next home.
     pub saver: Saver,
     /// The archive writer, which also stores which debts are paid.

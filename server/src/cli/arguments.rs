@@ -38,6 +38,9 @@ enum Command {
     /// List or close client sessions
     #[command(subcommand)]
     Session(cli::session::Session),
+    /// List or revoke the devices of an account
+    #[command(subcommand)]
+    Client(cli::client::Client),
     /// Manage group chat rooms (MUC)
     #[command(subcommand)]
     Room(cli::room::Room),
@@ -157,6 +160,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Session(command) => cli::session::run(global, command).await,
             Command::Room(command) => cli::room::run(global, command).await,
             Command::Pubsub(command) => cli::pubsub::run(global, command).await,
+            Command::Client(command) => cli::client::run(global, command).await,
             Command::Report(command) => cli::report::run(global, command).await,
             Command::Federation(command) => cli::federation::run(global, command).await,
             Command::Component(command) => cli::component::run(global, command).await,

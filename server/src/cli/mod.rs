@@ -5,6 +5,7 @@ mod arguments;
 pub mod backup;
 pub mod certificate;
 pub mod check;
+pub mod client;
 pub mod cluster;
 pub mod component;
 pub mod config;

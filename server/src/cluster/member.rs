@@ -54,7 +54,7 @@ use crate::lifecycle::{self, Lifecycle, Readiness};
 use crate::listener;
 use crate::server::core::{Core, secret};
 use crate::server::{self, Begun, Error, certificates, listeners};
-use crate::stream::{BeforeLogin, Revocations, StreamParts};
+use crate::stream::{BeforeLogin, LoginKeys, Revocations, StreamParts, TokenKey};
 use crate::tls::TlsContext;
 use crate::uploads::store::{Files, Trouble};
 use crate::web::Bosh;
@@ -204,10 +204,11 @@ async fn compose(
         election: election.clone(),
         local: Arc::new(move || registration(&local)),
     });
-    let decoys = decoys(storage.as_ref()).await?;
+    let keys = login_keys(storage.as_ref(), &config).await?;
     let held = cluster::Held::new(joined.store.lease());
     let shown = (tls, policy);
-    let mut streams = begun.streams(shown, storage.clone(), revocations, decoys, registrations);
+    let mut streams = begun.streams(shown, storage.clone(), revocations, keys, registrations);
+    streams.all_have_sasl2 = Some(record::all_have_sasl2(joined.store.clone()));
     streams.may_speak = Some(Arc::new(move || held.is_held()));
     let streams = Arc::new(streams);
     let member = Arc::new(Member {
@@ -305,10 +306,17 @@ async fn need(mut trouble: watch::Receiver<Option<Trouble>>, lifecycle: Lifecycl
     }
 }
 
-/// Loads the key for the salts of nonexistent accounts. If members used different salts, that would reveal which accounts exist.
-async fn decoys(storage: &dyn Storage) -> Result<DecoySecret, eider_storage::Error> {
+/// Loads the keys for logins, which must be the same on all members. Different salts for nonexistent accounts would reveal which
+/// accounts exist.
+async fn login_keys(
+    storage: &dyn Storage,
+    config: &crate::config::Config,
+) -> Result<LoginKeys, eider_storage::Error> {
     let key = secret::<32>(storage, "decoy_key").await?;
-    Ok(DecoySecret::new(&key))
+    Ok(LoginKeys {
+        decoys: DecoySecret::new(&key),
+        tokens: TokenKey::new(config.cluster.secret()),
+    })
 }
 
 /// The handler for in-band registration, if this member is the keeper.

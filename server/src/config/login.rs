@@ -14,6 +14,13 @@ section! {
         pub channel_binding: bool = true,
         /// Whether the PLAIN mechanism is offered. Like all mechanisms, it requires TLS.
         pub plain: bool = true,
+        /// Whether SASL2 is offered beside the classic login, with Bind 2, inline resumption and FAST tokens. A cluster offers it
+        /// only while all members support it. Monal refuses to connect if SASL2 disappears after it has been used.
+        pub sasl2: bool = true,
+        /// Whether SASL2 clients get FAST tokens, with which they reconnect in one round trip and without their password.
+        pub tokens: bool = true,
+        /// Days without a login after which a client's token expires, and its record in `eider client list` is deleted.
+        pub client_days: u32 = 30,
         /// The SCRAM iteration count. It applies when a password is set.
         pub iterations: u32 = 10_000,
         /// Login timeout: seconds from connecting until the client must have logged in and bound a resource.

@@ -261,6 +261,7 @@ fn login<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     let login = &config.login;
     // RFC 7677 §4 asks for 4096 at least; the top keeps one login from occupying a core for seconds.
     found.range("login.iterations", login.iterations, 4_096..=1_000_000);
+    found.range("login.client_days", login.client_days, 2..=3_650);
     found.range("login.deadline_seconds", login.deadline_seconds, 1..=600);
     found.range(
         "login.attempts_per_stream",

@@ -398,6 +398,7 @@ async fn parts(
     let delivery = LocalDelivery::new(sessions.clone(), base.ids.clone(), remote_domains.clone());
     let delivery = Arc::new(delivery);
     let (writer, task) = archive_writer(ground, &delivery);
+    let stanza_ids = base.ids.clone();
     let (now, is_member) = (crate::clock::timestamp(), ground.peers.is_member());
     let resends = Arc::new(Resends::new(storage.clone(), now, is_member));
     let (extensions, rooms, pubsub, routes) =
@@ -426,6 +427,7 @@ async fn parts(
         resumables: Arc::new(Resumables::new(resumption_ids)),
         presence,
         catch_up: Arc::new(OwedMessages::new(storage.clone(), delivery, facts.clone())),
+        stanza_ids,
         saver: Saver::start(storage.clone()),
         storage,
         writer,

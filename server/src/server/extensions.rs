@@ -8,6 +8,7 @@ use eider_storage::Storage;
 use crate::access::Policy;
 use crate::account::cache::AccountCache;
 use crate::account::changes::AccountChanges;
+use crate::account::clients::Clients;
 use crate::account::federation::RemoteDomains;
 use crate::account::presence::Presence;
 use crate::account::roster::Rosters;
@@ -68,6 +69,8 @@ pub struct Extensions {
     pub pep: Arc<Pep>,
     /// The avatar's hash in presence.
     pub avatars: Arc<Avatars>,
+    /// Lists and revokes the clients of accounts.
+    pub clients: Clients,
     /// Registration before login.
     pub registration: Arc<Registration>,
     /// Changes accounts and ends sessions, for whoever administers.
@@ -122,6 +125,7 @@ impl Extensions {
             Extensions {
                 pep,
                 avatars,
+                clients: Clients::new(&parts.changes),
                 registration,
                 changes: parts.changes.clone(),
             },
@@ -169,6 +173,7 @@ fn account_routes(
     let mut routes = vcards.routes();
     routes.extend(last.routes());
     routes.extend(archives.routes());
+    routes.extend(xep::clients::routes(&Clients::new(&parts.changes)));
     routes
 }
 

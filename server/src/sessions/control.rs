@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use crate::stream::wire::Wire;
-use crate::stream::{Authenticated, GoesOn, Kick};
+use crate::stream::{Authenticated, GoesOn, Inline, Kick};
 
 /// What a session can be told to do.
 pub enum Control {
@@ -33,7 +33,6 @@ pub enum Control {
 }
 
 /// How a stream comes to a session that is there already.
-#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Resume {
     /// Its client wishes to take the session up again (XEP-0198 §5).
     Asked {
@@ -41,9 +40,19 @@ pub enum Resume {
         previd: String,
         /// How many of our stanzas the client has handled.
         h: u32,
+        /// Set if the request was part of a SASL2 login.
+        login: Option<PendingLogin>,
     },
     /// Both come from the session's last home, and the client knows nothing of that.
     Carried(GoesOn),
+}
+
+/// A SASL2 login that waits for the result of its resumption (XEP-0198 §9.2).
+pub struct PendingLogin {
+    /// Becomes `<success/>` if the session is resumed.
+    pub inline: Box<Inline>,
+    /// Takes the stream back otherwise, so that it can bind a resource.
+    pub failed: oneshot::Sender<Wire>,
 }
 
 /// The details of a [`Control::Part`] command, which prepares a session for the move of its slot.

@@ -76,6 +76,7 @@ pub struct SessionHandle {
     is_recorded: AtomicBool,
     is_arriving: AtomicBool,
     hides_avatar: AtomicBool,
+    fetches_owed: AtomicBool,
     presence: Mutex<Option<Stanza>>,
     /// The recipients of directed presence, sorted and unique. Most sessions have few or none.
     directed: Mutex<Vec<Jid>>,
@@ -136,6 +137,7 @@ impl SessionHandle {
             is_recorded: AtomicBool::new(false),
             is_arriving: AtomicBool::new(false),
             hides_avatar: AtomicBool::new(false),
+            fetches_owed: AtomicBool::new(false),
             presence: Mutex::new(None),
             directed: Mutex::default(),
             seats: Mutex::default(),
@@ -308,6 +310,16 @@ impl SessionHandle {
     /// Records whether the client's presence has an empty `<photo/>`.
     pub fn set_hides_avatar(&self, hides: bool) {
         self.hides_avatar.store(hides, Ordering::Release);
+    }
+
+    /// Whether the client used Bind 2, and is therefore expected to fetch owed messages from the archive (XEP-0386 §3.2).
+    pub fn fetches_owed(&self) -> bool {
+        self.fetches_owed.load(Ordering::Acquire)
+    }
+
+    /// Sets [`SessionHandle::fetches_owed`].
+    pub fn set_fetches_owed(&self) {
+        self.fetches_owed.store(true, Ordering::Release);
     }
 
     /// Fingerprints of the legacy bookmarks that the client last read or wrote (`xep/bookmarks.rs`).

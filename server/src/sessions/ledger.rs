@@ -192,7 +192,8 @@ impl Ledger {
         true
     }
 
-    /// The debt is paid: a client acknowledged it, or it was written to one without stream management.
+    /// The debt is paid: a client acknowledged it, or it was written to one without stream management. An incomplete ledger
+    /// may not know the debt yet, if the client fetched it from the archive.
     pub fn pay(&mut self, position: i64) {
         if self.left.contains_key(&position)
             && let Some(holders) = self.outstanding.get_mut(&position)
@@ -200,7 +201,8 @@ impl Ledger {
             *holders = SmallVec::from([TAKEN]);
             return;
         }
-        let was_owed = self.outstanding.remove(&position).is_some();
+        let was_owed = self.outstanding.remove(&position).is_some()
+            || !(self.complete || self.is_paid(position));
         self.dirty |= was_owed;
         if was_owed && !self.complete && self.paid_early.len() < OUTSTANDING_MAX {
             self.paid_early.insert(position);
@@ -254,7 +256,7 @@ impl Ledger {
     }
 
     /// Whether this debt was paid.
-    fn is_paid(&self, position: i64) -> bool {
+    pub fn is_paid(&self, position: i64) -> bool {
         position <= self.base.up_to
             || self.paid_early.contains(&position)
             || self

@@ -13,8 +13,8 @@ use eider_xmpp::sasl::{
 use super::attempts::{Exchange, WrongProof, made_with};
 use super::features::Offer;
 use super::negotiation::Negotiation;
-use super::sasl::{Failed, Refusal};
-use super::{Identity, random};
+use super::sasl::{Failed, Profile, Refusal};
+use super::{Identity, Inline, KnownClient, random};
 use crate::access::{Attempt, AttemptLimits, Mark, SessionPermit, Subject};
 use crate::config::{Action, Host};
 use crate::metrics::LoginOutcome;
@@ -35,6 +35,10 @@ pub struct Proven {
     pub identity: Identity,
     pub login: Option<LoginRecord>,
     pub session: SessionPermit,
+    /// The record of a SASL2 client that has identified itself.
+    pub client: Option<KnownClient>,
+    /// The requests of a SASL2 client that the account's home must answer.
+    pub inline: Option<Box<Inline>>,
 }
 
 impl Negotiation<'_> {
@@ -62,6 +66,8 @@ impl Negotiation<'_> {
             Mechanism::Plain => Ok((self.plain(host, &message).await?, None)),
             Mechanism::Anonymous => Ok((self.anonymous(host, &message)?, None)),
             Mechanism::External => Ok((self.external(host, &message).await?, None)),
+            // A token belongs to the client that SASL2 names, and is checked in `fast.rs`.
+            Mechanism::Token(_) => Err(Refusal::malformed(Failure::InvalidMechanism).into()),
         }
     }
 
@@ -77,7 +83,7 @@ impl Negotiation<'_> {
             .map_err(|error| scram_refusal(error, None))?;
         let account = BareJid::new(Some(first.username()), &host.name)
             .map_err(|_| scram_refusal(ScramError::InvalidUsernameEncoding, None))?;
-        check_authzid(first.authzid(), &account)?;
+        self.check_authzid(first.authzid(), &account)?;
         self.begin_attempt(&account)?;
         self.wait_for_turn(&account).await?;
         let login = self.look_up(&account).await?;
@@ -126,7 +132,7 @@ impl Negotiation<'_> {
         let plain = Plain::parse(message).map_err(Refusal::malformed)?;
         let account = BareJid::new(Some(&plain.username), &host.name)
             .map_err(|_| Refusal::malformed(Failure::NotAuthorized))?;
-        check_authzid(plain.authzid.as_deref(), &account)?;
+        self.check_authzid(plain.authzid.as_deref(), &account)?;
         self.begin_attempt(&account)?;
         let login = self.look_up(&account).await?;
         let found = login.as_ref().and_then(|login| {
@@ -247,7 +253,7 @@ impl Negotiation<'_> {
     }
 
     /// Decides whether an authenticated user may log in now, from this address.
-    fn admit(
+    pub fn admit(
         &mut self,
         account: BareJid,
         mechanism: Mechanism,
@@ -258,8 +264,8 @@ impl Negotiation<'_> {
                 .text(text)
                 .account(&account)
         };
-        // A certificate cannot be guessed, so the limit on wrong passwords does not apply to it.
-        if mechanism != Mechanism::External
+        // Certificates and tokens cannot be guessed, so the limit on wrong passwords does not apply to them.
+        if !matches!(mechanism, Mechanism::External | Mechanism::Token(_))
             && let Some(attempt) = &self.attempt
         {
             let told = attempt.may_tell(Instant::now());
@@ -303,11 +309,13 @@ impl Negotiation<'_> {
             },
             login,
             session,
+            client: None,
+            inline: None,
         })
     }
 
     /// Continues the current attempt if it is for this account, or starts a new one.
-    fn begin_attempt(&mut self, account: &BareJid) -> Result<(), Refusal> {
+    pub fn begin_attempt(&mut self, account: &BareJid) -> Result<(), Refusal> {
         let goes_on = |attempt: &Attempt| attempt.account() == account.as_str();
         if self.attempt.as_ref().is_some_and(goes_on) {
             return Ok(());
@@ -353,22 +361,39 @@ impl Negotiation<'_> {
         counted.map_err(|wait| throttled(wait).account(account))
     }
 
-    async fn look_up(&self, account: &BareJid) -> Result<Option<LoginRecord>, Refusal> {
+    pub async fn look_up(&self, account: &BareJid) -> Result<Option<LoginRecord>, Refusal> {
         let localpart = account.localpart().unwrap_or_default();
         let found = self
             .parts
             .storage
             .account_login(account.domain(), localpart)
             .await;
-        found.map_err(|error| {
-            tracing::warn!(%error, "login refused: cannot read the account from the database");
-            Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable).account(account)
-        })
+        found.map_err(|error| unavailable(&error, account))
+    }
+
+    /// RFC 6120 §6.3.8: the authorization identity must be the account itself. With SASL2, it must also match the `from` of the
+    /// stream header (XEP-0388 §4.4).
+    fn check_authzid(&self, authzid: Option<&str>, account: &BareJid) -> Result<(), Refusal> {
+        let Some(authzid) = authzid else {
+            return Ok(());
+        };
+        let from = self
+            .from
+            .as_ref()
+            .filter(|_| self.profile == Profile::Sasl2);
+        let is_announced = from.is_none_or(|from| from.bare_str() == account.as_str());
+        match Jid::parse(authzid) {
+            Ok(jid) if is_announced && jid.as_str() == account.as_str() => Ok(()),
+            _ => Err(Refusal::malformed(Failure::InvalidAuthzid).account(account)),
+        }
     }
 
     fn decoy(&self, hash: ScramHash, account: &BareJid) -> ScramKeys {
         let iterations = NonZeroU32::new(self.config.login.iterations).unwrap_or(NonZeroU32::MIN);
-        self.parts.decoys.keys(hash, account.as_str(), iterations)
+        self.parts
+            .keys
+            .decoys
+            .keys(hash, account.as_str(), iterations)
     }
 }
 
@@ -379,18 +404,13 @@ pub fn throttled(wait: Duration) -> Refusal {
         .text(format!("too many login attempts, wait {seconds} seconds"))
 }
 
-/// RFC 6120 §6.3.8: the authorization identity must be the account itself.
-fn check_authzid(authzid: Option<&str>, account: &BareJid) -> Result<(), Refusal> {
-    let Some(authzid) = authzid else {
-        return Ok(());
-    };
-    match Jid::parse(authzid) {
-        Ok(jid) if jid.is_bare() && jid.as_str() == account.as_str() => Ok(()),
-        _ => Err(Refusal::malformed(Failure::InvalidAuthzid).account(account)),
-    }
+/// The refusal of a login that failed because of the database.
+pub fn unavailable(error: &eider_storage::Error, account: &BareJid) -> Refusal {
+    tracing::warn!(%error, "login refused: cannot read the account from the database");
+    Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable).account(account)
 }
 
-fn stored_keys(login: &LoginRecord, hash: ScramHash) -> Option<ScramKeys> {
+pub fn stored_keys(login: &LoginRecord, hash: ScramHash) -> Option<ScramKeys> {
     let credentials = &login.credentials;
     let keys = match hash {
         ScramHash::Sha1 => &credentials.sha1,

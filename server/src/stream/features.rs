@@ -17,6 +17,10 @@ pub fn before_tls() -> String {
 pub struct Offer {
     pub mechanisms: Vec<Mechanism>,
     pub bindings: Vec<BindingKind>,
+    /// Whether SASL2 is offered too, with the same mechanisms.
+    pub sasl2: bool,
+    /// The mechanisms for FAST tokens, which only SASL2 can use.
+    pub tokens: Vec<Mechanism>,
 }
 
 impl Offer {
@@ -51,7 +55,14 @@ impl Offer {
             mechanisms.push(Mechanism::Anonymous);
         }
         let any_plus = mechanisms.iter().any(|mechanism| mechanism.is_plus());
+        let is_usable = |mechanism: &Mechanism| match mechanism {
+            Mechanism::Token(Some(kind)) => bindings.contains(kind),
+            _ => true,
+        };
+        let tokens = Mechanism::TOKENS.into_iter().filter(is_usable);
         Offer {
+            sasl2: config.login.sasl2 && !mechanisms.is_empty(),
+            tokens: tokens.filter(|_| config.login.tokens).collect(),
             mechanisms,
             bindings: if any_plus { bindings } else { Vec::new() },
         }
@@ -64,12 +75,15 @@ impl Offer {
 }
 
 /// The features after TLS and before login.
-pub fn before_login(offer: &Offer, config: &Config, register: bool) -> String {
+pub fn before_login(offer: &Offer, config: &Config, host: &Host, register: bool) -> String {
     let names = offer
         .mechanisms
         .iter()
         .map(|m| Element::new("mechanism", ns::SASL).with_text(m.as_str()));
     let mut features = vec![Element::new("mechanisms", ns::SASL).with_children(names)];
+    if offer.sasl2 {
+        features.push(super::sasl2::feature(offer, host));
+    }
     if !offer.bindings.is_empty() {
         let kinds = offer.bindings.iter().map(|kind| {
             Element::new("channel-binding", ns::SASL_CHANNEL_BINDING)
@@ -88,11 +102,26 @@ pub fn before_login(offer: &Offer, config: &Config, register: bool) -> String {
 /// The features after login. `more` contains additional features as XML.
 pub fn after_login(config: &Config, host: &Host, more: &str) -> String {
     let optional = |name, ns| Element::new(name, ns).with_child(Element::new("optional", ns));
-    let mut features = vec![
+    let binding = vec![
         Element::new("bind", ns::BIND),
         optional("session", ns::SESSION),
     ];
-    if host.has(Feature::StreamManagement) {
+    remaining(binding, config, host, false, more)
+}
+
+/// The features after Bind 2, which may also have enabled stream management (`is_managed`).
+pub fn after_bind(config: &Config, host: &Host, is_managed: bool, more: &str) -> String {
+    remaining(Vec::new(), config, host, is_managed, more)
+}
+
+fn remaining(
+    mut features: Vec<Element>,
+    config: &Config,
+    host: &Host,
+    is_managed: bool,
+    more: &str,
+) -> String {
+    if host.has(Feature::StreamManagement) && !is_managed {
         features.push(Element::new("sm", ns::SM));
     }
     if host.has(Feature::Roster) {

@@ -18,7 +18,10 @@ use rustls::crypto::aws_lc_rs::ALL_CIPHER_SUITES;
 use serde::{Deserialize, Serialize};
 
 use super::wire::poll_read_into;
-use super::{Authenticated, Identity, LoginBasis, Revocations, Transport, limits_after_login};
+use super::{
+    Authenticated, Identity, Inline, KnownClient, LoginBasis, Revocations, Transport,
+    limits_after_login,
+};
 use crate::access::{Meter, Policy};
 use crate::config::Config;
 use crate::tls::TlsFacts;
@@ -45,6 +48,10 @@ pub struct HandedOn {
     prefixes: Vec<(String, String)>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     goes_on: Option<Box<GoesOn>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    client: Option<KnownClient>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    inline: Option<Box<Inline>>,
 }
 
 /// How a stream finds its session at the next home, and what of that its client knows.
@@ -110,6 +117,8 @@ impl Authenticated {
                 .map(|(prefix, ns)| (prefix.to_string(), ns.to_string()))
                 .collect(),
             goes_on: self.goes_on,
+            client: self.grounds.client,
+            inline: self.inline,
         };
         let said = serde_json::to_vec(&said).expect("texts and numbers");
         let mut bytes = BytesMut::with_capacity(4 + said.len() + self.buffered.len());
@@ -128,7 +137,7 @@ impl Authenticated {
     ) -> Option<Authenticated> {
         let length = (bytes.len() >= 4).then(|| bytes.get_u32() as usize)?;
         let said = (bytes.len() >= length).then(|| bytes.split_to(length))?;
-        let said: HandedOn = serde_json::from_slice(&said).ok()?;
+        let mut said: HandedOn = serde_json::from_slice(&said).ok()?;
         let identity = Identity {
             account: BareJid::parse(&said.account).ok()?,
             mechanism: Mechanism::from_name(&said.mechanism)?,
@@ -136,7 +145,10 @@ impl Authenticated {
         };
         let grounds = LoginBasis::before(home.revocations);
         let login = said.login(&identity, home.storage).await?;
-        let grounds = grounds.on(login.as_ref());
+        let grounds = grounds.on(login.as_ref(), said.client.take());
+        if grounds.client_revoked(home.storage).await.is_some() {
+            return None;
+        }
         let class = home.policy.class(&identity.subject(Some(said.peer.ip())));
         let meter = Meter::new(class, Instant::now());
         Some(Authenticated {
@@ -151,6 +163,7 @@ impl Authenticated {
             context: said.context(),
             stream_id: said.stream_id,
             goes_on: said.goes_on,
+            inline: said.inline,
             identity,
             meter,
         })

@@ -5,14 +5,19 @@
 
 mod attempts;
 mod authenticate;
+mod client_record;
 mod connection;
+mod fast;
 mod features;
 mod handover;
+mod inline;
 mod negotiation;
 mod passwords;
 pub mod random;
 mod revocation;
 mod sasl;
+mod sasl2;
+mod scram_upgrade;
 mod secret;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -30,7 +35,7 @@ use eider_storage::{LoginRecord, Storage};
 use eider_xmpp::framing::Framer;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::limits::Limits;
-use eider_xmpp::sasl::{ChannelBindings, DecoySecret, Mechanism};
+use eider_xmpp::sasl::{ChannelBindings, Mechanism};
 use eider_xmpp::stanza::Stanza;
 use eider_xmpp::stream::StreamContext;
 use tokio::net::TcpStream;
@@ -41,11 +46,14 @@ use crate::config::{Config, ConfigWatch};
 use crate::metrics::Metrics;
 use crate::tls::{TlsContext, TlsFacts};
 
+pub use client_record::{KnownClient, has_token};
+pub use fast::TokenKey;
 pub use handover::{GoesOn, Home};
+pub use inline::{BindRequest, Inline, SmRequest};
 pub use negotiation::{handshake, negotiate};
 pub use passwords::PasswordWorkers;
 pub use revocation::{Kick, LoginBasis, Revocations};
-pub use secret::decoy_secret;
+pub use secret::LoginKeys;
 pub use transport::{Bytes, MaySpeak, Relayed, Secured, Transport};
 
 /// The owner of a stream. It is fixed when SASL succeeds, and never derived again.
@@ -70,7 +78,7 @@ impl Identity {
     }
 }
 
-/// A stream after login. The features of RFC 6120 §7 have been sent, and resource binding comes next.
+/// A stream after login, on which resource binding or resumption comes next.
 #[derive(Debug)]
 pub struct Authenticated {
     /// The connection. Dropping it releases its permits for all limits.
@@ -99,6 +107,8 @@ pub struct Authenticated {
     pub meter: Meter,
     /// Set if the stream already has a session, which has moved to another home.
     pub goes_on: Option<Box<GoesOn>>,
+    /// Set if the client asked to bind or resume with its SASL2 login. It is then still waiting for `<success/>`.
+    pub inline: Option<Box<Inline>>,
 }
 
 /// The TLS state in which a stream starts.
@@ -155,8 +165,10 @@ pub struct StreamParts {
     pub metrics: Arc<Metrics>,
     /// Derives keys from passwords, off the runtime's worker threads.
     pub passwords: PasswordWorkers,
-    /// Generates decoy keys for accounts that do not exist.
-    pub decoys: DecoySecret,
+    /// The secrets for decoys and tokens.
+    pub keys: LoginKeys,
+    /// Whether all members of the cluster support SASL2. `None` on a single server.
+    pub all_have_sasl2: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// Generates nonces, stream ids and anonymous names.
     pub random: Arc<dyn SecureRandom + Send + Sync>,
     /// Returns a host's additional stream features after login, as XML in `jabber:client`: its entity capabilities (XEP-0115).

@@ -22,6 +22,7 @@ use super::attempts::StreamAttempts;
 use super::authenticate::Proven;
 use super::connection::{Connection, NegotiationEnd, Socket, stream_error};
 use super::features::{self, Offer};
+use super::sasl::Profile;
 use super::{
     Accepted, Authenticated, LoginBasis, Secured, Start, StreamParts, Transport,
     limits_after_login, limits_before_login, random,
@@ -114,6 +115,10 @@ pub(super) struct Negotiation<'a> {
     pub walk: StreamAttempts,
     /// The login attempt in progress.
     pub attempt: Option<Attempt>,
+    /// The SASL profile of that attempt.
+    pub profile: Profile,
+    /// The `from` of the current stream header, if it is a valid address.
+    pub from: Option<Jid>,
     /// How TLS is to be started; `None` if the connection arrived with TLS established.
     mode: Option<TlsMode>,
     permit: ConnectionPermit,
@@ -149,6 +154,8 @@ impl<'a> Negotiation<'a> {
             context: StreamContext::default(),
             walk: StreamAttempts::default(),
             attempt: None,
+            profile: Profile::Classic,
+            from: None,
             mode,
             permit: accepted.connection,
             host: None,
@@ -165,23 +172,28 @@ impl<'a> Negotiation<'a> {
             None => {}
         }
         let host = self.open(&config).await?;
-        let offer = Offer::new(
+        let mut offer = Offer::new(
             &config,
             host,
             &self.bindings,
             self.has_certificate_for(host),
         );
+        offer.sasl2 &= self.parts.all_have_sasl2.as_ref().is_none_or(|all| all());
         let register = self.offers_registration(host);
         self.connection
-            .send(&features::before_login(&offer, &config, register));
+            .send(&features::before_login(&offer, &config, host, register));
         let grounds = LoginBasis::before(&self.parts.revocations);
-        let proven = self.log_in(host, &offer).await?;
-        let grounds = grounds.on(proven.login.as_ref());
-        self.restart();
-        self.open_after_login(&config, host, &proven).await?;
-        let more = (self.parts.features)(&host.name);
-        self.connection
-            .send(&features::after_login(&config, host, &more));
+        let mut proven = self.log_in(host, &offer).await?;
+        let grounds = grounds.on(proven.login.as_ref(), proven.client.take());
+        if self.profile == Profile::Classic {
+            self.restart();
+            self.open_after_login(&config, host, &proven).await?;
+        }
+        if proven.inline.is_none() {
+            let more = (self.parts.features)(&host.name);
+            self.connection
+                .send(&features::after_login(&config, host, &more));
+        }
         self.connection.flush().await?;
         Ok(Done {
             proven,
@@ -267,6 +279,7 @@ impl<'a> Negotiation<'a> {
             .as_deref()
             .and_then(|from| Jid::parse(from).ok());
         self.answer_header(from.as_ref().map(Jid::as_str));
+        self.from = from;
         Ok(host)
     }
 
@@ -394,6 +407,8 @@ impl<'a> Negotiation<'a> {
             identity,
             login,
             session,
+            inline,
+            ..
         } = proven;
         let subject = identity.subject(Some(self.peer.ip()));
         let class = self.parts.policy.class(&subject);
@@ -413,6 +428,7 @@ impl<'a> Negotiation<'a> {
             tls: self.tls?,
             meter: Meter::new(class, std::time::Instant::now()),
             goes_on: None,
+            inline,
         })
     }
 }

@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use eider_storage::{AccountId, Credentials, LoginRecord, Storage};
 use eider_xmpp::jid::BareJid;
 
+use super::KnownClient;
+
 /// Why a session is ended from outside.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kick {
@@ -16,6 +18,8 @@ pub enum Kick {
     AccountGone,
     /// Its password changed elsewhere (`reset`).
     CredentialsChanged,
+    /// Its client was revoked (`not-authorized`).
+    ClientRevoked,
 }
 
 /// Counts the changes of accounts that end their sessions.
@@ -40,6 +44,8 @@ pub struct LoginBasis {
     revocations: u64,
     /// `None` for anonymous users.
     account: Option<(AccountId, Credentials)>,
+    /// The record of a SASL2 client.
+    pub client: Option<KnownClient>,
 }
 
 impl LoginBasis {
@@ -48,11 +54,13 @@ impl LoginBasis {
         LoginBasis {
             revocations: revocations.count(),
             account: None,
+            client: None,
         }
     }
 
     /// On what was read then.
-    pub fn on(mut self, login: Option<&LoginRecord>) -> LoginBasis {
+    pub fn on(mut self, login: Option<&LoginRecord>, client: Option<KnownClient>) -> LoginBasis {
+        self.client = client;
         self.account = login.map(|login| (login.id, login.credentials.clone()));
         self
     }
@@ -72,11 +80,27 @@ impl LoginBasis {
         let localpart = account.localpart().unwrap_or_default();
         match storage.account_login(account.domain(), localpart).await {
             Ok(Some(now)) if now.id == *id && !now.disabled => {
-                (now.credentials != *credentials).then_some(Kick::CredentialsChanged)
+                match now.credentials == *credentials {
+                    true => self.client_revoked(storage).await,
+                    false => Some(Kick::CredentialsChanged),
+                }
             }
             Ok(_) => Some(Kick::AccountGone),
             Err(error) => {
                 tracing::warn!(%account, %error, "cannot check whether a login is still valid; the client must log in again");
+                Some(Kick::CredentialsChanged)
+            }
+        }
+    }
+
+    /// Reads the client's record, if the login had one, and returns why the session must end if that is gone.
+    pub(super) async fn client_revoked(&self, storage: &dyn Storage) -> Option<Kick> {
+        let ((account, _), client) = self.account.as_ref().zip(self.client.as_ref())?;
+        match storage.client_get(*account, &client.id).await {
+            Ok(Some(now)) if now.first_seen.0 == client.first_seen => None,
+            Ok(_) => Some(Kick::ClientRevoked),
+            Err(error) => {
+                tracing::warn!(%error, "cannot check whether a client was revoked; it must log in again");
                 Some(Kick::CredentialsChanged)
             }
         }

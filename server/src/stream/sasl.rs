@@ -1,9 +1,9 @@
 //! RFC 6120 §6.4: the SASL exchange on the stream (auth, challenge, response, abort, failure and success).
 //!
-//! The mechanisms themselves are in `authenticate.rs`.
+//! The mechanisms themselves are in `authenticate.rs`, and what SASL2 adds is in `sasl2.rs`.
 
 use eider_xmpp::element::Element;
-use eider_xmpp::error::StreamCondition;
+use eider_xmpp::error::{StreamCondition, StreamError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::sasl::{self, Failure, Mechanism};
@@ -15,6 +15,24 @@ use super::features::Offer;
 use super::negotiation::Negotiation;
 use crate::config::Host;
 use crate::metrics::LoginOutcome;
+
+/// The way in which SASL is carried on the stream.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Profile {
+    /// RFC 6120 §6.
+    Classic,
+    /// XEP-0388.
+    Sasl2,
+}
+
+impl Profile {
+    fn ns(self) -> &'static str {
+        match self {
+            Profile::Classic => ns::SASL,
+            Profile::Sasl2 => ns::SASL2,
+        }
+    }
+}
 
 /// A failed login attempt. The client may try again.
 #[derive(Debug)]
@@ -30,6 +48,16 @@ pub struct Refusal {
 }
 
 impl Refusal {
+    /// The stream error that replaces a temporary failure.
+    fn into_stream_error(self) -> StreamError {
+        let condition = match self.outcome {
+            LoginOutcome::Unavailable => StreamCondition::InternalServerError,
+            _ => StreamCondition::PolicyViolation,
+        };
+        let fallback = "the server cannot check logins now, try again later";
+        StreamError::with_text(condition, self.text.unwrap_or_else(|| fallback.to_owned()))
+    }
+
     pub fn new(failure: Failure, outcome: LoginOutcome) -> Self {
         Refusal {
             failure,
@@ -55,13 +83,13 @@ impl Refusal {
         self
     }
 
-    fn to_element(&self) -> Element {
+    fn to_element(&self, profile: Profile) -> Element {
         let condition = Element::new(self.failure.as_str(), ns::SASL);
-        let failure = Element::new("failure", ns::SASL).with_child(condition);
+        let failure = Element::new("failure", profile.ns()).with_child(condition);
         match &self.text {
             Some(text) => {
-                let text = Element::new("text", ns::SASL)
-                    .with_attr("xml:lang", "en")
+                let text = Element::new("text", profile.ns())
+                    .with_attr_opt("xml:lang", (profile == Profile::Classic).then_some("en"))
                     .with_text(text);
                 failure.with_child(text)
             }
@@ -92,7 +120,7 @@ impl From<NegotiationEnd> for Failed {
 }
 
 impl Negotiation<'_> {
-    /// Handles login attempts until one succeeds, then sends `<success/>`.
+    /// Handles login attempts until one succeeds. Sends `<success/>`, unless that must wait for [`Proven::inline`].
     pub async fn log_in(&mut self, host: &Host, offer: &Offer) -> Result<Proven, NegotiationEnd> {
         loop {
             let element = match self.received().await? {
@@ -102,24 +130,35 @@ impl Negotiation<'_> {
                     continue;
                 }
             };
-            let name = element.attr("mechanism").unwrap_or_default();
-            let mechanism = Mechanism::from_name(name).filter(|m| offer.mechanisms.contains(m));
-            let tried = if element.is("auth", ns::SASL) {
-                let message = element.text();
-                self.try_once(host, offer, mechanism, &message).await
-            } else if element.is("abort", ns::SASL) {
-                Err(Refusal::new(Failure::Aborted, LoginOutcome::Aborted).into())
-            } else {
-                return Err(stream_error(StreamCondition::NotAuthorized));
+            self.profile = match element.ns() {
+                ns::SASL => Profile::Classic,
+                ns::SASL2 if offer.sasl2 => Profile::Sasl2,
+                _ => return Err(stream_error(StreamCondition::NotAuthorized)),
+            };
+            let is_sasl2 = self.profile == Profile::Sasl2;
+            let is_offered = |m: &Mechanism| {
+                offer.mechanisms.contains(m) || (is_sasl2 && offer.tokens.contains(m))
+            };
+            let mechanism = element
+                .attr("mechanism")
+                .and_then(Mechanism::from_name)
+                .filter(is_offered);
+            let tried = match (element.name(), is_sasl2) {
+                ("auth", false) | ("authenticate", true) => {
+                    self.try_once(host, offer, mechanism, &element).await
+                }
+                ("abort", _) => Err(Refusal::new(Failure::Aborted, LoginOutcome::Aborted).into()),
+                _ => return Err(stream_error(StreamCondition::NotAuthorized)),
             };
             match tried {
-                Ok((proven, success)) => {
-                    let mut element = Element::new("success", ns::SASL);
-                    if let Some(message) = success {
-                        element.push_text(&sasl::encode(message.as_bytes()));
-                    }
-                    self.connection.send(&element.to_xml());
-                    return Ok(proven);
+                Ok(proven) => return Ok(proven),
+                // After a SASL2 failure, Monal disables the account and Conversations discards its token. After a stream error,
+                // both try again.
+                Err(Failed::Refused(refusal))
+                    if is_sasl2 && refusal.failure == Failure::TemporaryAuthFailure =>
+                {
+                    self.log_refusal(&refusal);
+                    return Err(refusal.into_stream_error().into());
                 }
                 Err(Failed::Refused(refusal)) => {
                     self.refuse(&refusal);
@@ -132,20 +171,20 @@ impl Negotiation<'_> {
         }
     }
 
-    /// Runs the exchange that one `<auth/>` starts. Returns the login and the additional data for `<success/>`.
+    /// Runs the exchange that one `<auth/>` or `<authenticate/>` starts, and counts its result.
     async fn try_once(
         &mut self,
         host: &Host,
         offer: &Offer,
         mechanism: Option<Mechanism>,
-        message: &str,
-    ) -> Result<(Proven, Option<String>), Failed> {
+        request: &Element,
+    ) -> Result<Proven, Failed> {
         let Some(mechanism) = mechanism else {
             return Err(Refusal::malformed(Failure::InvalidMechanism).into());
         };
-        let outcome = match sasl::decode(message) {
-            Ok(initial) => self.authenticate(host, offer, mechanism, initial).await,
-            Err(failure) => Err(Refusal::malformed(failure).into()),
+        let outcome = match self.profile {
+            Profile::Classic => self.classic(host, offer, mechanism, request).await,
+            Profile::Sasl2 => Box::pin(self.sasl2(host, offer, mechanism, request)).await,
         };
         let result = match &outcome {
             Ok(_) => LoginOutcome::Success,
@@ -156,23 +195,49 @@ impl Negotiation<'_> {
         outcome
     }
 
+    async fn classic(
+        &mut self,
+        host: &Host,
+        offer: &Offer,
+        mechanism: Mechanism,
+        auth: &Element,
+    ) -> Result<Proven, Failed> {
+        let initial = sasl::decode(&auth.text()).map_err(Refusal::malformed)?;
+        let (proven, data) = self.authenticate(host, offer, mechanism, initial).await?;
+        let mut success = Element::new("success", ns::SASL);
+        if let Some(message) = data {
+            success.push_text(&sasl::encode(message.as_bytes()));
+        }
+        self.connection.send(&success.to_xml());
+        Ok(proven)
+    }
+
     /// Sends a challenge and waits for the response.
     pub async fn challenge(&mut self, message: &[u8]) -> Result<Vec<u8>, Failed> {
-        let mut challenge = Element::new("challenge", ns::SASL);
+        let mut challenge = Element::new("challenge", self.profile.ns());
         if !message.is_empty() {
             challenge.push_text(&sasl::encode(message));
         }
-        self.connection.send(&challenge.to_xml());
-        let Received::Other(element) = self.received().await? else {
-            return Err(stream_error(StreamCondition::NotAuthorized).into());
+        let response = self.exchange(&challenge, "response").await?.text();
+        let response = match self.profile {
+            Profile::Classic => response.as_str(),
+            // XEP-0388 §2.2 only discourages white space.
+            Profile::Sasl2 => response.trim_ascii(),
         };
-        if element.is("response", ns::SASL) {
-            let message = sasl::decode(&element.text()).map_err(Refusal::malformed)?;
-            Ok(message.unwrap_or_default())
-        } else if element.is("abort", ns::SASL) {
-            Err(Refusal::new(Failure::Aborted, LoginOutcome::Aborted).into())
-        } else {
-            Err(stream_error(StreamCondition::NotAuthorized).into())
+        let message = sasl::decode(response).map_err(Refusal::malformed)?;
+        Ok(message.unwrap_or_default())
+    }
+
+    /// Sends one element of the exchange, and waits for the client's element with this name, or for `<abort/>`.
+    pub async fn exchange(&mut self, own: &Element, expected: &str) -> Result<Element, Failed> {
+        self.connection.send(&own.to_xml());
+        let ns = self.profile.ns();
+        match self.received().await? {
+            Received::Other(element) if element.is(expected, ns) => Ok(element),
+            Received::Other(element) if element.is("abort", ns) => {
+                Err(Refusal::new(Failure::Aborted, LoginOutcome::Aborted).into())
+            }
+            _ => Err(stream_error(StreamCondition::NotAuthorized).into()),
         }
     }
 
@@ -185,6 +250,12 @@ impl Negotiation<'_> {
     }
 
     fn refuse(&mut self, refusal: &Refusal) {
+        self.log_refusal(refusal);
+        self.connection
+            .send(&refusal.to_element(self.profile).to_xml());
+    }
+
+    fn log_refusal(&self, refusal: &Refusal) {
         let account = refusal.account.as_ref();
         tracing::info!(
             peer = %self.peer,
@@ -193,7 +264,6 @@ impl Negotiation<'_> {
             reason = refusal.text.as_deref(),
             "login refused"
         );
-        self.connection.send(&refusal.to_element().to_xml());
     }
 
     /// Whether the stream features advertise in-band registration for this host.

@@ -1,4 +1,4 @@
-//! The secret from which decoy salts for nonexistent accounts are derived. It is stored in the data directory.
+//! The secrets from which decoy salts and FAST tokens are derived. A single server stores them in its data directory.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -8,16 +8,34 @@ use std::path::Path;
 use aws_lc_rs::rand::SecureRandom;
 use eider_xmpp::sasl::DecoySecret;
 
+use super::TokenKey;
+
 const SECRET_BYTES: usize = 32;
 
-/// Reads the secret, or makes one on first use (`decoy.key`, mode 0600).
-///
-/// # Errors
-/// What reading, writing or the random source says.
-pub fn decoy_secret(data_directory: &Path, random: &dyn SecureRandom) -> io::Result<DecoySecret> {
-    let file = data_directory.join("decoy.key");
-    match fs::read(&file) {
-        Ok(secret) if secret.len() >= SECRET_BYTES => return Ok(DecoySecret::new(&secret)),
+/// The secrets that logins need.
+pub struct LoginKeys {
+    /// Generates decoy keys for accounts that do not exist.
+    pub decoys: DecoySecret,
+    /// Derives FAST tokens.
+    pub tokens: TokenKey,
+}
+
+impl LoginKeys {
+    /// Reads `decoy.key` and `token.key`, or creates them with mode 0600.
+    ///
+    /// # Errors
+    /// If a file cannot be read or written.
+    pub fn in_directory(directory: &Path, random: &dyn SecureRandom) -> io::Result<LoginKeys> {
+        Ok(LoginKeys {
+            decoys: DecoySecret::new(&read_or_create(&directory.join("decoy.key"), random)?),
+            tokens: TokenKey::new(&read_or_create(&directory.join("token.key"), random)?),
+        })
+    }
+}
+
+fn read_or_create(file: &Path, random: &dyn SecureRandom) -> io::Result<Vec<u8>> {
+    match fs::read(file) {
+        Ok(secret) if secret.len() >= SECRET_BYTES => return Ok(secret),
         Ok(_) => {}
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => return Err(error),
@@ -35,6 +53,6 @@ pub fn decoy_secret(data_directory: &Path, random: &dyn SecureRandom) -> io::Res
         .open(&temporary)?;
     out.write_all(&secret)?;
     out.sync_all()?;
-    fs::rename(&temporary, &file)?;
-    Ok(DecoySecret::new(&secret))
+    fs::rename(&temporary, file)?;
+    Ok(secret.to_vec())
 }

@@ -143,6 +143,7 @@ impl Wire {
             tls: TlsFacts::of_handed_on(version, suite),
             meter: *self.meter,
             goes_on: Some(Box::new(goes_on)),
+            inline: None,
         }
     }
 

@@ -184,7 +184,9 @@ impl Archives {
                 asked.config,
                 asked.host,
             )))),
-            ("metadata", false) => self.metadata(asked.owner).await,
+            ("metadata", false) => metadata(&*self.storage, &self.ids, asked.owner)
+                .await
+                .map(Some),
             _ => Err(refuse(StanzaCondition::BadRequest)),
         }
     }
@@ -324,15 +326,20 @@ impl Archives {
         let backwards = page.direction == Direction::Backward;
         let shown = fitting(&found.rows, backwards, MAX_PAGE_BYTES);
         let complete = found.complete && shown.len() == found.rows.len();
-        let mut results: Vec<Stanza> = shown
-            .iter()
-            .filter_map(|row| self.result(by, query, row))
-            .collect();
+        // With Bind 2, a result that the client acknowledges counts as the delivery of an owed message.
+        let pays = by.by.fetches_owed() && by.by.account == Some(by.owner);
+        let delivery = |row: &ArchivedRow| {
+            Some(Delivery {
+                debt: (pays && row.flags.debt).then_some(row.pos.0),
+                ..Delivery::answer(self.result(by, query, row)?)
+            })
+        };
+        let mut results: Vec<Delivery> = shown.iter().filter_map(delivery).collect();
         if query.flip {
             results.reverse();
         }
         for result in results {
-            let _ = by.by.mailbox.push(Delivery::answer(result));
+            let _ = by.by.mailbox.push(result);
         }
         let id = |row: &ArchivedRow| self.ids.encode(by.owner, row.pos.0);
         let ends = shown.first().map(id).zip(shown.last().map(id));
@@ -377,20 +384,6 @@ impl Archives {
         Stanza::parse_stored(Bytes::from(xml)).ok()
     }
 
-    async fn metadata(&self, account: AccountId) -> Answer {
-        let found = self.storage.archive_metadata(account).await;
-        let found = found.map_err(|error| storage_error(&error))?;
-        let Some((first, last)) = found.first.zip(found.last) else {
-            return Ok(Some(mam::metadata(None)));
-        };
-        let id = |(position, _): (Position, Timestamp)| self.ids.encode(account, position.0);
-        let (start, end) = (id(first), id(last));
-        Ok(Some(mam::metadata(Some([
-            (&start, first.1.0),
-            (&end, last.1.0),
-        ]))))
-    }
-
     async fn preferences(&self, request: &Request) -> Answer {
         let facts = self
             .facts
@@ -429,6 +422,25 @@ impl Archives {
         written.map_err(|error| storage_error(&error))?;
         Ok(Some(wanted.to_element()))
     }
+}
+
+/// §5: the first and the last message of an archive.
+///
+/// # Errors
+/// If the database fails.
+pub async fn metadata(
+    storage: &dyn Storage,
+    ids: &StanzaIds,
+    owner: AccountId,
+) -> Result<Element, StanzaError> {
+    let found = storage.archive_metadata(owner).await;
+    let found = found.map_err(|error| storage_error(&error))?;
+    let Some((first, last)) = found.first.zip(found.last) else {
+        return Ok(mam::metadata(None));
+    };
+    let id = |(position, _): (Position, Timestamp)| ids.encode(owner, position.0);
+    let (start, end) = (id(first), id(last));
+    Ok(mam::metadata(Some([(&start, first.1.0), (&end, last.1.0)])))
 }
 
 /// §5.1.2: who said it in a room, for who may know.

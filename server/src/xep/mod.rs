@@ -11,6 +11,7 @@ pub mod capabilities;
 pub mod carbons;
 pub mod channel_search;
 pub mod client_state;
+pub mod clients;
 pub mod commands;
 pub mod components;
 pub mod disco;
@@ -31,6 +32,7 @@ pub mod retraction;
 pub mod room_avatars;
 pub mod rooms;
 pub mod roster;
+pub mod sasl2;
 pub mod session;
 pub mod slow_mode;
 pub mod stream_management;
@@ -99,6 +101,8 @@ pub const SPECS: &[&Spec] = &[
     &upload::SPEC,
     &blocking::REPORTS_SPEC,
     &pep::OMEMO_SPEC,
+    &sasl2::BIND_SPEC,
+    &sasl2::SPEC,
     &avatar::SPEC,
     &bookmarks::SPEC,
     &bookmarks::PRIVATE_SPEC,
@@ -110,8 +114,11 @@ pub const SPECS: &[&Spec] = &[
     &channel_search::SPEC,
     &archive::PREFERENCES_SPEC,
     &mentions::SPEC,
+    &sasl2::UPGRADE_SPEC,
+    &sasl2::FAST_SPEC,
     &room_avatars::SPEC,
     &pep::DISPLAYED_SPEC,
+    &clients::SPEC,
     &slow_mode::SPEC,
 ];
 

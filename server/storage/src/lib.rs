@@ -7,6 +7,7 @@
 mod accounts;
 mod archive;
 mod backup_file;
+mod clients;
 mod clock_steps;
 mod codec;
 mod config;
@@ -43,6 +44,7 @@ pub use archive::{
     Tombstone, Unknown, Watermark,
 };
 pub use backup_file::BackupFile;
+pub use clients::{ClientRecord, Clients};
 pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
 pub use copy::{check_restorable, copy, restore};
 pub use dsn::split_dsn;
@@ -88,6 +90,7 @@ pub trait Storage:
     + Rooms
     + SavedSessions
     + Uploads
+    + Clients
     + Maintenance
     + Send
     + Sync
@@ -108,6 +111,7 @@ impl<T> Storage for T where
         + Rooms
         + SavedSessions
         + Uploads
+        + Clients
         + Maintenance
         + Send
         + Sync

@@ -317,6 +317,22 @@ pub(crate) const TABLES: &[Table] = &[
         ],
     },
     Table {
+        name: "client",
+        key: 2,
+        columns: &[
+            ("account", Integer),
+            ("id", Text),
+            ("software", Text),
+            ("device", Text),
+            ("resource", Text),
+            ("first_seen", Integer),
+            ("last_seen", Integer),
+            ("keys_fingerprint", Integer),
+            ("token_expiry", Integer),
+            ("previous_expiry", Integer),
+        ],
+    },
+    Table {
         name: "abuse_report",
         key: 1,
         columns: &[

@@ -290,6 +290,10 @@ namespaces! {
     STREAM_LIMITS = "urn:xmpp:stream-limits:0";
     /// XEP-0480
     SCRAM_UPGRADE = "urn:xmpp:scram-upgrade:0";
+    /// XEP-0480
+    SASL_UPGRADE = "urn:xmpp:sasl:upgrade:0";
+    /// XEP-0494
+    CLIENT_ACCESS = "urn:xmpp:cam:0";
     /// XEP-0484
     FAST = "urn:xmpp:fast:0";
     /// XEP-0490

@@ -71,7 +71,11 @@ async fn meets(resume_first: bool, end: impl Fn() -> Control) {
     let (handle, previd) = session_that_waits(&mut server, &core).await;
     assert_eq!(handle.account, Some::<AccountId>(server.account));
     let (mut client, authenticated) = log_in(&mut server).await;
-    let resume = Resume::Asked { previd, h: 0 };
+    let resume = Resume::Asked {
+        previd,
+        h: 0,
+        login: None,
+    };
     let resume = Control::Resume(Box::new((wire(authenticated), resume)));
     let mut orders = vec![end(), resume];
     if resume_first {

@@ -31,7 +31,11 @@ impl Session {
 
     /// Sends a stanza from the mailbox to the client, or queues it behind the owed messages.
     pub(super) fn deliver(&mut self, delivery: Delivery) {
-        if delivery.origin == Origin::Direct || delivery.debt.is_some() {
+        if delivery.origin == Origin::Answer {
+            if delivery.debt.is_some() {
+                self.note_fetch();
+            }
+        } else if delivery.origin == Origin::Direct || delivery.debt.is_some() {
             // It may result from a presence that is still being broadcast. Owed messages must go first.
             self.after_presence();
         }
@@ -55,9 +59,13 @@ impl Session {
             }
             Queued::Owed(_) => false,
         };
-        delivery.origin == Origin::Direct
-            || delivery.debt.is_some()
-            || self.behind_owed.iter().any(same)
+        match delivery.origin {
+            Origin::Direct => true,
+            // The catch-up may be waiting for the client's archive query.
+            Origin::Answer if self.waits_for_fetch() => false,
+            Origin::Answer => self.behind_owed.iter().any(same),
+            _ => delivery.debt.is_some() || self.behind_owed.iter().any(same),
+        }
     }
 
     /// Sends a stanza, unless client state indication holds it back.

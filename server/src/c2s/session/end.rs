@@ -63,6 +63,7 @@ impl SessionEnd {
             SessionEnd::Kicked(Kick::Administrator) => "kicked",
             SessionEnd::Kicked(Kick::AccountGone) => "account gone",
             SessionEnd::Kicked(Kick::CredentialsChanged) => "password changed",
+            SessionEnd::Kicked(Kick::ClientRevoked) => "client revoked",
             SessionEnd::Overflow => "over its bound",
             SessionEnd::HostGone => "host gone",
             SessionEnd::Drained => "server stops",
@@ -79,7 +80,9 @@ impl SessionEnd {
             SessionEnd::Violated(error) => return Some(error.clone()),
             SessionEnd::Replaced => StreamCondition::Conflict,
             SessionEnd::Kicked(Kick::Administrator) => StreamCondition::PolicyViolation,
-            SessionEnd::Kicked(Kick::AccountGone) => StreamCondition::NotAuthorized,
+            SessionEnd::Kicked(Kick::AccountGone | Kick::ClientRevoked) => {
+                StreamCondition::NotAuthorized
+            }
             SessionEnd::Kicked(Kick::CredentialsChanged) => StreamCondition::Reset,
             SessionEnd::Overflow => StreamCondition::ResourceConstraint,
             SessionEnd::HostGone => StreamCondition::HostGone,

@@ -16,9 +16,11 @@ use tokio::time::Instant;
 
 use super::{Move, Session, SessionEnd};
 use crate::access::Verdict;
+use crate::c2s::bind::failed;
 use crate::config::Feature;
 use crate::fault::{self, Point};
 use crate::stream::wire::Read;
+use crate::stream::{Inline, SmRequest};
 use crate::trace::{Direction, TraceEvent};
 use crate::xep::stream_management::{HandledTooHigh, StreamManagement};
 
@@ -193,18 +195,17 @@ impl Session {
         match (element.ns(), element.name()) {
             (ns::SM, "r") => self.on_request(),
             (ns::SM, "a") => self.on_acknowledgement(&element),
-            (ns::SM, "enable") => self.on_enable(&element),
+            (ns::SM, "enable") => {
+                let answer = self.enable(SmRequest::of(&element));
+                self.send(&answer.to_xml());
+                Move::Some
+            }
             (ns::SM, "resume") => {
-                self.sm_failed(StanzaCondition::UnexpectedRequest);
+                self.send(&failed(StanzaCondition::UnexpectedRequest).to_xml());
                 Move::Some
             }
             (ns::CSI, "inactive") => {
-                // Ignore it silently if the feature is off, because it may have been disabled after it was offered.
-                if self.host_has(Feature::ClientState) {
-                    self.client_state.deactivate();
-                    self.handle.about.inactive.store(true, Ordering::Relaxed);
-                    self.parts.presence.asleep(&self.handle);
-                }
+                self.deactivate();
                 Move::Some
             }
             (ns::CSI, "active") => {
@@ -223,6 +224,15 @@ impl Session {
         let config = self.parts.config.borrow();
         let host = config.host(self.handle.bare.domain());
         host.is_some_and(|host| host.has(feature))
+    }
+
+    /// XEP-0352 §4: marks the client as inactive. Does nothing if the feature was disabled after it was offered.
+    fn deactivate(&mut self) {
+        if self.host_has(Feature::ClientState) {
+            self.client_state.deactivate();
+            self.handle.about.inactive.store(true, Ordering::Relaxed);
+            self.parts.presence.asleep(&self.handle);
+        }
     }
 
     /// XEP-0352 §4: marks the client as active, and sends the stanzas that were held back.
@@ -278,27 +288,23 @@ impl Session {
         }
     }
 
-    /// Handles `<enable/>` (XEP-0198 §3).
-    fn on_enable(&mut self, element: &Element) -> Move {
+    /// Enables stream management (XEP-0198 §3), and returns `<enabled/>` or `<failed/>`.
+    fn enable(&mut self, request: SmRequest) -> Element {
         let config = self.parts.config.borrow().clone();
         if !self.host_has(Feature::StreamManagement) {
-            self.sm_failed(StanzaCondition::ServiceUnavailable);
-            return Move::Some;
+            return failed(StanzaCondition::ServiceUnavailable);
         }
         if self.sm.is_some() {
-            self.sm_failed(StanzaCondition::UnexpectedRequest);
-            return Move::Some;
+            return failed(StanzaCondition::UnexpectedRequest);
         }
-        let wished = matches!(element.attr("resume"), Some("true" | "1"));
-        let max = element.attr("max").and_then(|max| max.parse().ok());
-        let resume = config.stream_management.resume(max);
-        let id = wished.then(|| {
+        let resume = config.stream_management.resume(request.max);
+        let id = request.resume.then(|| {
             let now = crate::clock::timestamp();
             let watch = self.handle.resends.lock();
             let resumables = &self.parts.resumables;
             resumables.register(&self.handle, now, watch.failed())
         });
-        self.send_enabled(id.as_deref(), resume);
+        let enabled = self.enabled(id.as_deref(), resume);
         self.handle
             .about
             .stream_management
@@ -309,10 +315,13 @@ impl Session {
             .store(id.is_some(), Ordering::Relaxed);
         self.sm = Some(Box::new(StreamManagement::new(id, resume)));
         self.begin_mirror();
-        Move::Some
+        if let Some(wire) = &self.wire {
+            wire.acknowledged();
+        }
+        enabled
     }
 
-    fn send_enabled(&mut self, id: Option<&str>, resume: Duration) {
+    fn enabled(&self, id: Option<&str>, resume: Duration) -> Element {
         let mut enabled = Element::new("enabled", ns::SM);
         if let Some(id) = id {
             enabled = enabled.with_attr("id", id).with_attr("resume", "true");
@@ -321,17 +330,29 @@ impl Session {
             let location = self.parts.config.borrow().cluster.client_address.clone();
             enabled = enabled.with_attr_opt("location", location);
         }
-        if let Some(wire) = self.wire.as_mut() {
-            wire.send(enabled.to_xml().as_bytes());
-            wire.acknowledged();
+        enabled
+    }
+
+    /// XEP-0386 §3.2: enables what the client requested with Bind 2, and sends `<success/>` and the stream features.
+    pub fn complete_login(&mut self, inline: &Inline, mut bound: Element) {
+        let request = inline.bind.as_ref();
+        if let Some(sm) = request.and_then(|request| request.sm) {
+            bound.push(self.enable(sm));
+        }
+        if request.is_some_and(|request| request.inactive) {
+            self.deactivate();
+        }
+        self.send(&inline.success(self.handle.full.as_str(), Some(&bound)));
+        let config = self.parts.config.borrow().clone();
+        if let Some(host) = config.host(self.handle.bare.domain()) {
+            self.send(&inline.features_bound(&config, host, self.sm.is_some()));
         }
     }
 
-    fn sm_failed(&mut self, condition: StanzaCondition) {
-        let failed = Element::new("failed", ns::SM)
-            .with_child(Element::new(condition.as_str(), ns::STANZA_ERRORS));
+    /// Sends an element that is not a stanza.
+    fn send(&mut self, xml: &str) {
         if let Some(wire) = self.wire.as_mut() {
-            wire.send(failed.to_xml().as_bytes());
+            wire.send(xml.as_bytes());
         }
     }
 

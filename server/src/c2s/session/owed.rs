@@ -24,6 +24,7 @@ impl Session {
             if !self.took_messages {
                 self.took_messages = true;
                 self.start_catch_up();
+                self.await_fetch();
             }
         } else {
             self.took_messages = false;
@@ -154,7 +155,10 @@ impl Session {
             return Move::None;
         }
         if let Some(page) = catch_up.page.take() {
-            return self.on_page(page);
+            return match self.hold_for_fetch(page) {
+                Some(page) => self.on_page(page),
+                None => Move::None,
+            };
         }
         let bare = self.handle.bare.as_str().to_owned();
         self.handle.mailbox.reads_owed();
@@ -211,8 +215,12 @@ impl Session {
         // Expired messages are paid without being delivered.
         self.pay(expired.iter().map(|owed| owed.position));
         self.take_mail();
+        let fetched = self.fetched();
         for owed in claimed {
             self.pass_before(owed.position);
+            if fetched.contains(&owed.position) {
+                continue;
+            }
             let debt = Some(owed.position);
             self.pass(Delivery {
                 debt,

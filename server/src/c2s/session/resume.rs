@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::{Move, Session, SessionEnd, deliver, frames};
 use crate::c2s::bind;
 use crate::sessions::SessionHandle;
-use crate::sessions::control::Resume;
+use crate::sessions::control::{PendingLogin, Resume};
 use crate::stream::wire::Wire;
 use crate::xep::stream_management::Sent;
 
@@ -56,37 +56,43 @@ impl Session {
                 self.pending_resume = Some(resume);
                 return Move::End(SessionEnd::Lost("mirror behind its client"));
             }
-            (wire, Resume::Asked { previd, h }) => self.resume(wire, previd, h),
+            (wire, Resume::Asked { previd, h, login }) => self.resume(wire, previd, h, login),
             (wire, Resume::Carried(how)) => self.take_carried(wire, how),
         }
         Move::Some
     }
 
-    fn resume(&mut self, mut wire: Wire, previd: String, h: u32) {
+    fn resume(&mut self, mut wire: Wire, previd: String, h: u32, login: Option<PendingLogin>) {
         if let Some(earlier) = self.detach() {
             tokio::spawn(bind::superseded(*earlier));
         }
         let Some(sm) = self.sm.as_mut() else {
-            return refuse(wire, None);
+            return refuse_or_return(wire, None, login);
         };
         let paid = match sm.acknowledge(h) {
             Ok(paid) => paid,
             Err(error) => {
-                self.parts.metrics.resumption_failures.inc();
+                if login.is_none() {
+                    self.parts.metrics.resumption_failures.inc();
+                }
                 if self.detached_at.is_none() {
                     self.wait();
                 }
-                return refuse(
-                    wire,
-                    Some(frames::handled_too_high(error.h, error.send_count)),
-                );
+                let error = frames::handled_too_high(error.h, error.send_count);
+                return refuse_or_return(wire, Some(error), login);
             }
         };
         sm.new_stream();
         let resumed = Element::new("resumed", ns::SM)
             .with_attr("previd", previd.as_str())
             .with_attr("h", sm.handled.to_string());
-        wire.send(resumed.to_xml().as_bytes());
+        let answer = match login {
+            Some(login) => login
+                .inline
+                .success(self.handle.full.as_str(), Some(&resumed)),
+            None => resumed.to_xml(),
+        };
+        wire.send(answer.as_bytes());
         resend(&mut wire, &self.handle, sm.unacknowledged());
         wire.acknowledged();
         self.parts.metrics.resumptions.inc();
@@ -125,6 +131,14 @@ pub(super) fn resend<'a>(
             Ok(stanza) => deliver::write(wire, to, &stanza),
             Err(_) => wire.send(&sent.bytes),
         }
+    }
+}
+
+/// Like [`refuse`], but returns the stream of a SASL2 login, which goes on to bind a resource.
+fn refuse_or_return(wire: Wire, error: Option<StreamError>, login: Option<PendingLogin>) {
+    match login {
+        Some(login) => drop(login.failed.send(wire)),
+        None => refuse(wire, error),
     }
 }
 

@@ -144,7 +144,8 @@ impl Member {
 
     async fn next(self: Arc<Self>, mut authenticated: Authenticated) -> Next {
         let slot = self.peers.slot(authenticated.identity.account.as_str());
-        if self.peers.admits(slot) && authenticated.goes_on.is_none() {
+        let has_request = authenticated.goes_on.is_some() || authenticated.inline.is_some();
+        if self.peers.admits(slot) && !has_request {
             // Wait for the client's next request, because the slot may move before it binds or resumes.
             let spoken = timeout_at(authenticated.deadline.into(), authenticated.has_spoken());
             self.stop_for(false).run_until_cancelled(spoken).await;
@@ -198,7 +199,9 @@ impl Member {
 
     /// The address to which a client is redirected instead of being forwarded to `home`, if a redirect is possible.
     fn redirect(&self, client: &Authenticated, home: Run) -> Option<String> {
-        let is_new = client.transport.is_socket() && client.goes_on.is_none();
+        // A client that waits for the answer to its SASL2 login is forwarded, because a redirect would cost it a second login.
+        let is_new =
+            client.transport.is_socket() && client.goes_on.is_none() && client.inline.is_none();
         let config = self.begun.reloader.current();
         if !config.cluster.redirect || !is_new {
             return None;

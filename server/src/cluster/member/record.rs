@@ -97,6 +97,20 @@ pub fn all_avoid_gaps(store: &Store) -> bool {
     all(store).all(|about| about.part.is_some_and(|part| part.avoids_gaps))
 }
 
+/// Returns a function that tells whether every member that has published its record supports SASL2. It runs for each connection,
+/// so a positive answer is reused for a moment.
+pub fn all_have_sasl2(store: Store) -> Arc<dyn Fn() -> bool + Send + Sync> {
+    let confirmed = parking_lot::Mutex::new(None::<Instant>);
+    Arc::new(move || {
+        let mut confirmed = confirmed.lock();
+        if confirmed.is_none_or(|at| at.elapsed() >= LINK_POLL_INTERVAL) {
+            let is_true = all(&store).all(|about| about.part.is_some_and(|part| part.sasl2));
+            *confirmed = is_true.then(Instant::now);
+        }
+        confirmed.is_some()
+    })
+}
+
 /// Ids of the members to which this one has had no link for a while. Members that are still starting have no record.
 fn unreachable(store: &Store, election: &OnceCell<Arc<KeeperElection>>) -> BTreeSet<String> {
     let unlinked = election
@@ -190,6 +204,7 @@ impl OwnRecord {
                 spreads: config.cluster.spread,
                 takes: self.settled <= Instant::now(),
                 domains: true,
+                sasl2: true,
                 takes_vote: true,
                 avoids_gaps: true,
                 client_address: config

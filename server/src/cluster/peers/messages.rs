@@ -269,6 +269,9 @@ protocol::messages! {
 
     /// For a room's successor: the occupant `address` has joined or left, which may not be stored yet.
     42 => OccupantChanged { address: Jid } -> ();
+
+    /// Lists an account's clients. With `revoke`, revokes the client with that id, and lists only that one.
+    46 => Clients { account: BareJid, revoke: Option<String> } -> Json<Vec<payload::Client>>;
 }
 
 /// Encodes a message or a reply with postcard.

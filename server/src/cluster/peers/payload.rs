@@ -169,3 +169,24 @@ pub(super) mod json {
         serde_json::from_str(&String::deserialize(from)?).map_err(de::Error::custom)
     }
 }
+
+/// A client of an account: one that has logged in with SASL2, or the session of any other.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Client {
+    /// Identifies it within the account.
+    pub id: String,
+    /// The name of its software, as it reports it.
+    pub software: Option<String>,
+    /// The name of its device, as it reports it.
+    pub device: Option<String>,
+    /// The resource that it bound last.
+    pub resource: Option<String>,
+    /// When it first logged in, in Unix microseconds.
+    pub first_seen: i64,
+    /// When it was last used, in Unix microseconds.
+    pub last_seen: i64,
+    /// Whether it has a session, which may be waiting to be resumed.
+    pub connected: bool,
+    /// Whether it has a valid FAST token. Otherwise it logs in with the password each time.
+    pub has_token: bool,
+}

@@ -66,7 +66,7 @@ fn pinned() -> Vec<String> {
 #[test]
 fn messages_and_replies_keep_their_bytes_and_routes() {
     let mut lines = Lines::default();
-    for add in [stanzas, presence, rooms, accounts, federation, sessions] {
+    for add in [stanzas, presence, rooms, accounts, clients, federation, sessions] {
         add(&mut lines);
     }
     let failed = escaped(&messages::encode(&Reply::Failed));
@@ -293,6 +293,24 @@ fn accounts(lines: &mut Lines) {
     lines.acked(messages::AccountGone {
         account: bare("a@h"),
     });
+}
+
+fn clients(lines: &mut Lines) {
+    let message = messages::Clients {
+        account: bare("a@h"),
+        revoke: Some("id".into()),
+    };
+    let client = Client {
+        id: "id".into(),
+        software: Some("s".into()),
+        device: None,
+        resource: Some("r".into()),
+        first_seen: 1,
+        last_seen: 2,
+        connected: true,
+        has_token: false,
+    };
+    lines.add(message, [vec![client]]);
 }
 
 fn federation(lines: &mut Lines) {

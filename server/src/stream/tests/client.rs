@@ -29,7 +29,7 @@ use crate::clock;
 use crate::config::{C2sListener, Config, Host, Listener, Listeners, TlsMode};
 use crate::listener;
 use crate::metrics::Metrics;
-use crate::stream::{Authenticated, PasswordWorkers, StreamParts, decoy_secret};
+use crate::stream::{Authenticated, LoginKeys, PasswordWorkers, StreamParts};
 use crate::tls::{TlsContext, local};
 
 /// The header a well-behaved client sends.
@@ -93,7 +93,8 @@ impl Server {
             revocations: Arc::default(),
             metrics: Arc::new(Metrics::new()),
             passwords: PasswordWorkers::new(2),
-            decoys: decoy_secret(&directory, &*random).expect("written"),
+            keys: LoginKeys::in_directory(&directory, &*random).expect("written"),
+            all_have_sasl2: None,
             random,
             features: Arc::new(|host| format!("<c host='{host}'/>")),
             before_login: None,

@@ -21,10 +21,11 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0012_outbox.sql"),
     include_str!("../../migrations/postgres/0013_collections_and_reports.sql"),
     include_str!("../../migrations/postgres/0014_session_records.sql"),
+    include_str!("../../migrations/postgres/0015_clients.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.
-const LOCKS: [(i64, &str); 3] = [
+const LOCKS: [(i64, &str); 4] = [
     (
         10,
         "LOCK TABLE account, pubsub_node IN SHARE ROW EXCLUSIVE MODE;
@@ -35,6 +36,7 @@ const LOCKS: [(i64, &str); 3] = [
         "LOCK TABLE pubsub_subscription, pubsub_affiliation IN SHARE ROW EXCLUSIVE MODE;",
     ),
     (13, "LOCK TABLE pubsub_node IN SHARE ROW EXCLUSIVE MODE;"),
+    (15, "LOCK TABLE account IN SHARE ROW EXCLUSIVE MODE;"),
 ];
 
 /// The newest migration known.

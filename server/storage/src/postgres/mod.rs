@@ -4,6 +4,7 @@
 mod accounts;
 mod archive;
 mod archive_query;
+mod clients;
 mod connection;
 mod describe;
 mod fence;

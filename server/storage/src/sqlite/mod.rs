@@ -4,6 +4,7 @@ mod accounts;
 mod archive;
 mod archive_commit;
 mod archive_query;
+mod clients;
 pub(crate) mod maintenance;
 pub(crate) mod migrate;
 mod outbox;

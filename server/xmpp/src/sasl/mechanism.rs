@@ -18,10 +18,12 @@ pub enum Mechanism {
     Anonymous,
     /// EXTERNAL (RFC 4422 appendix A, XEP-0178).
     External,
+    /// HT-SHA-256 (XEP-0484): a token instead of a password, with this channel binding or none.
+    Token(Option<BindingKind>),
 }
 
 impl Mechanism {
-    /// All mechanisms, strongest first.
+    /// All mechanisms except [`Mechanism::TOKENS`], strongest first.
     pub const ALL: [Mechanism; 9] = [
         Mechanism::External,
         Mechanism::Scram {
@@ -50,6 +52,13 @@ impl Mechanism {
         },
         Mechanism::Plain,
         Mechanism::Anonymous,
+    ];
+
+    /// The mechanisms for tokens, strongest first. They are offered only inside `<fast/>`.
+    pub const TOKENS: [Mechanism; 3] = [
+        Mechanism::Token(Some(BindingKind::TlsExporter)),
+        Mechanism::Token(Some(BindingKind::TlsServerEndPoint)),
+        Mechanism::Token(None),
     ];
 
     /// The registered name.
@@ -82,15 +91,19 @@ impl Mechanism {
             Mechanism::Plain => "PLAIN",
             Mechanism::Anonymous => "ANONYMOUS",
             Mechanism::External => "EXTERNAL",
+            Mechanism::Token(Some(BindingKind::TlsExporter)) => "HT-SHA-256-EXPR",
+            Mechanism::Token(Some(BindingKind::TlsServerEndPoint)) => "HT-SHA-256-ENDP",
+            Mechanism::Token(None) => "HT-SHA-256-NONE",
         }
     }
 
     /// The mechanism of that exact name, `None` for one unknown here.
     pub fn from_name(name: &str) -> Option<Mechanism> {
-        Mechanism::ALL.into_iter().find(|m| m.as_str() == name)
+        let mut all = Mechanism::ALL.into_iter().chain(Mechanism::TOKENS);
+        all.find(|m| m.as_str() == name)
     }
 
-    /// Whether this mechanism binds to the TLS channel.
+    /// Whether this is SCRAM with channel binding.
     pub fn is_plus(self) -> bool {
         matches!(self, Mechanism::Scram { plus: true, .. })
     }
@@ -127,7 +140,7 @@ mod tests {
 
     #[test]
     fn names_round_trip_and_old_mechanisms_are_unknown() {
-        for mechanism in Mechanism::ALL {
+        for mechanism in Mechanism::ALL.into_iter().chain(Mechanism::TOKENS) {
             assert_eq!(Mechanism::from_name(mechanism.as_str()), Some(mechanism));
         }
         for name in ["DIGEST-MD5", "CRAM-MD5", "plain", "", "SCRAM-SHA-256-plus"] {

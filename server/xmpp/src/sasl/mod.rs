@@ -12,6 +12,7 @@ mod payload;
 mod plain;
 mod prepare;
 pub mod scram;
+mod token;
 
 pub use anonymous::trace;
 pub use external::requested_identity;
@@ -21,3 +22,4 @@ pub use payload::{decode, encode};
 pub use plain::Plain;
 pub use prepare::{Password, PasswordError, prepare_password};
 pub use scram::{ChannelBindings, ClientFirst, DecoySecret, ScramError, ScramHash, ScramKeys};
+pub use token::TokenProof;

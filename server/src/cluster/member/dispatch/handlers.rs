@@ -6,6 +6,7 @@ use eider_storage::AccountId;
 use eider_xmpp::stanza::{Kind, PresenceType};
 
 use super::Dispatcher;
+use crate::account::clients::Clients;
 use crate::account::cross_member::own_side;
 use crate::account::writer::SERVICE_WEIGHT;
 use crate::admin::{components, federation, sessions};
@@ -205,6 +206,15 @@ impl Handle<Dispatcher> for messages::Kick {
         let changes = home.changes.clone();
         spawn_handler(receipt, async move {
             Some(changes.kick_locally(&self.jid, Kick::Administrator).await)
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::Clients {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let clients = Clients::new(&home.changes);
+        spawn_handler(receipt, async move {
+            clients.at_home(self.account, self.revoke).await.ok()
         });
     }
 }

@@ -2,6 +2,7 @@
 
 pub mod accounts;
 pub mod archive;
+pub mod clients;
 pub mod debts;
 pub mod maintenance;
 mod nobodys;
@@ -186,6 +187,8 @@ macro_rules! conformance {
             pubsub_events::events_wait_in_the_order_of_changes, pubsub_events::a_name_is_told_of_one_node_after_the_other, pubsub_events::a_large_node_goes_by_and_by,
             pubsub_events::events_are_bounded_and_told_in_turn, pubsub_events::subscribers_are_told_in_pages,
             reports::the_newest_reports_stay,
+            clients::clients_are_kept_updated_and_forgotten,
+            clients::keys_are_upgraded_only_if_unchanged,
             rooms::room_life, rooms::changes_are_whole, rooms::the_last_affiliation_of_a_change_wins,
             rooms::lists_of_rooms, rooms::accounts_and_rooms,
             sessions::records_are_as_last_written,

@@ -16,9 +16,10 @@ use super::nobodys::NOBODYS;
 use super::*;
 
 /// The traits' sources: where the list of calls comes from.
-const TRAITS: [&str; 13] = [
+const TRAITS: [&str; 14] = [
     include_str!("../../../src/accounts.rs"),
     include_str!("../../../src/archive.rs"),
+    include_str!("../../../src/clients.rs"),
     include_str!("../../../src/maintenance.rs"),
     include_str!("../../../src/outbox.rs"),
     include_str!("../../../src/preferences.rs"),
@@ -59,6 +60,7 @@ const TERMS: PubsubTerms = PubsubTerms {
 #[derive(Debug, PartialEq)]
 struct Everything {
     login: Option<LoginRecord>,
+    clients: Vec<eider_storage::ClientRecord>,
     roster: RosterSnapshot,
     pending: Vec<PendingRequest>,
     blocked: BlockList,
@@ -89,6 +91,7 @@ async fn everything(s: &Arc<dyn Storage>, alice: AccountId) -> Everything {
     let all = ArchiveFilter::default();
     Everything {
         login: s.account_by_id(alice).await.unwrap(),
+        clients: s.client_list(alice).await.unwrap(),
         roster: s.roster_items(alice).await.unwrap(),
         pending: s.pending_list(alice).await.unwrap(),
         blocked: s.blocking_list(alice).await.unwrap(),
@@ -164,6 +167,9 @@ fn request(from: &str) -> PendingRequest {
 /// An account with something of everything.
 async fn furnished(s: &Arc<dyn Storage>) -> AccountId {
     let alice = account(s, "alice").await;
+    s.client_add(alice, &clients::client("a", 1), 9)
+        .await
+        .unwrap();
     let bob = "bob@example.org";
     s.roster_put(alice, &item(bob), Expect::Any, 9)
         .await
@@ -245,6 +251,33 @@ fn calls() -> BTreeSet<&'static str> {
         calls.extend(after.filter_map(|rest| rest.split('(').next()));
     }
     calls
+}
+
+async fn client_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) {
+    let client = clients::client("a", 2);
+    table.cell(
+        "client_get",
+        s.client_get(eve, "a").await.unwrap().is_none(),
+    );
+    table.cell("client_list", s.client_list(eve).await.unwrap().is_empty());
+    table.cell(
+        "client_update",
+        !s.client_update(eve, &client).await.unwrap(),
+    );
+    table.cell(
+        "client_set_resource",
+        !s.client_set_resource(eve, "a", "r").await.unwrap(),
+    );
+    table.cell(
+        "client_remove",
+        s.client_remove(eve, "a").await.unwrap().is_none(),
+    );
+    table.cell("client_add", s.client_add(eve, &client, 1).await.is_ok());
+    let keys = s.account_by_id(eve).await.unwrap().unwrap().credentials;
+    let upgraded = s
+        .account_upgrade_keys(eve, &keys, &Default::default())
+        .await;
+    table.cell("account_upgrade_keys", upgraded.unwrap());
 }
 
 async fn account_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) {
@@ -518,6 +551,7 @@ pub async fn every_call(bench: &mut Bench) {
         && before.affiliations.len() == 1;
     assert!(full, "{before:?}");
     let mut table = Table::default();
+    client_calls(s, eve, &mut table).await;
     account_calls(s, eve, &mut table).await;
     archive_reads(s, eve, &mut table).await;
     roster_calls(s, eve, &mut table).await;

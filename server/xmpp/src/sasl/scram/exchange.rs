@@ -35,7 +35,12 @@ impl ChannelBindings {
     }
 
     fn data(&self, name: &str) -> Option<&[u8]> {
-        match self.kinds().find(|kind| kind.as_str() == name)? {
+        self.of(self.kinds().find(|kind| kind.as_str() == name)?)
+    }
+
+    /// The channel binding data of one type, if this connection has it.
+    pub fn of(&self, kind: BindingKind) -> Option<&[u8]> {
+        match kind {
             BindingKind::TlsExporter => self.tls_exporter.as_ref().map(|data| &data[..]),
             BindingKind::TlsServerEndPoint => self.tls_server_end_point.as_deref(),
         }

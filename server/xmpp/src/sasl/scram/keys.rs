@@ -112,6 +112,16 @@ impl ScramKeys {
             password.as_bytes(),
             salted,
         );
+        Self::from_salted(hash, salted, salt, iterations)
+    }
+
+    /// Derives the keys from `SaltedPassword`, which a client sends in a SCRAM upgrade (XEP-0480 §3).
+    pub fn from_salted(
+        hash: ScramHash,
+        salted: &[u8],
+        salt: &[u8],
+        iterations: NonZeroU32,
+    ) -> Self {
         let client_key = hash.hmac(salted, b"Client Key");
         ScramKeys {
             hash,

@@ -1,0 +1,174 @@
+//! Lists and revokes the clients of an account, for XEP-0494, `eider client` and the account page.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use eider_storage::{ClientRecord, Error, LoginRecord, Timestamp};
+use eider_xmpp::jid::BareJid;
+
+use crate::account::changes::{self, AccountChanges};
+use crate::cluster::peers::messages;
+pub use crate::cluster::peers::payload::Client;
+use crate::sessions::SessionHandle;
+use crate::sessions::resumable::jid_digest;
+use crate::stream::{Kick, has_token};
+use crate::tasks::to_its_end;
+
+/// The clients of all accounts. It works on any member.
+#[derive(Clone)]
+pub struct Clients(AccountChanges);
+
+impl Clients {
+    /// Uses the sessions and the database of `changes`.
+    pub fn new(changes: &AccountChanges) -> Clients {
+        Clients(changes.clone())
+    }
+
+    /// An account's clients, the most recently used first.
+    ///
+    /// # Errors
+    /// If the database or the account's home fails.
+    pub async fn list(&self, account: &BareJid) -> Result<Vec<Client>, Error> {
+        self.ask(account, None).await
+    }
+
+    /// Ends a client's token and session. Returns the client as it was, or `None` if there is no such client.
+    ///
+    /// # Errors
+    /// If the database or the account's home fails.
+    pub async fn revoke(&self, account: &BareJid, id: &str) -> Result<Option<Client>, Error> {
+        Ok(self.ask(account, Some(id.to_owned())).await?.pop())
+    }
+
+    async fn ask(&self, account: &BareJid, revoke: Option<String>) -> Result<Vec<Client>, Error> {
+        let (peers, account) = (&self.0.sessions.peers, account.clone());
+        let Some(slot) = peers.remote_slot(&account.to_jid()) else {
+            return self.at_home(account, revoke).await;
+        };
+        let reply = peers
+            .ask(slot, &messages::Clients { account, revoke })
+            .get()
+            .await;
+        reply.ok_or_else(|| Error::Unknown("the account's home member did not answer".into()))
+    }
+
+    /// Lists the clients of an account whose home is this member, or revokes one and lists only that.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn at_home(
+        &self,
+        account: BareJid,
+        revoke: Option<String>,
+    ) -> Result<Vec<Client>, Error> {
+        let localpart = account.localpart().unwrap_or_default();
+        let Some(login) = self
+            .0
+            .storage
+            .account_login(account.domain(), localpart)
+            .await?
+        else {
+            return Ok(Vec::new());
+        };
+        let mut clients = self.of(&account, &login).await?;
+        let Some(id) = revoke else {
+            return Ok(clients);
+        };
+        clients.retain(|client| client.id == id);
+        if let Some(client) = clients.first().cloned() {
+            let this = self.clone();
+            // The session that asks may be the one that ends.
+            to_its_end(async move { this.end(&account, &login, client).await }).await?;
+        }
+        Ok(clients)
+    }
+
+    async fn of(&self, account: &BareJid, login: &LoginRecord) -> Result<Vec<Client>, Error> {
+        let records = self.0.storage.client_list(login.id).await?;
+        let (mut sessions, now) = (
+            self.0.sessions.of(account.as_str()),
+            crate::clock::timestamp(),
+        );
+        let mut clients = Vec::new();
+        for record in records {
+            let place = sessions
+                .iter()
+                .position(|session| session.full.resource() == Some(&record.resource));
+            let session = place.map(|place| sessions.remove(place));
+            clients.push(recorded(
+                has_token(&record, &login.credentials, now),
+                record,
+                session,
+                now,
+            ));
+        }
+        clients.extend(sessions.iter().map(|session| unrecorded(session, now)));
+        clients.sort_by_key(|client| std::cmp::Reverse(client.last_seen));
+        Ok(clients)
+    }
+
+    async fn end(
+        &self,
+        account: &BareJid,
+        login: &LoginRecord,
+        client: Client,
+    ) -> Result<(), Error> {
+        let sessions = &self.0.sessions;
+        let removed = self.0.storage.client_remove(login.id, &client.id).await;
+        sessions.revocations.note();
+        // The client may have bound another resource since it was listed.
+        let resources = [removed?, client.resource];
+        let mut handles = sessions.of(account.as_str());
+        handles.retain(|handle| {
+            resources
+                .iter()
+                .any(|resource| resource.as_deref() == handle.full.resource())
+        });
+        changes::end(&handles, Kick::ClientRevoked).await;
+        tracing::info!(%account, client = client.id, "client revoked");
+        Ok(())
+    }
+}
+
+/// A client that has logged in with SASL2.
+fn recorded(
+    has_token: bool,
+    record: ClientRecord,
+    session: Option<Arc<SessionHandle>>,
+    now: Timestamp,
+) -> Client {
+    let known = |text: String| Some(text).filter(|text| !text.is_empty());
+    Client {
+        id: record.id,
+        software: known(record.software),
+        device: known(record.device),
+        resource: known(record.resource),
+        first_seen: record.first_seen.0,
+        last_seen: session
+            .as_ref()
+            .map_or(record.last_seen.0, |session| last_used(session, now)),
+        connected: session.is_some(),
+        has_token,
+    }
+}
+
+/// A client that is known only by its session.
+fn unrecorded(session: &SessionHandle, now: Timestamp) -> Client {
+    Client {
+        id: format!("{:016x}", jid_digest(session.full.as_str())),
+        software: None,
+        device: None,
+        resource: session.full.resource().map(str::to_owned),
+        first_seen: Timestamp::from_system(session.since).0,
+        last_seen: last_used(session, now),
+        connected: true,
+        has_token: false,
+    }
+}
+
+fn last_used(session: &SessionHandle, now: Timestamp) -> i64 {
+    match session.about.waits_since.load(Ordering::Relaxed) {
+        0 => now.0,
+        seconds => seconds.cast_signed() * 1_000_000,
+    }
+}

@@ -1,0 +1,77 @@
+//! Lists and revokes the clients of an account, for `eider client`.
+
+use eider_storage::Timestamp;
+use eider_xmpp::jid::BareJid;
+use serde::{Deserialize, Serialize};
+
+use super::accounts::{self, date};
+use super::commands::{Commands, Live};
+use super::protocol::{Failure, FailureKind};
+use crate::account::clients::{Client, Clients};
+
+/// A request whose result is a list of [`ClientInfo`]: all clients, or the revoked one.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ClientRequest {
+    /// The account's bare JID.
+    pub account: String,
+    /// The id of the client to revoke.
+    pub revoke: Option<String>,
+}
+
+/// One client.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientInfo {
+    /// The id for `eider client revoke`.
+    pub id: String,
+    /// The name of its software, as it reports it.
+    pub software: Option<String>,
+    /// The name of its device, as it reports it.
+    pub device: Option<String>,
+    /// The resource that it bound last.
+    pub resource: Option<String>,
+    /// When it first logged in: `2026-03-01T12:00:00Z`.
+    pub first_seen: String,
+    /// When it was last used.
+    pub last_seen: String,
+    /// Whether it has a session, which may be waiting to be resumed.
+    pub connected: bool,
+    /// Whether it has a valid FAST token.
+    pub token: bool,
+}
+
+/// Carries out the request.
+///
+/// # Errors
+/// If there is no such account or client, or the database or the account's home fails.
+pub async fn answer(
+    commands: &Commands,
+    live: &Live,
+    request: ClientRequest,
+) -> Result<Vec<ClientInfo>, Failure> {
+    let account = accounts::named(&request.account, &commands.config.get())?;
+    accounts::show(&*commands.storage, &account).await?;
+    let jid = BareJid::parse(&account.jid())
+        .map_err(|error| Failure::new(FailureKind::Usage, error.to_string()))?;
+    let clients = Clients::new(&live.accounts);
+    let Some(id) = request.revoke else {
+        return Ok(clients.list(&jid).await?.into_iter().map(info).collect());
+    };
+    let revoked = clients.revoke(&jid, &id).await?.ok_or_else(|| {
+        Failure::new(FailureKind::NotFound, format!("{jid} has no client {id}"))
+            .hint(format!("eider client list {jid}"))
+    })?;
+    Ok(vec![info(revoked)])
+}
+
+fn info(client: Client) -> ClientInfo {
+    ClientInfo {
+        id: client.id,
+        software: client.software,
+        device: client.device,
+        resource: client.resource,
+        first_seen: date(Timestamp(client.first_seen)),
+        last_seen: date(Timestamp(client.last_seen)),
+        connected: client.connected,
+        token: client.has_token,
+    }
+}

@@ -1,0 +1,70 @@
+//! `eider client`: lists and revokes the apps and devices that use an account.
+
+use clap::Subcommand;
+
+use super::request::ask;
+use super::{Global, output};
+use crate::admin::clients::{ClientInfo, ClientRequest};
+use crate::admin::protocol::{Failure, Request};
+
+/// List or revoke the devices of an account
+#[derive(Debug, Subcommand)]
+pub enum Client {
+    /// List the apps and devices that use an account, with their last use
+    List {
+        /// The account, such as anna@example.org
+        account: String,
+    },
+    /// End a device's token and session
+    Revoke {
+        /// The account, such as anna@example.org
+        account: String,
+        /// The id from `eider client list`
+        id: String,
+    },
+}
+
+/// Runs the subcommand.
+///
+/// # Errors
+/// If there is no such account or client, or the server fails.
+pub async fn run(global: &Global, command: Client) -> Result<(), Failure> {
+    let request = match command {
+        Client::List { account } => ClientRequest {
+            account,
+            revoke: None,
+        },
+        Client::Revoke { account, id } => ClientRequest {
+            account,
+            revoke: Some(id),
+        },
+    };
+    let clients: Vec<ClientInfo> = ask(global, Request::Client(request.clone())).await?;
+    if global.json {
+        clients.iter().for_each(output::json);
+    } else if let Some(id) = request.revoke {
+        output::line(format_args!(
+            "client {id} revoked\nIf it has stored the password, it can log in again. To prevent that, run: eider user passwd {}",
+            request.account
+        ));
+    } else {
+        let rows: Vec<_> = clients.into_iter().map(row).collect();
+        let heading = [
+            "id", "software", "device", "resource", "login", "last use", "session",
+        ];
+        output::table(&heading, &rows, "no clients");
+    }
+    Ok(())
+}
+
+fn row(client: ClientInfo) -> Vec<String> {
+    vec![
+        client.id,
+        client.software.unwrap_or_default(),
+        client.device.unwrap_or_default(),
+        client.resource.unwrap_or_default(),
+        if client.token { "token" } else { "password" }.to_owned(),
+        client.last_seen,
+        if client.connected { "yes" } else { "no" }.to_owned(),
+    ]
+}

@@ -1,0 +1,157 @@
+//! XEP-0484: FAST, the login with a token.
+//!
+//! Tokens are not stored. Each is an HMAC, under a key outside the database, of its client, its mechanism, its expiry and a
+//! fingerprint of the account's password keys. A stolen backup therefore contains no token, and a password change ends all of them.
+
+use aws_lc_rs::{digest, hmac};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eider_storage::{AccountId, ClientRecord, Credentials, LoginRecord, Timestamp};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::sasl::{BindingKind, Failure, Mechanism, TokenProof};
+
+use super::authenticate::{Proven, unavailable};
+use super::client_record::UserAgent;
+use super::features::Offer;
+use super::negotiation::Negotiation;
+use super::sasl::{Failed, Refusal};
+use crate::config::Host;
+
+/// The key from which tokens are derived.
+pub struct TokenKey(hmac::Key);
+
+impl TokenKey {
+    /// Derives the key from a secret, which may have other uses.
+    pub fn new(secret: &[u8]) -> TokenKey {
+        let key = hmac::sign(
+            &hmac::Key::new(hmac::HMAC_SHA256, secret),
+            b"eider FAST tokens",
+        );
+        TokenKey(hmac::Key::new(hmac::HMAC_SHA256, key.as_ref()))
+    }
+
+    /// The token of a client for one mechanism.
+    pub(super) fn token(
+        &self,
+        login: &LoginRecord,
+        client: &ClientRecord,
+        mechanism: Mechanism,
+        expiry: Timestamp,
+    ) -> String {
+        let mut mac = hmac::Context::with_key(&self.0);
+        for number in [login.id.0, client.first_seen.0, client.keys_fingerprint, expiry.0] {
+            mac.update(&number.to_be_bytes());
+        }
+        // The id has a fixed length, so the boundary between these two is unambiguous.
+        mac.update(mechanism.as_str().as_bytes());
+        mac.update(client.id.as_bytes());
+        URL_SAFE_NO_PAD.encode(mac.sign())
+    }
+}
+
+/// A short value for each SCRAM key of an account. A password change replaces all of them; a SCRAM upgrade only adds one.
+pub(super) fn fingerprints(credentials: &Credentials) -> impl Iterator<Item = i64> {
+    let all = [&credentials.sha1, &credentials.sha256, &credentials.sha512];
+    all.into_iter().flatten().map(|keys| {
+        let digest = digest::digest(&digest::SHA256, &keys.stored_key);
+        i64::from_be_bytes(*digest.as_ref().first_chunk().expect("32 bytes"))
+    })
+}
+
+/// Whether a client's tokens were issued under the account's current password.
+pub(super) fn is_current(client: &ClientRecord, credentials: &Credentials) -> bool {
+    fingerprints(credentials).any(|fingerprint| fingerprint == client.keys_fingerprint)
+}
+
+/// What a login asks for that concerns tokens.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Wishes {
+    /// A new token for this mechanism.
+    pub request: Option<Mechanism>,
+    /// The end of the token that is used for this login.
+    pub invalidate: bool,
+    /// The resumption of a session.
+    pub resume: bool,
+}
+
+impl Wishes {
+    /// Reads `<authenticate/>`. A request for a mechanism that is not offered is ignored.
+    pub fn of(request: &Element, offer: &Offer) -> Wishes {
+        let attr = |child, name| request.child(child, ns::FAST)?.attr(name);
+        let mechanism = attr("request-token", "mechanism").and_then(Mechanism::from_name);
+        Wishes {
+            request: mechanism.filter(|mechanism| offer.tokens.contains(mechanism)),
+            invalidate: matches!(attr("fast", "invalidate"), Some("true" | "1")),
+            resume: request.has("resume", ns::SM),
+        }
+    }
+}
+
+/// The token with which a client has logged in.
+pub(super) struct UsedToken {
+    pub client: ClientRecord,
+    pub expiry: Timestamp,
+}
+
+/// The refusal for every token that is not valid. It does not reveal whether the account exists.
+pub(super) fn expired(account: &BareJid) -> Refusal {
+    let refusal = Refusal::malformed(Failure::CredentialsExpired);
+    refusal
+        .text("the token is no longer valid; log in with the password")
+        .account(account)
+}
+
+impl Negotiation<'_> {
+    /// Checks a token, and returns the login, the token and the server's proof. A token cannot be guessed, so a failure does not
+    /// count as a wrong password.
+    pub(super) async fn token(
+        &mut self,
+        host: &Host,
+        binding: Option<BindingKind>,
+        agent: Option<&UserAgent>,
+        message: &[u8],
+    ) -> Result<(Proven, UsedToken, Vec<u8>), Failed> {
+        let proof = TokenProof::parse(message).map_err(Refusal::malformed)?;
+        let account = BareJid::new(Some(proof.username), &host.name)
+            .map_err(|_| Refusal::malformed(Failure::NotAuthorized))?;
+        let agent = agent.ok_or_else(|| {
+            Refusal::malformed(Failure::MalformedRequest)
+                .text("a login with a token needs a <user-agent/> with an id")
+        })?;
+        let login = self.look_up(&account).await?;
+        // An unknown account costs the same two queries.
+        let owner = login.as_ref().map_or(AccountId(0), |login| login.id);
+        let client = self
+            .parts
+            .storage
+            .client_get(owner, &agent.client_id(&account))
+            .await;
+        let client = client.map_err(|error| unavailable(&error, &account))?;
+        let found = login.zip(client);
+        let found = found.filter(|(login, client)| is_current(client, &login.credentials));
+        let (login, client) = found.ok_or_else(|| expired(&account))?;
+        let channel = match binding {
+            Some(kind) => self.bindings.of(kind),
+            None => Some(&[][..]),
+        };
+        let (mechanism, now) = (Mechanism::Token(binding), crate::clock::timestamp());
+        let mut candidates = [client.token_expiry, client.previous_expiry]
+            .into_iter()
+            .flatten();
+        let verified = candidates.find_map(|expiry| {
+            let token = self
+                .parts
+                .keys
+                .tokens
+                .token(&login, &client, mechanism, expiry);
+            let answer = proof.verify(&token, channel?).filter(|_| now < expiry)?;
+            Some((expiry, answer))
+        });
+        let (expiry, answer) = verified.ok_or_else(|| expired(&account))?;
+        self.begin_attempt(&account)?;
+        let proven = self.admit(account, mechanism, Some(login))?;
+        Ok((proven, UsedToken { client, expiry }, answer))
+    }
+}

@@ -1,0 +1,71 @@
+//! The clients of accounts on either engine.
+
+use eider_storage::ClientRecord;
+
+use super::*;
+
+pub fn client(id: &str, seen: i64) -> ClientRecord {
+    ClientRecord {
+        id: id.into(),
+        software: "Conversations".into(),
+        device: String::new(),
+        resource: format!("Conversations/{id}"),
+        first_seen: at(0),
+        last_seen: at(seen),
+        keys_fingerprint: -7,
+        token_expiry: Some(at(99)),
+        previous_expiry: None,
+    }
+}
+
+pub async fn clients_are_kept_updated_and_forgotten(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    for (id, seen) in [("a", 1), ("b", 2), ("a", 3), ("c", 4)] {
+        s.client_add(alice, &client(id, seen), 2).await.unwrap();
+    }
+    assert_eq!(
+        s.client_list(alice).await.unwrap(),
+        [client("c", 4), client("a", 3)]
+    );
+
+    let mut rotated = client("a", 5);
+    (rotated.token_expiry, rotated.previous_expiry) = (Some(at(100)), Some(at(99)));
+    assert!(s.client_set_resource(alice, "a", "new").await.unwrap());
+    assert!(s.client_update(alice, &rotated).await.unwrap());
+    let of_a_revoked_one = ClientRecord {
+        first_seen: at(1),
+        ..client("a", 6)
+    };
+    assert!(!s.client_update(alice, &of_a_revoked_one).await.unwrap());
+    rotated.resource = "new".into();
+    assert_eq!(s.client_get(alice, "a").await.unwrap(), Some(rotated));
+
+    assert_eq!(s.clients_forget(at(5), 9).await.unwrap(), 1);
+    assert_eq!(
+        s.client_remove(alice, "a").await.unwrap().as_deref(),
+        Some("new")
+    );
+    assert_eq!(s.client_remove(alice, "a").await.unwrap(), None);
+
+    s.client_add(alice, &client("d", 7), 2).await.unwrap();
+    s.account_remove(alice).await.unwrap();
+    assert_eq!(s.client_list(alice).await.unwrap(), []);
+}
+
+pub async fn keys_are_upgraded_only_if_unchanged(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let keys = async || s.account_by_id(alice).await.unwrap().unwrap().credentials;
+    let old = keys().await;
+    let mut new = old.clone();
+    new.sha512 = Some(eider_storage::ScramKeys {
+        salt: vec![9; 16],
+        iterations: 4097,
+        stored_key: vec![8; 64],
+        server_key: vec![7; 64],
+    });
+    assert!(s.account_upgrade_keys(alice, &old, &new).await.unwrap());
+    assert!(!s.account_upgrade_keys(alice, &old, &old).await.unwrap());
+    assert_eq!(keys().await, new);
+}
