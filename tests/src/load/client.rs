@@ -228,6 +228,6 @@ fn is_to_self(from: &str, presence: &[u8]) -> bool {
     attribute(presence, "to").is_none_or(|to| bare(to) == bare(from))
 }
 
-fn shown(element: &[u8]) -> String {
+pub(super) fn shown(element: &[u8]) -> String {
     String::from_utf8_lossy(element).into_owned()
 }

@@ -238,12 +238,17 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Connection<T> {
 
     /// Sends a stream header and waits for the server's features.
     pub async fn open(&mut self, host: &str) -> Result<Vec<u8>> {
+        self.push_header(host, "");
+        self.answer().await
+    }
+
+    /// Queues a stream header, with additional attributes.
+    pub fn push_header(&mut self, host: &str, attributes: &str) {
         self.scanner = Scanner::default();
         self.push(&format!(
             "<?xml version='1.0'?><stream:stream to='{host}' version='1.0' xmlns='jabber:client' \
-             xmlns:stream='http://etherx.jabber.org/streams'>"
+             xmlns:stream='http://etherx.jabber.org/streams'{attributes}>"
         ));
-        self.answer().await
     }
 
     /// Closes the stream properly.

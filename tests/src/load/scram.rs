@@ -29,6 +29,13 @@ pub enum Hash {
 }
 
 impl Hash {
+    /// The hash of a SCRAM mechanism, with or without `-PLUS`.
+    pub fn of_mechanism(name: &str) -> Option<Self> {
+        let name = name.strip_suffix("-PLUS").unwrap_or(name);
+        let mut all = [Self::Sha1, Self::Sha256, Self::Sha512].into_iter();
+        all.find(|hash| hash.mechanism() == name)
+    }
+
     /// The name of the mechanism.
     pub fn mechanism(self) -> &'static str {
         match self {
@@ -46,7 +53,8 @@ impl Hash {
         }
     }
 
-    fn digest(self, data: &[u8]) -> Vec<u8> {
+    /// H(data).
+    pub fn digest(self, data: &[u8]) -> Vec<u8> {
         let algorithm = match self {
             Self::Sha1 => &digest::SHA1_FOR_LEGACY_USE_ONLY,
             Self::Sha256 => &digest::SHA256,
@@ -63,7 +71,22 @@ impl Hash {
         }
     }
 
-    fn mac(self, key: &[u8], data: &[u8]) -> Vec<u8> {
+    /// SaltedPassword (RFC 5802 §3).
+    pub fn salted(self, password: &str, salt: &[u8], iterations: u32) -> Vec<u8> {
+        let rounds = NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN);
+        let mut salted = vec![0; self.digest(b"").len()];
+        pbkdf2::derive(
+            self.pbkdf2(),
+            rounds,
+            salt,
+            password.as_bytes(),
+            &mut salted,
+        );
+        salted
+    }
+
+    /// HMAC(key, data).
+    pub fn mac(self, key: &[u8], data: &[u8]) -> Vec<u8> {
         hmac::sign(&hmac::Key::new(self.hmac(), key), data)
             .as_ref()
             .to_vec()
@@ -83,17 +106,8 @@ pub struct Keys {
 }
 
 impl Keys {
-    /// Derives the keys of [`PASSWORD`].
-    pub fn derive(hash: Hash, salt: &[u8], iterations: u32) -> Self {
-        let rounds = NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN);
-        let mut salted = vec![0; hash.digest(b"").len()];
-        pbkdf2::derive(
-            hash.pbkdf2(),
-            rounds,
-            salt,
-            PASSWORD.as_bytes(),
-            &mut salted,
-        );
+    fn derive(hash: Hash, password: &str, salt: &[u8], iterations: u32) -> Self {
+        let salted = hash.salted(password, salt, iterations);
         let client_key = hash.mac(&salted, b"Client Key");
         Self {
             hash,
@@ -105,7 +119,7 @@ impl Keys {
 
     /// The keys that the accounts of a run are made with.
     pub fn of_run(hash: Hash) -> Self {
-        Self::derive(hash, SALT, ITERATIONS)
+        Self::derive(hash, PASSWORD, SALT, ITERATIONS)
     }
 }
 
@@ -114,14 +128,27 @@ type Derivation = (Hash, Vec<u8>, u32);
 
 /// Keys by what a server asked for; each derived once.
 #[derive(Debug, Default)]
-pub struct KeyCache(Mutex<HashMap<Derivation, Arc<Keys>>>);
+pub struct KeyCache {
+    keys: Mutex<HashMap<Derivation, Arc<Keys>>>,
+    /// [`PASSWORD`] by default.
+    password: Option<String>,
+}
 
 impl KeyCache {
+    /// The keys of another password than [`PASSWORD`].
+    pub fn of(password: &str) -> Self {
+        Self {
+            keys: Mutex::default(),
+            password: Some(password.to_owned()),
+        }
+    }
+
     fn get(&self, hash: Hash, salt: &[u8], iterations: u32) -> Arc<Keys> {
-        let mut keys = self.0.lock();
+        let password = self.password.as_deref().unwrap_or(PASSWORD);
+        let mut keys = self.keys.lock();
         let derived = keys.entry((hash, salt.to_vec(), iterations));
         derived
-            .or_insert_with(|| Arc::new(Keys::derive(hash, salt, iterations)))
+            .or_insert_with(|| Arc::new(Keys::derive(hash, password, salt, iterations)))
             .clone()
     }
 }

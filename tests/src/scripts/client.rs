@@ -1,5 +1,6 @@
 //! A client of protocol scripts: the login, and stanzas as they come.
 
+use super::sasl2::ChannelBindings;
 use super::xml::{self, Item, Node};
 use super::{bosh, component, websocket};
 use crate::harness::Server;
@@ -78,6 +79,9 @@ pub struct Client {
     pub stream_id: String,
     /// Whether it answers pings of the server by itself, as external components do.
     pub answers_pings: bool,
+    /// Whether its stream header names its account after TLS, as XEP-0484 §4.1 requires.
+    pub sends_from: bool,
+    pub(super) bindings: ChannelBindings,
     /// The rooms of its own host that it is in.
     rooms: BTreeSet<String>,
 }
@@ -173,6 +177,8 @@ impl Client {
             own_domain: None,
             stream_id: String::new(),
             answers_pings: false,
+            sends_from: false,
+            bindings: ChannelBindings::default(),
             rooms: BTreeSet::new(),
         }
     }
@@ -205,6 +211,7 @@ impl Client {
         let name = ServerName::try_from(self.domain.clone())?;
         let connector = TlsConnector::from(std::sync::Arc::new(self.tls.clone()));
         let tls = tokio::time::timeout(PATIENCE, connector.connect(name, tcp)).await??;
+        self.bindings = ChannelBindings::of(tls.get_ref().1)?;
         self.wire = Wire::Tls(Box::new(tls));
         self.buffer.clear();
         Ok(())
@@ -281,6 +288,7 @@ impl Client {
                         self.log.push(format!("< {}", shorten(&node.to_string())));
                         self.count(&node).await?;
                         self.note_bound(&node);
+                        self.note_sasl2_success(&node);
                         self.note_room(&node);
                         Received::Node(node)
                     }
@@ -360,6 +368,14 @@ impl Client {
     /// Begins a stream, with further attributes.
     pub(super) async fn send_header(&mut self, further: &str) -> Result<()> {
         let own = match &self.own_domain {
+            None if self.sends_from && self.is_secure() => {
+                format!(
+                    "xmlns='{}' from='{}@{}'",
+                    xml::CLIENT,
+                    self.user,
+                    self.domain
+                )
+            }
             None => format!("xmlns='{}'", xml::CLIENT),
             Some(domain) => format!(
                 "xmlns='{}' xmlns:db='{}' from='{domain}'",

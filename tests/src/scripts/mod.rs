@@ -13,6 +13,7 @@ pub mod options;
 pub mod parse;
 pub mod pattern;
 pub mod run;
+pub mod sasl2;
 pub mod steps;
 pub mod websocket;
 pub mod xml;

@@ -5,6 +5,7 @@ use super::parse::{Script, Step};
 use super::pattern::{self, Values};
 use super::{control, steps, xml};
 use crate::harness::Server;
+use crate::load::fast;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine;
@@ -217,7 +218,7 @@ impl<'a> Run<'a> {
     }
 
     /// `{repeat N text}`, `{hex 00ff}`, `{base64 text}` (`[name]` in it is a value), `{sha256 name}` (of a value), `{plain account}`,
-    /// `{open}` and `{close}` for the braces themselves.
+    /// `{ht account token}`, `{open}` and `{close}` for the braces themselves.
     fn computed(&self, name: &str) -> Result<Vec<u8>> {
         let (function, argument) = name.split_once(' ').unwrap_or((name, ""));
         match function {
@@ -251,6 +252,13 @@ impl<'a> Run<'a> {
                 let key = format!("{argument}.user");
                 let user = self.values.get(&key).context("no such account")?;
                 Ok(BASE64.encode(format!("\0{user}\0{PASSWORD}")).into_bytes())
+            }
+            "ht" => {
+                let (account, token) = argument.split_once(' ').context("which token")?;
+                let user = self.values.get(&format!("{account}.user"));
+                let user = user.context("no such account")?;
+                let token = self.values.get(token).context("no such value")?;
+                Ok(fast::initial_response(user, token, b"").into_bytes())
             }
             _ => bail!("unknown placeholder {{{name}}}"),
         }

@@ -5,7 +5,7 @@ use super::client::{Client, PATIENCE, Received, SASL, SM, Way};
 use super::parse::Step;
 use super::run::{PASSWORD, Run};
 use super::xml;
-use super::{component, database, elsewhere};
+use super::{component, database, elsewhere, sasl2};
 use anyhow::{Context, Result, bail, ensure};
 use std::time::Duration;
 
@@ -39,6 +39,10 @@ pub async fn step(run: &mut Run<'_>, step: &Step) -> Result<()> {
         ["the", "server", "has", "logged"] => logged(run, step).await,
         ["the", "server", "has", "refused", "by", limit] => refused(run, limit).await,
         ["eider", arguments @ ..] => command(run, arguments, &step.body).await,
+        [who, "has", "only", "SCRAM-SHA-1", "keys"] => {
+            let user = &run.values[&format!("{who}.user")];
+            database::keep_only_sha1(run.servers[0], user).await
+        }
         [who, "is", "asked", "by", other] => checks::asked(run, who, other, true).await,
         [who, "is", "not", "asked", "by", other] => checks::asked(run, who, other, false).await,
         [who, action @ ..] if who.contains('/') => acts(run, who, action, step).await,
@@ -65,6 +69,11 @@ async fn acts(run: &mut Run<'_>, who: &str, action: &[&str], step: &Step) -> Res
         ["logs", "in", "with", options @ ..] => log_in(run, who, options).await,
         ["resumes", old] => resume(run, who, old, None).await,
         ["resumes", old, "with", "h", h] => resume(run, who, old, Some(h.parse()?)).await,
+        ["authenticates", "with", how @ ..] => sasl2::authenticates(run, who, how, step).await,
+        ["upgrades", "to", mechanism] => sasl2::upgrades(run, who, mechanism).await,
+        ["acknowledges"] | ["stops", "acknowledging"] => {
+            acknowledge(run.client(who)?, action == ["acknowledges"]).await
+        }
         ["takes", "a", "connection"] => component::takes(run, who).await,
         ["connects", "as", "component"] => component::connects(run, who, &[]).await,
         ["connects", "as", "component", "with", options @ ..] => {
@@ -119,12 +128,28 @@ async fn acts(run: &mut Run<'_>, who: &str, action: &[&str], step: &Step) -> Res
         ["has", "not", "got"] => checks::has_not_got(run, who, step).await,
         ["sees", other, "as", state @ ..] => checks::sees(run, who, other, state).await,
         ["closes"] => run.client(who)?.close().await,
-        ["drops"] => {
-            run.client(who)?.cut();
-            Ok(())
-        }
+        ["drops"] => cut(run, who),
         _ => bail!("no such step"),
     }
+}
+
+/// Drops the connection, and notes how many stanzas the client has handled.
+fn cut(run: &mut Run<'_>, who: &str) -> Result<()> {
+    let client = run.client(who)?;
+    client.cut();
+    let h = client.management.h.to_string();
+    run.values.insert(format!("{who}.h"), h);
+    Ok(())
+}
+
+/// Acknowledges what has come and answers requests from now on, or stops answering them (XEP-0198 §4).
+async fn acknowledge(client: &mut Client, answers: bool) -> Result<()> {
+    client.management.answers = answers;
+    if answers {
+        let answer = format!("<a xmlns='{SM}' h='{}'/>", client.management.h);
+        client.send(answer.as_bytes()).await?;
+    }
+    Ok(())
 }
 
 /// The bytes of a step that sends; noted.
@@ -158,6 +183,12 @@ async fn gets(run: &mut Run<'_>, who: &str, what: &[&str], step: &Step) -> Resul
         ["error", kind, condition] => error(run, who, Some(kind), condition).await,
         ["failure", condition] => {
             let expected = format!("<failure xmlns='{SASL}'>...<{condition}/></failure>");
+            run.expect(who, &xml::parse_all(&expected)?[0], false).await
+        }
+        ["SASL2", "failure", condition] => {
+            let ns = sasl2::NS;
+            let expected =
+                format!("<failure xmlns='{ns}'>...<{condition} xmlns='{SASL}'/></failure>");
             run.expect(who, &xml::parse_all(&expected)?[0], false).await
         }
         _ => bail!("no such step"),
@@ -262,6 +293,7 @@ struct Login {
     roster: bool,
     management: Option<(bool, bool)>,
     direct: bool,
+    sends_from: bool,
     until: String,
 }
 
@@ -274,6 +306,7 @@ impl Login {
             roster: false,
             management: None,
             direct: false,
+            sends_from: false,
             until: "online".to_owned(),
         };
         let joined = options.join(" ");
@@ -292,6 +325,7 @@ impl Login {
                 ["carbons"] => login.carbons = true,
                 ["roster"] => login.roster = true,
                 ["direct", "tls"] => login.direct = true,
+                ["from"] => login.sends_from = true,
                 // Stream management; without answers to `<r/>`; without resumption.
                 ["sm"] => login.management = Some((true, true)),
                 ["silent", "sm"] => login.management = Some((true, false)),
@@ -331,6 +365,7 @@ pub async fn log_in(run: &mut Run<'_>, who: &str, options: &[&str]) -> Result<()
 }
 
 async fn enter(client: &mut Client, resource: &str, login: &Login) -> Result<()> {
+    client.sends_from = login.sends_from;
     if login.until == "connected" {
         return Ok(());
     }
