@@ -43,6 +43,7 @@ fn block_on(run: impl Future<Output = Result<()>>) {
 fn nothing_is_lost_on_sqlite() {
     block_on(lossless(&[
         "--engine=sqlite",
+        "--bind2",
         "--rooms",
         "--hits=2",
         "--blind=3",
@@ -55,6 +56,7 @@ fn nothing_is_lost_on_sqlite() {
 fn nothing_is_lost_on_sqlite_without_archive() {
     block_on(lossless(&[
         "--engine=sqlite",
+        "--bind2",
         "--no-archive",
         "--hits=2",
         "--blind=2",
@@ -67,6 +69,7 @@ fn nothing_is_lost_on_sqlite_without_archive() {
 fn nothing_is_lost_on_postgres() {
     block_on(lossless(&[
         "--engine=postgres",
+        "--bind2",
         "--rooms",
         "--hits=2",
         "--blind=3",

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::crowd;
 use crate::load::client::Clients;
 use crate::load::connection::{Connection, Management};
+use crate::load::fast::Device;
 use crate::load::wire::attribute;
 
 /// How long a step of a login may take; the server may be starting.
@@ -126,6 +127,19 @@ pub async fn open(
             return opened;
         }
     }
+}
+
+/// Logs in with SASL2, and resumes `old` or binds with Bind 2. A new session is not available yet.
+pub async fn open_inline(
+    doors: &Doors,
+    account: u32,
+    device: &mut Device,
+    old: Option<&Management>,
+) -> Result<Channel> {
+    let clients = doors.next(account);
+    let login = device.log_in(&clients, doors.first + account, old);
+    let (connection, resumed) = tokio::time::timeout(STEP, login).await??;
+    Ok(Channel::new(connection, resumed, &clients))
 }
 
 /// Logs in to prepare a run, and tries again after a timeout.

@@ -8,26 +8,26 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use tokio::task::JoinSet;
 
+use super::catch_up::CatchUp;
 use super::channel::{self, Doors, Manner};
 use super::contacts::{self, Comparison, Contacts};
 use super::receiver::{Habit, Receiver};
-use super::record::Record;
+use super::record::{Record, Way};
 use super::rooms::{self, Rooms};
 use super::run::Options;
 use super::sender::Sender;
 use super::verdict::{Accounts, Seen};
+use crate::load::fast::Device;
 use crate::load::wire::attribute;
 
 /// Senders.
-const SENDERS: u32 = 5;
+pub const SENDERS: u32 = 5;
 /// The first of them send origin-ids.
 const WITH_ORIGIN_IDS: u32 = 2;
 /// This one does without stream management.
 const UNMANAGED: u32 = SENDERS - 1;
 /// Between two looks whether all are there.
 const LOOK: Duration = Duration::from_millis(20);
-/// Accounts of which there is one of a kind.
-const SPECIAL: u32 = SENDERS + Habit::ALL.len() as u32;
 
 /// Once all members run, everybody talks again within this time.
 const TALKS: Duration = Duration::from_secs(60);
@@ -44,24 +44,35 @@ pub fn is_far(account: u32) -> bool {
     account == WITH_ORIGIN_IDS || account > SENDERS
 }
 
+/// The habits of which there is one account each.
+fn habits(options: &Options) -> impl Iterator<Item = Habit> {
+    let bind2 = Habit::BIND2.into_iter().filter(|_| options.bind2);
+    Habit::ALL.into_iter().chain(bind2)
+}
+
+/// The senders, and the accounts of which there is one of a kind.
+fn special(options: &Options) -> u32 {
+    SENDERS + habits(options).map(|_| 1).sum::<u32>()
+}
+
 /// Those that write to accounts or get what is written.
 fn chatting(options: &Options) -> u32 {
-    SPECIAL + options.waiting
+    special(options) + options.waiting
 }
 
 /// Those that receive.
 fn receiving(options: &Options) -> impl Iterator<Item = (u32, Habit)> {
-    let waiting = (SPECIAL..chatting(options)).map(|account| (account, Habit::Waiting));
-    (SENDERS..).zip(Habit::ALL).chain(waiting)
+    let waiting = (special(options)..chatting(options)).map(|account| (account, Habit::Waiting));
+    (SENDERS..).zip(habits(options)).chain(waiting)
 }
 
 /// Whom senders write to, in turn: half of it goes to those that are one of a kind, however many wait.
 fn recipients(options: &Options) -> Vec<u32> {
-    let special = SENDERS..SPECIAL;
+    let special = SENDERS..special(options);
     if options.waiting == 0 {
         return special.collect();
     }
-    let waiting = SPECIAL..chatting(options);
+    let waiting = special.end..chatting(options);
     let pairs = waiting.zip(special.cycle());
     pairs.flat_map(|(one, other)| [one, other]).collect()
 }
@@ -167,8 +178,22 @@ impl Crowd {
             let expected = expected.get(&receiver.account).cloned();
             receiver.collect(expected.unwrap_or_default())
         };
-        let collecting: JoinSet<()> = self.receivers.into_iter().map(collect).collect();
+        let collecting: JoinSet<()> = self.receivers.iter().cloned().map(collect).collect();
         collecting.join_all().await;
+        let orders = self.record.all_orders();
+        for Receiver {
+            account,
+            resource,
+            habit,
+            ..
+        } in self.receivers
+        {
+            let should_fetch = habit.fetches() && self.accounts.archiving.contains_key(&account);
+            ensure!(
+                !should_fetch || orders.contains_key(&(account, resource, Way::Fetched)),
+                "account {account} fetched nothing from its archive, so that was not tested"
+            );
+        }
         Ok(Seen {
             record: self.record,
             accounts: self.accounts,
@@ -181,7 +206,8 @@ impl Crowd {
 /// Accounts that do not archive say so in their preferences.
 async fn prefer(options: &Options, doors: &Doors) -> Result<Accounts> {
     let habits = || receiving(options);
-    let single = habits().filter(|(_, habit)| habit.resources().len() == 1);
+    // A client that fetches a part of its archive gets the messages in between later.
+    let single = habits().filter(|(_, habit)| habit.resources().len() == 1 && !habit.fetches());
     let unmanaged = habits().filter(|(_, habit)| *habit == Habit::Unmanaged);
     let mut accounts = Accounts {
         archiving: HashMap::new(),
@@ -253,6 +279,8 @@ fn receivers(
             habit,
             resource,
             priority,
+            device: Device::new(account),
+            catch_up: CatchUp::new(habit, doors),
             record: record.clone(),
             stop: stop.clone(),
         })

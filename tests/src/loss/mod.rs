@@ -10,6 +10,7 @@
 //! behaviour, but not the scheduling of threads and processes.
 
 mod administrator;
+mod catch_up;
 mod channel;
 mod contacts;
 mod crowd;

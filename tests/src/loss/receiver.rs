@@ -1,5 +1,5 @@
 //! Receivers of every kind: online, flapping, offline, without stream management, without an archive,
-//! with two resources. None of them ever asks an archive.
+//! with two resources, with Bind 2. Only those with Bind 2 query their archive.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,9 +10,11 @@ use raft_store::random::{Random as _, Seeded};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+use super::catch_up::{CatchUp, Share};
 use super::channel::{self, Channel, Doors, Manner};
 use super::record::{Message, Record, Way};
 use crate::load::connection::Management;
+use crate::load::fast::Device;
 
 const PAUSE: Duration = Duration::from_millis(50);
 /// How long one of thousands looks at nothing but its stream.
@@ -42,6 +44,8 @@ pub enum Habit {
     Unarchived,
     /// Stays as one of thousands, and seldom gets anything.
     Waiting,
+    /// Comes and goes as [`Habit::Flapping`] does, with Bind 2 and FAST. Each new session fetches this share of the archive.
+    Bind2(Share),
 }
 
 impl Habit {
@@ -54,6 +58,28 @@ impl Habit {
         Habit::Pair,
         Habit::Unarchived,
     ];
+
+    /// Those that `--bind2` adds.
+    pub const BIND2: [Habit; 3] = [
+        Habit::Bind2(Share::All),
+        Habit::Bind2(Share::Half),
+        Habit::Bind2(Share::Nothing),
+    ];
+
+    /// Whether it queries its archive.
+    pub fn fetches(self) -> bool {
+        matches!(self, Habit::Bind2(Share::All | Share::Half))
+    }
+
+    fn flaps(self) -> bool {
+        matches!(self, Habit::Flapping | Habit::Bind2(_))
+    }
+
+    /// How long it stays, if it flaps. Some sessions with Bind 2 outlast the time that the server gives them for queries.
+    fn stay(self, random: &Seeded) -> Duration {
+        let is_long = matches!(self, Habit::Bind2(_)) && random.below(4) == 0;
+        Duration::from_millis(200 + random.below(if is_long { 8_000 } else { 800 }))
+    }
 
     /// Its resources, each with its priority.
     pub fn resources(self) -> &'static [(&'static str, i8)] {
@@ -77,6 +103,10 @@ pub struct Receiver {
     pub resource: &'static str,
     /// Its priority.
     pub priority: i8,
+    /// Its client ID and token, for Bind 2.
+    pub device: Device,
+    /// How far it has fetched its archive.
+    pub catch_up: CatchUp,
     /// Where it notes what came.
     pub record: Record,
     /// Set when it shall leave.
@@ -93,7 +123,16 @@ impl Receiver {
         }
     }
 
-    async fn open(&self, manner: &Manner, old: Option<&Management>) -> Result<Channel> {
+    async fn open(&mut self, manner: &Manner, old: Option<&Management>) -> Result<Channel> {
+        if let Habit::Bind2(_) = self.habit {
+            let opened = channel::open_inline(&self.doors, self.account, &mut self.device, old);
+            let mut channel = opened.await?;
+            if !channel.resumed {
+                channel.connection.push_stanza("<presence/>");
+                self.catch_up.begin();
+            }
+            return Ok(channel);
+        }
         let _turn = match self.habit {
             Habit::Waiting => Some(LOGINS.acquire().await?),
             _ => None,
@@ -103,7 +142,7 @@ impl Receiver {
 
     /// Receives for `time` or until the connection breaks; false then. `came` is told of each stanza.
     async fn listen(
-        &self,
+        &mut self,
         channel: &mut Channel,
         time: Duration,
         mut came: impl FnMut(&[u8]),
@@ -113,6 +152,7 @@ impl Receiver {
         let open = channel
             .listen(time, |stanza| {
                 came(stanza);
+                self.catch_up.note(stanza);
                 let place = place.as_mut().map(|place| {
                     *place += 1;
                     *place
@@ -137,6 +177,8 @@ impl Receiver {
         {
             let way = if crate::load::wire::contains(stanza, "urn:xmpp:carbons:2") {
                 Way::Copied
+            } else if crate::load::wire::contains(stanza, "urn:xmpp:mam:2") {
+                Way::Fetched
             } else if crate::load::wire::contains(stanza, "urn:xmpp:delay") {
                 Way::Owed
             } else {
@@ -150,7 +192,7 @@ impl Receiver {
     }
 
     /// Receives until told to leave.
-    pub async fn run(self, random: Seeded) {
+    pub async fn run(mut self, random: Seeded) {
         if self.habit == Habit::Offline {
             return;
         }
@@ -167,22 +209,23 @@ impl Receiver {
                 let client = (self.account, self.resource);
                 self.record.came_back(client, channel.resumed, away);
             }
-            if self.habit != Habit::Flapping {
+            if !self.habit.flaps() {
                 self.record.away(away);
             }
             if !channel.resumed {
                 self.record.bound(self.account, self.resource);
             }
             let mut open = true;
-            let leave_at = Instant::now() + Duration::from_millis(200 + random.below(800));
+            let leave_at = Instant::now() + self.habit.stay(&random);
             while open && !self.stop.load(Ordering::Relaxed) {
-                if self.habit == Habit::Flapping && Instant::now() > leave_at {
+                if self.habit.flaps() && Instant::now() > leave_at {
                     break;
                 }
                 let slice = match self.habit {
                     Habit::Waiting => WAITS,
                     _ => PAUSE,
                 };
+                self.catch_up.ask(&mut channel.connection);
                 open = self.listen(&mut channel, slice, |_| ()).await;
             }
             broke = Some(Instant::now());
@@ -190,7 +233,7 @@ impl Receiver {
                 self.read_rest(&mut channel).await;
             }
             old = channel.connection.management.take();
-            if self.habit == Habit::Flapping {
+            if self.habit.flaps() {
                 if random.below(2) == 0 {
                     old = None;
                 }
@@ -202,7 +245,7 @@ impl Receiver {
 
     /// Without stream management what was written is delivered, so the client ends its stream and reads until the server
     /// has ended its own.
-    async fn read_rest(&self, channel: &mut Channel) {
+    async fn read_rest(&mut self, channel: &mut Channel) {
         channel.connection.push("</stream:stream>");
         // If the connection is broken, reading notices it too.
         let _ = channel.connection.flush().await;
@@ -211,7 +254,7 @@ impl Receiver {
 
     /// After all is over: takes what is still owed. Silence ends this only once `expected` has arrived: a busy server may
     /// pause for longer than [`QUIET`].
-    pub async fn collect(self, expected: Vec<Message>) {
+    pub async fn collect(mut self, expected: Vec<Message>) {
         let until = Instant::now() + COLLECT_MAX;
         let manner = Manner {
             management: true,
@@ -224,6 +267,10 @@ impl Receiver {
                 continue;
             };
             self.record.bound(self.account, self.resource);
+            while self.catch_up.ask(&mut channel.connection)
+                && Instant::now() < until
+                && self.listen(&mut channel, PAUSE, |_| ()).await
+            {}
             loop {
                 let mut came = false;
                 let is_message = |stanza: &[u8]| stanza.starts_with(b"<message");

@@ -65,6 +65,8 @@ pub enum Way {
     Owed,
     /// As a carbon copy of what another resource got.
     Copied,
+    /// As the result of an archive query.
+    Fetched,
 }
 
 /// A client: an account and one of its resources.
@@ -174,7 +176,8 @@ impl Record {
         let mut inner = self.0.lock();
         if way != Way::Copied {
             let session = inner.sessions.entry((account, resource)).or_default();
-            if !session.insert(message) {
+            // A client may fetch what it also gets in another way.
+            if way != Way::Fetched && !session.insert(message) {
                 inner.repeated.push((account, resource, message));
             }
             if inner.seen.insert((account, message)) {

@@ -124,6 +124,9 @@ pub struct Options {
     /// So many clients more, each with an account of its own, that mostly wait, under stream management.
     #[arg(long, default_value_t = 0)]
     pub waiting: u32,
+    /// Adds three receivers that log in with Bind 2 and FAST, and fetch all, half or none of their archive.
+    #[arg(long, conflicts_with = "upgrade")]
+    pub bind2: bool,
     /// Some are also in rooms, and talk there.
     #[arg(long, conflicts_with_all = ["no_archive", "address"], default_value_if("upgrade", "true", "true"))]
     pub rooms: bool,

@@ -229,7 +229,7 @@ pub async fn verdict(
         if *way == Way::Copied {
             verdict.copies += messages.len();
         }
-        if *way != Way::Owed {
+        if matches!(way, Way::Live | Way::Copied) {
             let place = format!("at account {account}, resource {resource}, {way:?}");
             verdict.in_order(&place, messages);
             if let Some(archive) = archive.get(account) {
