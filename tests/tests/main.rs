@@ -9,6 +9,7 @@ mod cluster;
 mod cost;
 mod database_away;
 mod docs;
+mod fast;
 mod fuzz;
 mod hostile;
 mod loss;

@@ -8,7 +8,7 @@ use super::report::{Report, Row};
 use super::scenario::hop::AT_HOME;
 use super::scenario::idle::BY_WEBSOCKET;
 use super::scenario::ready::{READY, RESIDENT, with_rooms};
-use super::scenario::{federation, homes, pubsub, room};
+use super::scenario::{federation, homes, pubsub, reconnect, room};
 use super::server::Engine;
 
 /// One goal and what the run says about it.
@@ -131,6 +131,14 @@ pub fn goals(report: &Report) -> Vec<Goal> {
         "storm after a restart",
         value,
         20.0,
+    );
+    let scram = (reconnect::SCRAM, "eider");
+    found.within(
+        "CPU against a SCRAM login",
+        reconnect::FAST,
+        scram,
+        cpu,
+        0.7,
     );
     browsers(&mut found, cpu, value);
     between_homes(&mut found, value);

@@ -51,6 +51,8 @@ pub enum Scenario {
     Ready,
     /// Logins: rate and CPU of each.
     Login,
+    /// Reconnects by FAST with inline resumption, beside SCRAM logins.
+    Reconnect,
     /// XEP-0199 pings to the server.
     Iq,
     /// Chat without archive: closed loop and fixed rate.

@@ -12,7 +12,7 @@ use crate::load::report::Row;
 use crate::load::server::{Kind, Plan, Server};
 use crate::load::transport::Way;
 
-const ACCOUNTS: u32 = 2000;
+pub(super) const ACCOUNTS: u32 = 2000;
 
 /// Every chosen server, over STARTTLS and over direct TLS.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
@@ -27,7 +27,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     Ok(())
 }
 
-async fn one(run: &Run<'_>, kind: Kind, way: Way) -> Result<Row> {
+pub(super) async fn one(run: &Run<'_>, kind: Kind, way: Way) -> Result<Row> {
     let mut server = Server::start(kind, run.site, &Plan::accounts(ACCOUNTS)).await?;
     let clients = server.clients_by(way);
     let meter = Arc::new(Meter::default());

@@ -17,6 +17,7 @@ pub mod presence;
 pub mod proxy;
 pub mod pubsub;
 pub mod ready;
+pub mod reconnect;
 pub mod room;
 pub mod storm;
 pub mod web;
@@ -55,6 +56,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Storm => storm::measure(run, false).await,
         Scenario::StormRestart => storm::measure(run, true).await,
         _ if !run.options.kinds().contains(&Kind::Eider) => Ok(()),
+        Scenario::Reconnect => reconnect::measure(run).await,
         Scenario::Files => files::measure(run).await,
         Scenario::Hop => hop::measure(run).await,
         Scenario::Homes => homes::measure(run).await,

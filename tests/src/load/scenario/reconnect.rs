@@ -1,0 +1,97 @@
+//! Reconnects: TLS, then FAST with inline resumption (XEP-0484, XEP-0198 §9.2), and a connection that breaks. The SCRAM login of
+//! `login.rs` is measured beside them.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
+use futures_util::future::try_join_all;
+
+use super::Run;
+use super::login::{self, ACCOUNTS};
+use crate::load::client::Clients;
+use crate::load::connection::Management;
+use crate::load::fast::Device;
+use crate::load::measure::{Meter, Recorder, Subject, Workers, window};
+use crate::load::report::Row;
+use crate::load::server::{Kind, Plan, Server};
+use crate::load::transport::Way;
+
+/// The row of reconnects.
+pub const FAST: &str = "FAST with resumption, direct TLS";
+/// The row that it is compared with.
+pub const SCRAM: &str = "SCRAM login, direct TLS";
+
+/// A client whose session waits to be resumed.
+struct Phone {
+    account: u32,
+    device: Device,
+    management: Option<Management>,
+}
+
+/// Measures both rows, each with a server of its own.
+pub async fn measure(run: &mut Run<'_>) -> Result<()> {
+    let mut scram = login::one(run, Kind::Eider, Way::DirectTls).await?;
+    SCRAM.clone_into(&mut scram.scenario);
+    run.report.add(scram);
+
+    let mut server = Server::start(Kind::Eider, run.site, &Plan::accounts(ACCOUNTS)).await?;
+    let clients = server.clients_by(Way::DirectTls);
+    let at_once = run.options.at_once.clamp(1, ACCOUNTS);
+    let groups = (0..at_once).map(|first| hibernate(&clients, first, at_once));
+    let groups = try_join_all(groups).await?;
+    let meter = Arc::new(Meter::default());
+    let mut workers = Workers::new();
+    for phones in groups {
+        workers.spawn(reconnect(clients.clone(), phones, meter.recorder()));
+    }
+    let row = Row::new(FAST, Kind::Eider.name()).note(format!("{at_once} at once"));
+    let mut subject = Subject::Server(&mut server);
+    let row = window(&mut subject, run.options.timing(), &meter, workers, row).await?;
+    run.report.add(row);
+    Ok(())
+}
+
+/// Gives one worker's accounts a token and an available session each.
+async fn hibernate(clients: &Clients, first: u32, step: u32) -> Result<Vec<Phone>> {
+    let mut phones = Vec::new();
+    for account in (first..ACCOUNTS).step_by(usize::try_from(step)?) {
+        let mut device = Device::new(account);
+        let (mut connection, _) = device.log_in(clients, account, None).await?;
+        ensure!(device.has_token(), "account {account} got no token");
+        connection.push_stanza("<presence/>");
+        connection
+            .wait_for(|element| element.starts_with(b"<presence"))
+            .await?;
+        let management = connection.management.take();
+        phones.push(Phone {
+            account,
+            device,
+            management,
+        });
+    }
+    Ok(phones)
+}
+
+async fn reconnect(
+    clients: Clients,
+    mut phones: Vec<Phone>,
+    recorder: Recorder,
+) -> Result<Infallible> {
+    loop {
+        for Phone {
+            account,
+            device,
+            management,
+        } in &mut phones
+        {
+            let begun = Instant::now();
+            let (_, resumed) = device
+                .log_in(&clients, *account, management.as_ref())
+                .await?;
+            ensure!(resumed, "account {account} could not resume");
+            recorder.done(u64::try_from(begun.elapsed().as_nanos())?);
+        }
+    }
+}
