@@ -44,6 +44,10 @@ export function make(jid, resource, service = `xmpp://127.0.0.1:${env.EIDER_PORT
     else made.seen.push(stanza);
   });
   made.on("error", () => {});
+  made.mechanismsUsed = [];
+  made.on("send", (element) => {
+    if (element.is("authenticate", "urn:xmpp:sasl:2")) made.mechanismsUsed.push(element.attrs.mechanism);
+  });
   made.stanza = (what, accept) => {
     const at = made.seen.findIndex(accept);
     if (at >= 0) return Promise.resolve(made.seen.splice(at, 1)[0]);

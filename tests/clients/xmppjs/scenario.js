@@ -1,4 +1,4 @@
-// xmpp.js: login, roster and subscription, chat, archive, carbons, PEP, resumption, rooms.
+// xmpp.js: login by SASL2 and Bind 2, roster and subscription, chat, archive, carbons, PEP, resumption by FAST, rooms.
 import { xml } from "@xmpp/client";
 import { bare, body, check, env, finish, interrupted, make, presence, say, step, within } from "./client.js";
 import { rooms } from "./rooms.js";
@@ -54,7 +54,7 @@ async function pep(romeo, juliet) {
 async function resumption(romeo, juliet) {
   check("stream management on", romeo.streamManagement.enabled && Boolean(romeo.streamManagement.id));
   await interrupted(romeo, () => juliet.send(say(String(romeo.jid), "while you were away")));
-  check("stream resumed", true);
+  check("stream resumed by FAST", romeo.mechanismsUsed.join() === "SCRAM-SHA-1,HT-SHA-256-NONE", romeo.mechanismsUsed);
   await romeo.stanza("message", body("while you were away"));
   check("message of the meantime arrives", true);
 }
@@ -72,7 +72,8 @@ const phone = make(env.EIDER_ROMEO, "phone");
 for (const one of [romeo, juliet, phone]) {
   await step("login", async () => {
     await within(one.start(), "login");
-    check("login", one.status === "online");
+    check("login by SASL2", one.status === "online" && one.mechanismsUsed.join() === "SCRAM-SHA-1", one.mechanismsUsed);
+    check("Bind 2 keeps the tag", /^(orchard|balcony|phone)\/./.test(one.jid.resource), one.jid);
     await one.iqCaller.get(xml("query", { xmlns: "jabber:iq:roster" }));
     await one.send(xml("presence"));
     await one.stanza("own presence", presence(undefined, bare(one.jid)));

@@ -32,11 +32,13 @@ const WAYS: [(Way, &str, &str); 3] = [
 ];
 
 /// The clients, in the order they run, the seconds each may take, and the ways it comes by.
-const CLIENTS: [(&str, u64, &[Way]); 9] = [
+const CLIENTS: [(&str, u64, &[Way]); 11] = [
     ("slixmpp", 180, &[Directly, Members]),
     ("aioxmpp", 180, &[Directly]),
     ("nbxmpp", 180, &[Directly]),
-    ("xmppjs", 180, &[Directly]),
+    ("nbxmpp7", 180, &[Directly, Members]),
+    ("xmppjs", 180, &[Directly, Members]),
+    ("goxmpp", 180, &[Directly, Members]),
     ("gosendxmpp", 180, &[Directly, Members]),
     ("sendxmpp", 180, &[Directly]),
     ("profanity", 300, &[Directly]),
