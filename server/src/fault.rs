@@ -51,6 +51,8 @@ pub enum Point {
     Fetched,
     /// The certificate is kept.
     CertificateKept,
+    /// An invitation has created an account, which is not a contact of the inviter yet.
+    InvitationRedeemed,
 }
 
 impl Point {
@@ -81,6 +83,7 @@ impl Point {
             Point::Finalised => "finalised",
             Point::Fetched => "fetched",
             Point::CertificateKept => "certificate-kept",
+            Point::InvitationRedeemed => "invitation-redeemed",
         }
     }
 }

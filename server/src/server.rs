@@ -2,6 +2,7 @@
 //!
 //! A single server is assembled here. A cluster member is assembled from the same parts in `cluster/member.rs`.
 
+mod announcement;
 pub(crate) mod certificates;
 pub mod core;
 pub(crate) mod database;
@@ -11,7 +12,6 @@ pub(crate) mod listeners;
 mod probes;
 pub(crate) mod session_transfer;
 
-use std::io::Write;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -20,9 +20,11 @@ use axum::Router;
 use eider_storage::Storage;
 use tokio::sync::watch;
 
+pub(crate) use self::announcement::announce;
 use self::core::{Core, Ground};
 use crate::access::{Admission, Attempts, Policy};
 use crate::account::changes::AccountChanges;
+use crate::account::invitations::Invitations;
 use crate::admin::commands::{
     Answers, ClusterCommands, CommandForwarder, Commands, ConfigSource, Live,
 };
@@ -47,6 +49,7 @@ use crate::uploads::http::Served;
 use crate::uploads::store::Files;
 use crate::web::{self, Bosh};
 use crate::xep::disco;
+use crate::xep::preauth::TokenRegistration;
 
 /// Why the server cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -218,7 +221,10 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
         storage.clone(),
         core.parts.sessions.revocations.clone(),
         keys,
-        core.extensions.registration.clone(),
+        (
+            core.extensions.registration.clone(),
+            core.extensions.invitations.clone(),
+        ),
     ));
     let parts = core.parts.clone();
     let serve = move |authenticated| bind::serve(parts.clone(), authenticated);
@@ -237,7 +243,7 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
     certificates::order(vault, reloader, lifecycle, None);
 
     lifecycle.set_readiness(Readiness::Ready);
-    announce(&config, &listeners, &begun.program);
+    announce(&config, &listeners, &begun.program, Some(core.clone())).await;
     let writer = core.parts.writer.pulse();
     let beats = move || writer.beats(tokio::time::Instant::now());
     lifecycle::tell_systemd_ready(lifecycle, "serving", beats);
@@ -365,7 +371,7 @@ impl Begun {
         storage: Arc<dyn Storage>,
         revocations: Arc<Revocations>,
         keys: stream::LoginKeys,
-        before_login: Arc<dyn BeforeLogin>,
+        (open, invitations): (Arc<dyn BeforeLogin>, Arc<Invitations>),
     ) -> StreamParts {
         let workers = std::thread::available_parallelism().map_or(1, usize::from);
         StreamParts {
@@ -382,7 +388,12 @@ impl Begun {
             all_have_sasl2: None,
             random: Arc::new(SystemRandom::new()),
             features: host_features(self.reloader.watch()),
-            before_login: Some(before_login),
+            before_login: Some(Arc::new(TokenRegistration {
+                config: self.reloader.watch(),
+                invitations,
+                open,
+                metrics: self.metrics.clone(),
+            })),
             may_speak: None,
             stop: self.lifecycle.soft_stop().clone(),
         }
@@ -412,6 +423,9 @@ pub(crate) fn start_maintenance(
         }
     });
     let stop = lifecycle.soft_stop().clone();
+    let invitations = core.extensions.invitations.clone();
+    let finishing = async move { invitations.finish_pending().await };
+    tokio::spawn(stop.clone().run_until_cancelled_owned(finishing));
     if let Some(files) = files {
         tokio::spawn(maintenance::files::run(
             storage.clone(),
@@ -540,36 +554,4 @@ fn report(findings: &[tls::Error]) {
     for finding in findings {
         tracing::warn!("{finding}");
     }
-}
-
-/// Prints the startup message: the listeners, the data directory, and the next command to run.
-pub(crate) fn announce(config: &Config, listeners: &[String], program: &str) {
-    let mut text = String::new();
-    let names: Vec<_> = config.hosts.iter().map(|h| h.name.as_str()).collect();
-    text += &format!(
-        "eider {} serves {}\n",
-        env!("CARGO_PKG_VERSION"),
-        names.join(", ")
-    );
-    for line in listeners {
-        text += &format!("  listening  {line}\n");
-    }
-    let data = std::path::absolute(&config.data_directory);
-    let data = data.unwrap_or_else(|_| config.data_directory.clone());
-    text += &format!("  data       {}\n", data.display());
-    let authority = tls::authority_file(&data);
-    if authority.exists() {
-        text += &format!(
-            "  trust      {} (certificate authority, for your client)\n",
-            authority.display()
-        );
-    }
-    let host = names.first().copied().unwrap_or("localhost");
-    text += &format!("Next, in another terminal: {program} user add anna@{host}\n");
-    if !config.listeners.web.is_empty() {
-        let address = config.web_authority(host);
-        text += &format!("Then chat in a browser: https://{address}/chat\n");
-    }
-    // Standard output may be closed.
-    let _ = std::io::stdout().write_all(text.as_bytes());
 }

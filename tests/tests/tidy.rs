@@ -42,7 +42,7 @@ const IMPORTS: [(&str, &str); 30] = [
     ("sessions", "peers slots stream"),
     (
         "account",
-        "config destination peers pubsub sessions slots spec stream",
+        "access config destination peers pubsub sessions slots spec stream",
     ),
     (
         "xep",

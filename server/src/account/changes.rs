@@ -2,6 +2,8 @@
 //!
 //! All callers use this code, whether or not a server is running.
 
+mod invited;
+
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
@@ -42,6 +44,14 @@ pub struct Account {
 }
 
 impl Account {
+    /// The parts of an account's address.
+    pub fn of(jid: &BareJid) -> Account {
+        Account {
+            localpart: jid.localpart().unwrap_or_default().to_owned(),
+            host: jid.domain().to_owned(),
+        }
+    }
+
     /// The bare JID.
     pub fn jid(&self) -> String {
         format!("{}@{}", self.localpart, self.host)
@@ -124,7 +134,7 @@ pub struct AccountChanges {
     /// What is remembered of accounts.
     facts: Arc<AccountCache>,
     /// Tells contacts of accounts that are removed.
-    presence: Arc<Presence>,
+    pub(super) presence: Arc<Presence>,
     /// Where accounts are.
     pub(super) storage: Arc<dyn Storage>,
 }
@@ -288,10 +298,7 @@ impl AccountChanges {
             change,
         };
         let reply = peers.ask(slot, &asked).get().await;
-        let unknown =
-            || eider_storage::Error::Unknown("the account's home member did not answer".into());
-        let told = reply.ok_or_else(unknown)?;
-        Ok(told?)
+        Ok(reply.ok_or_else(no_answer)??)
     }
 
     /// Makes a change that another member requested for an account whose home is this member.
@@ -301,10 +308,7 @@ impl AccountChanges {
         account: &BareJid,
         change: Change,
     ) -> Result<usize, Told> {
-        let account = Account {
-            localpart: account.localpart().unwrap_or_default().to_owned(),
-            host: account.domain().to_owned(),
-        };
+        let account = Account::of(account);
         let changed = self.change_locally(config, account, change, None).await;
         changed.map_err(Told::from)
     }
@@ -318,7 +322,7 @@ impl AccountChanges {
     ) -> Result<usize, Error> {
         let this = self.clone();
         to_its_end(async move {
-            let ended = this.changed(&config, &account, &change, asking.as_deref());
+            let ended = this.changed(&config, &account, &change, asking.as_deref(), None);
             let ended = ended.await?;
             if matches!(change, Change::Remove) {
                 this.forget(account.jid(), asking).await;
@@ -352,6 +356,7 @@ impl AccountChanges {
         account: &Account,
         change: &Change,
         asking: Option<&SessionHandle>,
+        invitation: Option<&str>,
     ) -> Result<usize, Error> {
         let jid = account.jid();
         if matches!(change, Change::Remove) {
@@ -366,7 +371,11 @@ impl AccountChanges {
             }
             self.leaving(&jid).await;
         }
-        let done = change_stored(self.storage.as_ref(), config, account, change).await;
+        let storage = self.storage.as_ref();
+        let done = match invitation {
+            Some(id) => invited::change_stored(storage, config, account, change, id).await,
+            None => change_stored(storage, config, account, change).await,
+        };
         // Also where the outcome is not known: storage has the word.
         self.facts.forget(&jid);
         if change.ends().is_some() {
@@ -404,6 +413,10 @@ impl AccountChanges {
             .await;
         found.map_or(true, |found| found.is_some_and(|account| !account.disabled))
     }
+}
+
+fn no_answer() -> eider_storage::Error {
+    eider_storage::Error::Unknown("the account's home member did not answer".into())
 }
 
 pub(super) async fn end(handles: &[Arc<SessionHandle>], kick: Kick) -> usize {
@@ -490,6 +503,7 @@ async fn passwd(
 ) -> Result<(), Error> {
     let id = id(storage, account).await?;
     let credentials = credentials(password, config.login.iterations).await?;
+    storage.invitation_revoke_resets(id).await?;
     let done = storage.account_set_keys(id, &credentials).await?;
     if done {
         Ok(())
@@ -518,7 +532,7 @@ async fn enable(storage: &dyn Storage, account: &Account, on: bool) -> Result<()
     }
 }
 
-async fn id(storage: &dyn Storage, account: &Account) -> Result<AccountId, Error> {
+pub(super) async fn id(storage: &dyn Storage, account: &Account) -> Result<AccountId, Error> {
     let id = storage
         .account_id(&account.host, &account.localpart)
         .await?;

@@ -7,6 +7,7 @@ pub mod contacts;
 pub mod cross_member;
 pub mod delivery;
 pub mod federation;
+pub mod invitations;
 mod leftovers;
 pub mod message;
 pub mod presence;

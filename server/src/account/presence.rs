@@ -9,6 +9,7 @@ mod broadcast;
 mod cross_member;
 mod directed;
 mod inbound;
+mod invited;
 mod last_activity;
 mod recent;
 mod records;

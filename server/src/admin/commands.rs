@@ -102,7 +102,7 @@ pub enum ConfigSource {
 }
 
 impl ConfigSource {
-    fn get(&self) -> Arc<Config> {
+    pub(super) fn get(&self) -> Arc<Config> {
         match self {
             Self::Fixed(config) => config.clone(),
             Self::Watched(watch) => watch.borrow().clone(),
@@ -223,6 +223,7 @@ impl Commands {
             Request::Client(wanted) => {
                 json(super::clients::answer(self, self.live()?, wanted).await?)
             }
+            Request::Invitation(wanted) => self.invitation(wanted).await,
             Request::Room(wanted) => self.room(wanted).await,
             Request::Pubsub(wanted) => self.pubsub(wanted).await,
             Request::ReportList { host, limit } => self.reports(host.as_deref(), limit).await,
@@ -410,7 +411,7 @@ impl Commands {
     }
 
     /// Who changes accounts and rooms, here or in the running server.
-    fn accounts(&self) -> AccountChanges {
+    pub(super) fn accounts(&self) -> AccountChanges {
         match &self.live {
             Some(live) => live.accounts.clone(),
             None => AccountChanges::of_no_server(self.storage.clone(), self.config.get()),
@@ -591,6 +592,6 @@ pub fn running(work: &str) -> Failure {
     Failure::new(FailureKind::Failed, what).hint(hint)
 }
 
-fn json(value: impl serde::Serialize) -> Result<Value, Failure> {
+pub(super) fn json(value: impl serde::Serialize) -> Result<Value, Failure> {
     serde_json::to_value(value).map_err(|e| Failure::new(FailureKind::Failed, e.to_string()))
 }

@@ -137,6 +137,8 @@ async fn once(
             "deleting the records of unused clients",
             forget_clients(storage, config, now).await,
         );
+        let swept = sweep_invitations(storage, now).await;
+        rows += done("deleting expired invitations", swept);
     }
     for host in &config.hosts {
         let keep = keep(config, host, now);
@@ -215,6 +217,18 @@ async fn sweep(storage: &dyn Storage, now: Option<Timestamp>) -> Result<u64, Err
     let mut rows = 0;
     loop {
         match storage.sweep(before).await? {
+            0 => return Ok(rows),
+            swept => rows += swept,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Deletes invitations a day after their expiry. A client that has presented its token in time may still be registering.
+async fn sweep_invitations(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
+    let (mut rows, before) = (0, now.minus_seconds(86_400));
+    loop {
+        match storage.invitation_sweep(before, ROWS_PER_STEP).await? {
             0 => return Ok(rows),
             swept => rows += swept,
         }

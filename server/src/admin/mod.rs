@@ -13,6 +13,7 @@ pub mod components;
 pub mod federation;
 pub mod health;
 pub mod http;
+pub mod invitations;
 pub mod log;
 pub mod maintenance;
 pub mod protocol;

@@ -75,6 +75,8 @@ pub enum Request {
         /// A full JID, or a bare one for all sessions of the account.
         jid: String,
     },
+    /// Creates, lists or revokes invitations.
+    Invitation(super::invitations::InvitationRequest),
     /// Something about group chats.
     Room(RoomRequest),
     /// Lists or revokes the clients of an account.
@@ -184,6 +186,7 @@ impl Request {
             | Self::Trace { .. } => true,
             Self::Status
             | Self::Client(_)
+            | Self::Invitation(_)
             | Self::ReportList { .. }
             | Self::Database
             | Self::Reload

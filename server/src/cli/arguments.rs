@@ -35,6 +35,10 @@ enum Command {
     /// Manage user accounts
     #[command(subcommand)]
     User(cli::user::User),
+    /// Create an invitation link with a QR code, or list and revoke invitations
+    ///
+    /// Whoever opens the link can create one account, even if the host has no open registration.
+    Invite(cli::invite::Invite),
     /// List or close client sessions
     #[command(subcommand)]
     Session(cli::session::Session),
@@ -157,6 +161,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
         match command {
             Command::Init(command) => cli::init::run(global, command).await,
             Command::User(command) => cli::user::run(global, command).await,
+            Command::Invite(command) => cli::invite::run(global, command).await,
             Command::Session(command) => cli::session::run(global, command).await,
             Command::Room(command) => cli::room::run(global, command).await,
             Command::Pubsub(command) => cli::pubsub::run(global, command).await,

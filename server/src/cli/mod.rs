@@ -13,6 +13,7 @@ pub mod dev;
 pub mod federation;
 mod idle;
 mod init;
+mod invite;
 mod locate;
 pub mod log;
 mod manual;
@@ -164,17 +165,18 @@ fn key_value(text: &str) -> Result<(String, String), String> {
     Ok((key.trim().to_owned(), value.to_owned()))
 }
 
-/// Parses a duration such as `30s`, `10m` or `2h`.
+/// Parses a duration such as `30s`, `10m`, `2h` or `7d`.
 ///
 /// # Errors
 /// A message for the user if the text is not a duration.
 pub fn span(text: &str) -> Result<std::time::Duration, String> {
-    let wrong = || format!("\"{text}\" is not a duration such as 30s, 10m or 2h");
+    let wrong = || format!("\"{text}\" is not a duration such as 30s, 10m, 2h or 7d");
     let unit = text.chars().last().ok_or_else(wrong)?;
     let seconds: u64 = match unit {
         's' => 1,
         'm' => 60,
         'h' => 3_600,
+        'd' => 86_400,
         _ => return Err(wrong()),
     };
     let number: u64 = text[..text.len() - 1].parse().map_err(|_| wrong())?;

@@ -16,6 +16,7 @@ use super::Global;
 use super::locate::{announce_if_new, require_database};
 use super::output::{self, Progress};
 use crate::admin::commands::{Commands, ConfigSource, not_running};
+use crate::admin::invitations::InvitationRequest;
 use crate::admin::protocol::{Failure, FailureKind, Reply, Request};
 use crate::admin::pubsub::PubsubRequest;
 use crate::admin::rooms::RoomRequest;
@@ -116,6 +117,7 @@ fn needs_only_the_database(request: &Request) -> bool {
             | Request::UserShow { .. }
             | Request::UserList { .. }
             | Request::UserEnable { .. }
+            | Request::Invitation(_)
             | Request::Room(_)
             | Request::Pubsub(_)
             | Request::ReportList { .. }
@@ -130,6 +132,7 @@ fn only_reads(request: &Request) -> bool {
         request,
         Request::UserShow { .. }
             | Request::UserList { .. }
+            | Request::Invitation(InvitationRequest::List { .. })
             | Request::Room(RoomRequest::List { .. } | RoomRequest::Show { .. })
             | Request::Pubsub(PubsubRequest::List { .. } | PubsubRequest::Show { .. })
             | Request::ReportList { .. }

@@ -1,12 +1,14 @@
 //! `eider user`: creates, changes, lists and removes accounts.
 
 use std::collections::HashMap;
+use std::time::Duration;
 
 use clap::Subcommand;
 
 use super::password::PasswordSource;
 use super::request::ask;
-use super::{Global, output, session};
+use super::{Global, invite, output, session};
+use crate::admin::invitations::InvitationRequest;
 use crate::admin::protocol::{AccountInfo, Count, Failure, Request};
 
 /// Manage user accounts
@@ -25,6 +27,16 @@ pub enum User {
         account: String,
         #[command(flatten)]
         password: PasswordSource,
+    },
+    /// Create a link with which the user sets a new password
+    ///
+    /// The old password works until the link is used. A new link replaces the account's earlier one.
+    Reset {
+        /// The account, for example anna@example.org
+        account: String,
+        /// How long the link is valid, for example 30m or 3d; the default is `invitations.reset_valid_hours`
+        #[arg(long, value_name = "DURATION", value_parser = super::span)]
+        valid_for: Option<Duration>,
     },
     /// Remove an account with its roster, archive and files, and the rooms and pubsub nodes that only it could use
     ///
@@ -90,18 +102,18 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
                 )
             })
         }
-        User::Remove { account } => {
-            let ended: Count = ask(
+        User::Reset { account, valid_for } => {
+            let valid_seconds = valid_for.map(|time| time.as_secs());
+            invite::create(
                 global,
-                Request::UserRemove {
-                    account: account.clone(),
+                InvitationRequest::Reset {
+                    account,
+                    valid_seconds,
                 },
             )
-            .await?;
-            report(global, &ended, || {
-                format!("{account} was removed; sessions closed: {}", ended.count)
-            })
+            .await
         }
+        User::Remove { account } => remove(global, account).await,
         User::List {
             host,
             search,
@@ -124,6 +136,16 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
         User::Disable { account } => enable(global, account, false).await,
         User::Enable { account } => enable(global, account, true).await,
     }
+}
+
+async fn remove(global: &Global, account: String) -> Result<(), Failure> {
+    let request = Request::UserRemove {
+        account: account.clone(),
+    };
+    let ended: Count = ask(global, request).await?;
+    report(global, &ended, || {
+        format!("{account} was removed; sessions closed: {}", ended.count)
+    })
 }
 
 async fn enable(global: &Global, account: String, enabled: bool) -> Result<(), Failure> {

@@ -151,7 +151,7 @@ pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
         election.clone(),
         member.attempts.clone(),
     ));
-    server::announce(&config, &member.listeners, &begun.program);
+    server::announce(&config, &member.listeners, &begun.program, member.core()).await;
     let writing = member.clone();
     lifecycle::tell_systemd_ready(&begun.lifecycle, "serving", move || writing.beats());
     let ready_ms = begun.started.elapsed().as_millis() as u64;
@@ -196,6 +196,7 @@ async fn compose(
     core.look_after().await;
     let mirrors = core.dispatcher.mirrors.clone();
     let operating = operating(&begun, joined, (&election, &peers), mirrors);
+    let invitations = core.extensions.invitations.clone();
     let core = Arc::new(Mutex::new(Some(core)));
     let local = core.clone();
     let registrations = Arc::new(Registrations {
@@ -206,8 +207,8 @@ async fn compose(
     });
     let keys = login_keys(storage.as_ref(), &config).await?;
     let held = cluster::Held::new(joined.store.lease());
-    let shown = (tls, policy);
-    let mut streams = begun.streams(shown, storage.clone(), revocations, keys, registrations);
+    let (shown, signup) = ((tls, policy), (registrations as _, invitations));
+    let mut streams = begun.streams(shown, storage.clone(), revocations, keys, signup);
     streams.all_have_sasl2 = Some(record::all_have_sasl2(joined.store.clone()));
     streams.may_speak = Some(Arc::new(move || held.is_held()));
     let streams = Arc::new(streams);

@@ -2,6 +2,7 @@
 
 use eider_xmpp::jid::BareJid;
 
+use super::Inviters;
 use super::schema::{choice, section};
 
 section! {
@@ -22,6 +23,8 @@ section! {
         pub archive_retention_days: Option<u32> = None,
         /// Whether users can create accounts from a client (XEP-0077). The `registration` section has the limits.
         pub registration: bool = false,
+        /// Who may create invitation links. An invitation creates an account even if `registration` is false.
+        pub invitations: Inviters = Inviters::Admins,
         /// Whether users may log in without an account (SASL ANONYMOUS). They reach only this host, with its rooms and its pubsub
         /// service, and the `anonymous_domains`.
         pub anonymous: bool = false,

@@ -110,9 +110,17 @@ const DEPENDENCIES: &[Dependency] = &[
     },
     Dependency {
         keys: "registration.accounts_per_address_per_hour registration.accounts_per_hour registration.per_address_per_hour \
-               registration.per_hour registration.reserved registration.instructions",
+               registration.per_hour",
         is_met: |config| config.hosts.iter().any(|host| host.registration),
         reason: "no host has registration = true",
+    },
+    Dependency {
+        keys: "registration.reserved registration.instructions",
+        is_met: |config| {
+            let mut hosts = config.hosts.iter();
+            hosts.any(|host| host.registration || host.invitations != super::Inviters::Off)
+        },
+        reason: "no host has registration = true or accepts invitations",
     },
     Dependency {
         keys: "listeners.plain.address listeners.plain.port",

@@ -17,6 +17,7 @@ pub mod federation;
 pub mod first_account;
 pub mod hosts;
 mod ignored;
+pub mod invitations;
 mod json_schema;
 pub mod keepalive;
 mod layers;
@@ -68,6 +69,7 @@ pub use hosts::{
     RoomDefaults, RoomService, ban_list,
 };
 pub use ignored::Ignored;
+pub use invitations::{Invitations, Inviters};
 pub use json_schema::json_schema;
 pub use keepalive::{Keepalive, ProbeKind};
 pub use layers::secret_keys;
@@ -153,6 +155,8 @@ section! {
         /// In-band registration (XEP-0077), with which users create accounts from a client. Each host enables it with its
         /// `registration` option.
         pub registration: Registration = Registration::default(),
+        /// Invitation links (XEP-0401) and password reset links. Each host's `invitations` option says who may invite.
+        pub invitations: Invitations = Invitations::default(),
         /// The log, which goes to standard error. It never contains message bodies or secrets.
         pub logging: Logging = Logging::default(),
         /// Switches for old clients and for strict readings of the specifications.

@@ -135,6 +135,7 @@ const SCOPES: &[(&str, &str, &str)] = &[
         "allocations allocations_per_account bytes_per_second bytes_per_second_per_account",
     ),
     ("item", "registration", "password_min_characters"),
+    ("cluster", "invitations", "per_account"),
 ];
 
 /// The option reference as Markdown, with one table per section.

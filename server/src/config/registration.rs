@@ -5,7 +5,7 @@ use super::schema::section;
 section! {
     /// In-band registration. Each host enables it separately.
     pub struct Registration {
-        /// Whether registration is possible at all. `false` disables it on every host.
+        /// Whether registration without an invitation is possible at all. `false` disables it on every host.
         pub enabled: bool = true,
         /// Maximum accounts registered per hour from one IP address (IPv6: one /64). 0 means no limit.
         pub accounts_per_address_per_hour: u32 = 5,

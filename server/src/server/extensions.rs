@@ -10,6 +10,7 @@ use crate::account::cache::AccountCache;
 use crate::account::changes::AccountChanges;
 use crate::account::clients::Clients;
 use crate::account::federation::RemoteDomains;
+use crate::account::invitations::Invitations;
 use crate::account::presence::Presence;
 use crate::account::roster::Rosters;
 use crate::account::stanza_ids::StanzaIds;
@@ -73,6 +74,8 @@ pub struct Extensions {
     pub clients: Clients,
     /// Registration before login.
     pub registration: Arc<Registration>,
+    /// Invitations and password reset links.
+    pub invitations: Arc<Invitations>,
     /// Changes accounts and ends sessions, for whoever administers.
     pub changes: AccountChanges,
 }
@@ -106,13 +109,7 @@ impl Extensions {
             presence: parts.presence.clone(),
             entries: limits.facts_cache_entries as usize,
         }));
-        let registration = Arc::new(Registration::new(RegistrationParts {
-            config: parts.config.clone(),
-            storage: storage.clone(),
-            changes: parts.changes.clone(),
-            policy: parts.policy.clone(),
-            metrics: parts.metrics.clone(),
-        }));
+        let (registration, invitations) = registration(parts);
         let peers = parts.sessions.peers.clone();
         let bookmarks = Arc::new(Bookmarks::new(storage.clone(), pep.clone(), peers));
         let mut routes = plain_routes(parts);
@@ -120,18 +117,38 @@ impl Extensions {
         routes.extend(xep::private::routes(&storage, &bookmarks));
         routes.extend(registration.routes());
         routes.extend(account_routes(parts, &accounts, &avatars));
-        routes.extend(discovery_routes(parts, &accounts, &pep));
+        routes.extend(discovery_routes(parts, &accounts, &pep, &invitations));
         (
             Extensions {
                 pep,
                 avatars,
                 clients: Clients::new(&parts.changes),
                 registration,
+                invitations,
                 changes: parts.changes.clone(),
             },
             routes,
         )
     }
+}
+
+/// Builds the two ways in which users get an account.
+fn registration(parts: &ExtensionParts) -> (Arc<Registration>, Arc<Invitations>) {
+    let invitations = Arc::new(Invitations::new(
+        parts.config.clone(),
+        parts.storage.clone(),
+        parts.changes.clone(),
+        parts.policy.clone(),
+    ));
+    let registration = Registration::new(RegistrationParts {
+        config: parts.config.clone(),
+        storage: parts.storage.clone(),
+        changes: parts.changes.clone(),
+        invitations: invitations.clone(),
+        policy: parts.policy.clone(),
+        metrics: parts.metrics.clone(),
+    });
+    (Arc::new(registration), invitations)
 }
 
 /// Extensions that need nothing or the database alone.
@@ -181,6 +198,7 @@ fn discovery_routes(
     parts: &ExtensionParts,
     accounts: &Arc<Accounts>,
     pep: &Arc<Pep>,
+    invitations: &Arc<Invitations>,
 ) -> Vec<Route> {
     let administration = Administration {
         storage: parts.storage.clone(),
@@ -188,7 +206,9 @@ fn discovery_routes(
         sessions: parts.sessions.clone(),
         policy: parts.policy.clone(),
     };
-    let commands = Arc::new(Commands::new(administration.commands()));
+    let mut commands = administration.commands();
+    commands.extend(xep::commands::invitations::commands(invitations));
+    let commands = Arc::new(Commands::new(commands));
     let disco = Arc::new(Disco {
         pep: pep.clone(),
         accounts: accounts.clone(),

@@ -75,7 +75,7 @@ impl Offer {
 }
 
 /// The features after TLS and before login.
-pub fn before_login(offer: &Offer, config: &Config, host: &Host, register: bool) -> String {
+pub fn before_login(offer: &Offer, config: &Config, host: &Host, register: Vec<Element>) -> String {
     let names = offer
         .mechanisms
         .iter()
@@ -92,9 +92,7 @@ pub fn before_login(offer: &Offer, config: &Config, host: &Host, register: bool)
         let bindings = Element::new("sasl-channel-binding", ns::SASL_CHANNEL_BINDING);
         features.push(bindings.with_children(kinds));
     }
-    if register {
-        features.push(Element::new("register", ns::REGISTER_FEATURE));
-    }
+    features.extend(register);
     features.push(limits(config.limits.stanza_bytes_before_login, None));
     wrap(features, "")
 }

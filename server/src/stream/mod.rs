@@ -32,6 +32,7 @@ use async_trait::async_trait;
 use aws_lc_rs::rand::SecureRandom;
 use bytes::BytesMut;
 use eider_storage::{LoginRecord, Storage};
+use eider_xmpp::element::Element;
 use eider_xmpp::framing::Framer;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::limits::Limits;
@@ -135,7 +136,7 @@ pub struct Accepted {
     pub connection: ConnectionPermit,
 }
 
-/// Handles the requests that are allowed before login: in-band registration (XEP-0077).
+/// Handles in-band registration without an invitation (XEP-0077).
 #[async_trait]
 pub trait BeforeLogin: Send + Sync {
     /// Whether this host offers registration to this client. If so, the stream features advertise it.
@@ -143,6 +144,22 @@ pub trait BeforeLogin: Send + Sync {
 
     /// Answers a request. `None` closes the stream with `not-authorized`.
     async fn answer(&self, host: &str, peer: SocketAddr, request: &Stanza) -> Option<Stanza>;
+}
+
+/// In-band registration with or without an invitation (XEP-0445).
+pub trait RegistrationService: Send + Sync {
+    /// The stream features that advertise registration to this client.
+    fn features(&self, host: &str, peer: SocketAddr) -> Vec<Element>;
+
+    /// Creates the handler for one stream, which remembers the client's invitation.
+    fn begin(&self, host: &str, peer: SocketAddr) -> Box<dyn Registrar>;
+}
+
+/// Handles the registration requests of one stream.
+#[async_trait]
+pub trait Registrar: Send + Sync {
+    /// Answers a request. `None` closes the stream with `not-authorized`.
+    async fn answer(&mut self, request: &Stanza) -> Option<Stanza>;
 }
 
 /// The parts of the server that negotiation uses.
@@ -174,7 +191,7 @@ pub struct StreamParts {
     /// Returns a host's additional stream features after login, as XML in `jabber:client`: its entity capabilities (XEP-0115).
     pub features: Arc<dyn Fn(&str) -> String + Send + Sync>,
     /// In-band registration.
-    pub before_login: Option<Arc<dyn BeforeLogin>>,
+    pub before_login: Option<Arc<dyn RegistrationService>>,
     /// Whether this process may still write to logged-in clients. `None` means always.
     pub may_speak: Option<MaySpeak>,
     /// Cancelled to close all streams that are still negotiating with `system-shutdown`.

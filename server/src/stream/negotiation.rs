@@ -119,6 +119,8 @@ pub(super) struct Negotiation<'a> {
     pub profile: Profile,
     /// The `from` of the current stream header, if it is a valid address.
     pub from: Option<Jid>,
+    /// Handles in-band registration, once the client has sent a request.
+    pub registrar: Option<Box<dyn super::Registrar>>,
     /// How TLS is to be started; `None` if the connection arrived with TLS established.
     mode: Option<TlsMode>,
     permit: ConnectionPermit,
@@ -156,6 +158,7 @@ impl<'a> Negotiation<'a> {
             attempt: None,
             profile: Profile::Classic,
             from: None,
+            registrar: None,
             mode,
             permit: accepted.connection,
             host: None,

@@ -266,10 +266,10 @@ impl Negotiation<'_> {
         );
     }
 
-    /// Whether the stream features advertise in-band registration for this host.
-    pub fn offers_registration(&self, host: &Host) -> bool {
+    /// The stream features that advertise in-band registration for this host.
+    pub fn offers_registration(&self, host: &Host) -> Vec<Element> {
         let hook = self.parts.before_login.as_ref();
-        hook.is_some_and(|hook| hook.is_offered(&host.name, self.peer))
+        hook.map_or_else(Vec::new, |hook| hook.features(&host.name, self.peer))
     }
 
     /// Answers a stanza before login. Only registration is allowed (RFC 6120 §4.9.3.12).
@@ -278,8 +278,14 @@ impl Negotiation<'_> {
         host: &Host,
         stanza: &eider_xmpp::stanza::Stanza,
     ) -> Result<(), NegotiationEnd> {
-        let answer = match self.parts.before_login.clone() {
-            Some(hook) => hook.answer(&host.name, self.peer, stanza).await,
+        let answer = match &self.parts.before_login {
+            Some(hook) => {
+                let begin = || hook.begin(&host.name, self.peer);
+                self.registrar
+                    .get_or_insert_with(begin)
+                    .answer(stanza)
+                    .await
+            }
             None => None,
         };
         let answer = answer.ok_or_else(|| stream_error(StreamCondition::NotAuthorized))?;

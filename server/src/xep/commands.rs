@@ -1,6 +1,7 @@
 //! XEP-0050: Ad-Hoc Commands. Lists and executes commands; the commands themselves are in `xep/commands/`.
 
 mod administration;
+pub mod invitations;
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -24,6 +24,7 @@ pub mod mentions;
 pub mod offline;
 pub mod pep;
 pub mod ping;
+pub mod preauth;
 pub mod private;
 pub mod published;
 pub mod register;
@@ -100,10 +101,12 @@ pub const SPECS: &[&Spec] = &[
     &stanza_ids::SPEC,
     &upload::SPEC,
     &blocking::REPORTS_SPEC,
+    &preauth::SUBSCRIPTION_SPEC,
     &pep::OMEMO_SPEC,
     &sasl2::BIND_SPEC,
     &sasl2::SPEC,
     &avatar::SPEC,
+    &commands::invitations::SPEC,
     &bookmarks::SPEC,
     &bookmarks::PRIVATE_SPEC,
     &rooms::SELF_PING_SPEC,
@@ -113,6 +116,7 @@ pub const SPECS: &[&Spec] = &[
     &archive::FULLTEXT_SPEC,
     &channel_search::SPEC,
     &archive::PREFERENCES_SPEC,
+    &preauth::SPEC,
     &mentions::SPEC,
     &sasl2::UPGRADE_SPEC,
     &sasl2::FAST_SPEC,

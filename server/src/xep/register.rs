@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 
 use crate::access::{Policy, Subject, counted_address};
 use crate::account::changes::{Account, AccountChanges, Change, Error};
+use crate::account::invitations::Invitations;
 use crate::config::{Action, Config, ConfigWatch, Feature, Host};
 use crate::metrics::Metrics;
 use crate::sessions::SessionHandle;
@@ -46,6 +47,8 @@ pub struct RegistrationParts {
     pub storage: Arc<dyn Storage>,
     /// What is remembered of accounts, and who is told of their removal.
     pub changes: AccountChanges,
+    /// The invitations, which can reserve names.
+    pub invitations: Arc<Invitations>,
     /// Who may register from where.
     pub policy: Arc<Policy>,
     /// Counters.
@@ -100,7 +103,7 @@ fn refuse(condition: StanzaCondition) -> StanzaError {
 }
 
 /// What went wrong, as far as a client is told.
-fn failure(error: &Error) -> StanzaError {
+pub(super) fn failure(error: &Error) -> StanzaError {
     match error {
         Error::Exists(_) => refuse(StanzaCondition::Conflict),
         Error::Password(_) => refuse(StanzaCondition::NotAcceptable),
@@ -249,6 +252,10 @@ impl Registration {
             localpart,
             host: host.to_owned(),
         };
+        let is_reserved = self.parts.invitations.reserves(&account).await;
+        if is_reserved.map_err(|error| storage_error(&error))? {
+            return Err(refuse(StanzaCondition::Conflict));
+        }
         let (config, change) = (Arc::new(config.clone()), Change::Add(password));
         let made = self
             .parts
@@ -288,7 +295,8 @@ impl BeforeLogin for Registration {
         let answer = if self.is_offered(host, peer) {
             self.register(&config, host, peer, request).await
         } else {
-            Err(refuse(StanzaCondition::ServiceUnavailable))
+            Err(refuse(StanzaCondition::ServiceUnavailable)
+                .text("this host has no open registration"))
         };
         match answer {
             Ok(payload) => Some(iq_result(request, payload)),

@@ -15,6 +15,7 @@ mod copy;
 mod dsn;
 mod error;
 mod heads;
+mod invitations;
 mod ledger;
 mod maintenance;
 mod outbox;
@@ -49,6 +50,7 @@ pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
 pub use copy::{check_restorable, copy, restore};
 pub use dsn::split_dsn;
 pub use error::Error;
+pub use invitations::{InvitationKind, InvitationRecord, Invitations, PendingContact};
 pub use maintenance::{
     Description, Finding, Maintenance, PoolState, Progress, TableCount, UpkeepTurn,
 };
@@ -81,6 +83,7 @@ pub trait Storage:
     Accounts
     + Roster
     + Archive
+    + Invitations
     + Outbox
     + Preferences
     + Pubsub
@@ -102,6 +105,7 @@ impl<T> Storage for T where
     T: Accounts
         + Roster
         + Archive
+        + Invitations
         + Outbox
         + Preferences
         + Pubsub

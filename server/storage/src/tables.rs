@@ -118,6 +118,22 @@ pub(crate) const TABLES: &[Table] = &[
         ],
     },
     Table {
+        name: "invitation",
+        key: 1,
+        columns: &[
+            ("id", Text),
+            ("kind", Integer),
+            ("host", Text),
+            ("localpart", Text),
+            ("account", Integer),
+            ("inviter", Text),
+            ("created_at", Integer),
+            ("expires_at", Integer),
+            ("state", Integer),
+            ("contact", Text),
+        ],
+    },
+    Table {
         name: "private_xml",
         key: 3,
         columns: &[

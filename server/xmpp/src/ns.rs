@@ -256,6 +256,10 @@ namespaces! {
     OCCUPANT_ID = "urn:xmpp:occupant-id:0";
     /// XEP-0410 §3.3
     MUC_SELF_PING = "http://jabber.org/protocol/muc#self-ping-optimization";
+    /// XEP-0379
+    PREAUTH = "urn:xmpp:pars:0";
+    /// XEP-0401: the stream feature that XEP-0445 has replaced, which some clients still look for
+    INVITE = "urn:xmpp:invite";
     /// XEP-0422
     FASTENING = "urn:xmpp:fasten:0";
     /// XEP-0424
@@ -280,6 +284,8 @@ namespaces! {
     MAM_PREFERENCES = "urn:xmpp:mam:2";
     /// XEP-0444
     REACTIONS = "urn:xmpp:reactions:0";
+    /// XEP-0445
+    REGISTER_TOKEN = "urn:xmpp:ibr-token:0";
     /// XEP-0447
     FILE_SHARING = "urn:xmpp:sfs:0";
     /// XEP-0452

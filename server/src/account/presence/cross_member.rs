@@ -67,7 +67,10 @@ impl Presence {
     }
 
     /// Applies a subscription stanza from another member to its recipient's roster. The outer `None` means that this failed.
-    pub async fn receive_subscription(&self, stanza: &Stanza) -> Option<Option<Follows>> {
+    pub async fn receive_subscription(
+        self: &Arc<Self>,
+        stanza: &Stanza,
+    ) -> Option<Option<Follows>> {
         let config = self.config.borrow().clone();
         let request = stanza.presence_type().ok().and_then(super::request_of);
         let (Some(from), Some(to), Some(request)) = (stanza.from(), stanza.to(), request) else {

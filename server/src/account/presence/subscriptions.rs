@@ -82,17 +82,22 @@ impl Effects {
     }
 
     fn tell(&mut self, from: &BareJid, to: &BareJid, request: Request) {
-        let stanza = Element::new("presence", ns::CLIENT)
-            .with_attr("from", from.as_str())
-            .with_attr("to", to.as_str())
-            .with_attr("type", request.as_str());
         self.0.push_back(Effect::Told {
             from: from.clone(),
             to: to.clone(),
             request,
-            stanza: Stanza::from_element(&stanza),
+            stanza: subscription_stanza(from, to, request),
         });
     }
+}
+
+/// A subscription stanza that the server sends on behalf of `from`.
+pub(super) fn subscription_stanza(from: &BareJid, to: &BareJid, request: Request) -> Stanza {
+    let stanza = Element::new("presence", ns::CLIENT)
+        .with_attr("from", from.as_str())
+        .with_attr("to", to.as_str())
+        .with_attr("type", request.as_str());
+    Stanza::from_element(&stanza)
 }
 
 /// The bounds of a roster, as configured.
@@ -154,7 +159,7 @@ impl Presence {
     }
 
     /// Whether the stanza went on to the other account.
-    async fn send(
+    pub(super) async fn send(
         self: &Arc<Self>,
         config: &Arc<Config>,
         account: AccountId,
@@ -333,7 +338,7 @@ impl Presence {
 
     /// RFC 6121 §A.3: a subscription stanza for an account of ours; `None` where it is ignored.
     pub(super) async fn receive(
-        &self,
+        self: &Arc<Self>,
         config: &Arc<Config>,
         from: &BareJid,
         to: &BareJid,
@@ -347,6 +352,11 @@ impl Presence {
             return Ok(None);
         };
         if refuses(Some(&facts), &from.to_jid()) {
+            return Ok(None);
+        }
+        if request == Request::Subscribe
+            && self.use_token(config, (from, to), facts.id, stanza).await?
+        {
             return Ok(None);
         }
         let limits = roster_limits(config);

@@ -271,7 +271,19 @@ protocol::messages! {
     42 => OccupantChanged { address: Jid } -> ();
 
     /// Lists an account's clients. With `revoke`, revokes the client with that id, and lists only that one.
-    46 => Clients { account: BareJid, revoke: Option<String> } -> Json<Vec<payload::Client>>;
+    43 => Clients { account: BareJid, revoke: Option<String> } -> Json<Vec<payload::Client>>;
+
+    /// Like [`Change`], but uses up the invitation with this id. The reply is `Missing` if it cannot be used.
+    44 => Redeem { account: BareJid, #[serde(with = "payload::json")] change: payload::Change, invitation: String }
+        -> Json<Result<usize, payload::Told>>;
+
+    /// Adds a contact to a roster because of an invitation. The reply is false if the account cannot have this contact.
+    45 => AddContact {
+        account: BareJid,
+        contact: BareJid,
+        /// The subscription becomes `both` at once. Otherwise the account approves the contact's request and sends its own.
+        is_mutual: bool,
+    } -> Json<bool>;
 }
 
 /// Encodes a message or a reply with postcard.

@@ -284,6 +284,18 @@ fn accounts(lines: &mut Lines) {
         change: Change::Enable(true),
     };
     lines.add(message, []);
+    let message = messages::Redeem {
+        account: bare("a@h"),
+        change: Change::Add("secret".into()),
+        invitation: "id".into(),
+    };
+    lines.add(message, [Ok(0)]);
+    let message = messages::AddContact {
+        account: bare("a@h"),
+        contact: bare("b@h"),
+        is_mutual: true,
+    };
+    lines.add(message, [true]);
     let message = messages::Kick { jid: jid("a@h/1") };
     lines.add(message, [2]);
     lines.acked(messages::FactsChanged {

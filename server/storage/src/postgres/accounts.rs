@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
-use super::pool::Lease;
+use super::pool::{Lease, Statement};
 use super::{Postgres, flag, get, ids, scalar};
 use crate::codec::{
     decode_archive_preferences, decode_credentials, decode_strings, decode_watermark,
@@ -91,21 +91,8 @@ impl Accounts for Postgres {
         credentials: &Credentials,
         now: Timestamp,
     ) -> Result<AccountId, Error> {
-        let id = ids::next("account");
-        let sql = format!(
-            "WITH a AS (INSERT INTO account (id, host, localpart, credentials, created_at) VALUES ({id}, $1, $2, $3, $4)
-             ON CONFLICT DO NOTHING RETURNING id)
-             INSERT INTO archive_owner (owner) SELECT id FROM a RETURNING owner"
-        );
-        let statement = sqlx::query(AssertSqlSafe(sql))
-            .bind(host)
-            .bind(localpart)
-            .bind(encode_credentials(credentials))
-            .bind(now.0);
-        let made = self.write(statement).await?.pop();
-        Ok(AccountId(
-            scalar(made)?.ok_or(Error::Conflict("the account already exists"))?,
-        ))
+        let statement = create(host, localpart, credentials, now);
+        created(self.write(statement).await?.pop())
     }
 
     async fn account_login(
@@ -141,11 +128,7 @@ impl Accounts for Postgres {
         id: AccountId,
         credentials: &Credentials,
     ) -> Result<bool, Error> {
-        let sql = "UPDATE account SET credentials = $2 WHERE id = $1 RETURNING id";
-        let statement = sqlx::query(sql)
-            .bind(id.0)
-            .bind(encode_credentials(credentials));
-        Ok(!self.write(statement).await?.is_empty())
+        Ok(!self.write(set_keys(id, credentials)).await?.is_empty())
     }
 
     async fn account_set_disabled(&self, id: AccountId, disabled: bool) -> Result<bool, Error> {
@@ -225,6 +208,38 @@ impl Accounts for Postgres {
         .await
         .map(drop)
     }
+}
+
+/// The statement that creates an account. Pass its row to [`created`].
+pub(super) fn create<'a>(
+    host: &'a str,
+    localpart: &'a str,
+    credentials: &Credentials,
+    now: Timestamp,
+) -> Statement<'a> {
+    let id = ids::next("account");
+    let sql = format!(
+        "WITH a AS (INSERT INTO account (id, host, localpart, credentials, created_at) VALUES ({id}, $1, $2, $3, $4)
+         ON CONFLICT DO NOTHING RETURNING id)
+         INSERT INTO archive_owner (owner) SELECT id FROM a RETURNING owner"
+    );
+    sqlx::query(AssertSqlSafe(sql))
+        .bind(host)
+        .bind(localpart)
+        .bind(encode_credentials(credentials))
+        .bind(now.0)
+}
+
+pub(super) fn created(row: Option<PgRow>) -> Result<AccountId, Error> {
+    let id = scalar(row)?.map(AccountId);
+    id.ok_or(Error::Conflict("the account already exists"))
+}
+
+/// The statement that replaces an account's keys. It returns a row if the account exists.
+pub(super) fn set_keys(id: AccountId, credentials: &Credentials) -> Statement<'static> {
+    sqlx::query("UPDATE account SET credentials = $2 WHERE id = $1 RETURNING id")
+        .bind(id.0)
+        .bind(encode_credentials(credentials))
 }
 
 async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {

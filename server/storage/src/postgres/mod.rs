@@ -10,6 +10,7 @@ mod describe;
 mod fence;
 mod hosts;
 mod ids;
+mod invitations;
 mod latency;
 mod lock;
 mod maintenance;

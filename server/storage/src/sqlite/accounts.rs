@@ -103,19 +103,8 @@ impl Accounts for Sqlite {
             localpart.to_owned(),
             encode_credentials(credentials),
         );
-        self.write(move |connection| {
-            let id: Option<i64> = optional(
-                connection,
-                "INSERT INTO account (host, localpart, credentials, created_at) VALUES (?1, ?2, ?3, ?4)
-                 ON CONFLICT DO NOTHING RETURNING id",
-                params![host, localpart, keys, now.0],
-                |row| row.get(0),
-            )?;
-            let id = id.ok_or(Error::Conflict("the account already exists"))?;
-            execute(connection, "INSERT INTO archive_owner (owner) VALUES (?1)", [id])?;
-            Ok(AccountId(id))
-        })
-        .await
+        self.write(move |c| create(c, (&host, &localpart), &keys, now))
+            .await
     }
 
     async fn account_login(
@@ -152,9 +141,7 @@ impl Accounts for Sqlite {
         credentials: &Credentials,
     ) -> Result<bool, Error> {
         let keys = encode_credentials(credentials);
-        let sql = "UPDATE account SET credentials = ?2 WHERE id = ?1";
-        self.write(move |c| Ok(execute(c, sql, params![id.0, keys])? > 0))
-            .await
+        self.write(move |c| set_keys(c, id, &keys)).await
     }
 
     async fn account_set_disabled(&self, id: AccountId, disabled: bool) -> Result<bool, Error> {
@@ -229,6 +216,30 @@ impl Accounts for Sqlite {
         self.write(move |c| execute(c, sql, params![id.0, last.at.0, last.status]).map(drop))
             .await
     }
+}
+
+pub(super) fn create(
+    connection: &Connection,
+    (host, localpart): (&str, &str),
+    keys: &[u8],
+    now: Timestamp,
+) -> Result<AccountId, Error> {
+    let id: Option<i64> = optional(
+        connection,
+        "INSERT INTO account (host, localpart, credentials, created_at) VALUES (?1, ?2, ?3, ?4)
+         ON CONFLICT DO NOTHING RETURNING id",
+        params![host, localpart, keys, now.0],
+        |row| row.get(0),
+    )?;
+    let id = id.ok_or(Error::Conflict("the account already exists"))?;
+    let sql = "INSERT INTO archive_owner (owner) VALUES (?1)";
+    execute(connection, sql, [id])?;
+    Ok(AccountId(id))
+}
+
+pub(super) fn set_keys(connection: &Connection, id: AccountId, keys: &[u8]) -> Result<bool, Error> {
+    let sql = "UPDATE account SET credentials = ?2 WHERE id = ?1";
+    Ok(execute(connection, sql, params![id.0, keys])? > 0)
 }
 
 fn remove(connection: &Connection, id: AccountId) -> Result<bool, Error> {

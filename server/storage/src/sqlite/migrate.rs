@@ -21,6 +21,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0013_collections_and_reports.sql"),
     include_str!("../../migrations/sqlite/0014_session_records.sql"),
     include_str!("../../migrations/sqlite/0015_clients.sql"),
+    include_str!("../../migrations/sqlite/0016_invitations.sql"),
 ];
 
 /// The newest migration known.

@@ -10,6 +10,7 @@ use crate::account::clients::Clients;
 use crate::account::cross_member::own_side;
 use crate::account::writer::SERVICE_WEIGHT;
 use crate::admin::{components, federation, sessions};
+use crate::cluster::peers::payload::Told;
 use crate::cluster::peers::{Handle, Receipt, ReplyKind, Source, messages};
 use crate::sessions::federation::OutboundRoute as _;
 use crate::sessions::resends::federation::doubt_of;
@@ -419,5 +420,25 @@ impl Handle<Dispatcher> for messages::OccupantChanged {
         let rooms = home.parts.router.rooms();
         rooms.occupant_changed(source.run, &self.address);
         receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Redeem {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let (changes, config) = (home.changes.clone(), home.parts.config.borrow().clone());
+        spawn_handler(receipt, async move {
+            let done = changes.redeem_locally(config, &self.account, self.change, self.invitation);
+            Some(done.await.map_err(Told::from))
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::AddContact {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let presence = home.parts.presence.clone();
+        spawn_handler(receipt, async move {
+            let added = presence.add_contact_locally(&self.account, &self.contact, self.is_mutual);
+            added.await
+        });
     }
 }

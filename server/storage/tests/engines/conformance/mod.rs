@@ -4,6 +4,7 @@ pub mod accounts;
 pub mod archive;
 pub mod clients;
 pub mod debts;
+pub mod invitations;
 pub mod maintenance;
 mod nobodys;
 pub mod outbox;
@@ -168,6 +169,9 @@ macro_rules! conformance {
     ($start:path) => {
         $crate::conformance! { $start:
             accounts::account_life, accounts::login_record, accounts::listing, accounts::removal_takes_everything,
+            invitations::an_invitation_creates_one_account, invitations::an_invitation_can_fix_the_name,
+            invitations::invitations_of_an_inviter_are_limited, invitations::invitations_depend_on_their_account,
+            invitations::a_token_works_once_and_only_for_its_purpose,
             roster::roster_life, roster::roster_versions, roster::roster_expectations, roster::pending_requests,
             preferences::blocking, preferences::private_and_vcard, preferences::archive_preferences,
             archive::positions_are_dense, archive::positions_survive, archive::time_is_monotone, archive::a_clock_that_was_ahead, archive::pages, archive::pages_of_bytes,

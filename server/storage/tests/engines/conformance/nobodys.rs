@@ -1,13 +1,21 @@
 //! Lists the storage calls that need no check of which account owns the data.
 
 /// Calls that take nobody's key, and why that is right.
-pub const NOBODYS: [(&str, &str); 56] = [
+pub const NOBODYS: [(&str, &str); 64] = [
     ("account_create", "makes one"),
     ("account_login", "by name: the login itself"),
     ("account_id", "by name: whom to deliver to"),
     ("account_list", "an administrator's"),
     ("account_show", "an administrator's"),
     ("account_count", "an administrator's"),
+    ("invitation_get", "by the token's hash"),
+    ("invitation_register", "by the token's hash"),
+    ("invitation_reserves", "by name, for a registration"),
+    ("invitation_list", "an administrator's"),
+    ("invitation_revoke", "an administrator's"),
+    ("invitation_pending", "the server's own"),
+    ("invitation_finish", "the server's own"),
+    ("invitation_sweep", "the server's own"),
     ("archive_resolve", "by the commit's own ticket"),
     ("sessions_saved", "the server's own, at a start"),
     ("sessions_take", "the server's own, at a start"),

@@ -16,10 +16,11 @@ use super::nobodys::NOBODYS;
 use super::*;
 
 /// The traits' sources: where the list of calls comes from.
-const TRAITS: [&str; 14] = [
+const TRAITS: [&str; 15] = [
     include_str!("../../../src/accounts.rs"),
     include_str!("../../../src/archive.rs"),
     include_str!("../../../src/clients.rs"),
+    include_str!("../../../src/invitations.rs"),
     include_str!("../../../src/maintenance.rs"),
     include_str!("../../../src/outbox.rs"),
     include_str!("../../../src/preferences.rs"),
@@ -557,6 +558,9 @@ pub async fn every_call(bench: &mut Bench) {
     roster_calls(s, eve, &mut table).await;
     preference_calls(s, eve, &mut table).await;
     archive_writes(s, eve, &mut table).await;
+    for (call, is_harmless) in invitations::calls_of_a_stranger(s, alice, eve).await {
+        table.cell(call, is_harmless);
+    }
     let node = before.nodes[0].id;
     pubsub_reads(s, node, &mut table).await;
     pubsub_writes(s, node, &mut table).await;

@@ -1,0 +1,247 @@
+//! Creates, lists and revokes invitations, for `eider invite` and `eider user reset`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_storage::InvitationRecord;
+use eider_xmpp::jid::BareJid;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use tokio::sync::watch;
+
+use super::accounts::{self, date};
+use super::commands::{Commands, json};
+use super::protocol::{Count, Failure, FailureKind};
+use crate::access::Policy;
+use crate::account::invitations::{Error, Invitations, Kind, NewInvitation};
+use crate::clock;
+use crate::config::Config;
+use crate::config::invitations::VALID_HOURS_MAX;
+
+/// An operator's request about invitations.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "wanted", rename_all = "kebab-case")]
+pub enum InvitationRequest {
+    /// Creates an invitation; answered with a [`Created`].
+    Create {
+        /// The host of the new account. The default is the inviter's host, or else the first host.
+        host: Option<String>,
+        /// The user name, unless the invitee may choose it.
+        name: Option<String>,
+        /// The account that becomes a contact of the invitee.
+        from: Option<String>,
+        /// Overrides the configured validity.
+        valid_seconds: Option<u64>,
+    },
+    /// Creates a password reset link; answered with a [`Created`].
+    Reset {
+        /// The account's bare JID.
+        account: String,
+        /// Overrides the configured validity.
+        valid_seconds: Option<u64>,
+    },
+    /// Lists unused invitations, newest first; answered with a list of [`InvitationInfo`].
+    List {
+        /// Lists only those of this host.
+        host: Option<String>,
+        /// The maximum number to list.
+        limit: u32,
+    },
+    /// Revokes an invitation; answered with [`Count`].
+    Revoke {
+        /// Its id.
+        id: String,
+    },
+}
+
+/// An invitation without its token.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InvitationInfo {
+    /// The id by which it can be revoked.
+    pub id: String,
+    /// `account`, `contact` or `reset`.
+    pub kind: String,
+    /// The host of the account that it creates or resets.
+    pub host: String,
+    /// The user name, unless the invitee may choose it.
+    pub name: Option<String>,
+    /// The account that becomes a contact of the invitee.
+    pub inviter: Option<String>,
+    /// When it expires: `2026-03-01T12:00:00Z`.
+    pub expires: String,
+}
+
+/// A new invitation with its links, which cannot be shown again later.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Created {
+    /// The invitation.
+    #[serde(flatten)]
+    pub info: InvitationInfo,
+    /// The URL of its web page, if the server has a web listener.
+    pub link: Option<String>,
+    /// The `xmpp:` URI for clients.
+    pub uri: String,
+}
+
+impl Commands {
+    pub(super) async fn invitation(&self, request: InvitationRequest) -> Result<Value, Failure> {
+        let config = self.config.get();
+        match request {
+            InvitationRequest::Create {
+                host,
+                name,
+                from,
+                valid_seconds,
+            } => {
+                let inviter = match from {
+                    Some(from) => Some(self.enabled_account(&from, &config).await?),
+                    None => None,
+                };
+                let own_host = inviter.as_ref().map(BareJid::domain);
+                let host = served(host.as_deref().or(own_host), &config)?;
+                // A contact invitation's URI names only the inviter, so it cannot carry another host or a name.
+                let is_contact = name.is_none() && own_host == Some(&host);
+                let new = NewInvitation {
+                    kind: if is_contact {
+                        Kind::Contact
+                    } else {
+                        Kind::Account
+                    },
+                    host: &host,
+                    name: name.as_deref(),
+                    inviter: inviter.as_ref(),
+                    valid_for: validity(valid_seconds)?,
+                };
+                self.create_invitation(config, new).await
+            }
+            InvitationRequest::Reset {
+                account,
+                valid_seconds,
+            } => {
+                let account = self.enabled_account(&account, &config).await?;
+                let new = NewInvitation {
+                    kind: Kind::Reset,
+                    host: account.domain(),
+                    name: account.localpart(),
+                    inviter: None,
+                    valid_for: validity(valid_seconds)?,
+                };
+                self.create_invitation(config, new).await
+            }
+            InvitationRequest::List { host, limit } => {
+                let host = host.map(|host| served(Some(&host), &config)).transpose()?;
+                let now = clock::timestamp();
+                let found = self
+                    .storage
+                    .invitation_list(host.as_deref(), now, limit)
+                    .await?;
+                json(found.into_iter().map(info).collect::<Vec<_>>())
+            }
+            InvitationRequest::Revoke { id } => {
+                if !self.storage.invitation_revoke(&id).await? {
+                    let what = format!("there is no unused invitation with the id {id}");
+                    return Err(Failure::new(FailureKind::NotFound, what).hint("eider invite list"));
+                }
+                tracing::info!(id, "invitation revoked by command");
+                json(Count { count: 1 })
+            }
+        }
+    }
+
+    /// Links of a disabled account do not work, so none is created.
+    async fn enabled_account(&self, text: &str, config: &Config) -> Result<BareJid, Failure> {
+        let info = accounts::show(&*self.storage, &accounts::named(text, config)?).await?;
+        if !info.enabled {
+            let what = format!("{} is disabled", info.account);
+            let hint = format!("to enable it, run: eider user enable {}", info.account);
+            return Err(Failure::new(FailureKind::Failed, what).hint(hint));
+        }
+        BareJid::parse(&info.account).map_err(|e| Failure::new(FailureKind::Usage, e.to_string()))
+    }
+
+    async fn create_invitation(
+        &self,
+        config: Arc<Config>,
+        new: NewInvitation<'_>,
+    ) -> Result<Value, Failure> {
+        let policy = Arc::new(Policy::new(&config));
+        let (_, config) = watch::channel(config);
+        let invitations = Invitations::new(config, self.storage.clone(), self.accounts(), policy);
+        let created = invitations.create(new).await.map_err(failure)?;
+        json(Created {
+            info: InvitationInfo {
+                id: created.id,
+                kind: kind_name(created.kind),
+                host: created.host,
+                name: created.name,
+                inviter: created.inviter.map(|inviter| inviter.as_str().to_owned()),
+                expires: date(created.expires),
+            },
+            link: created.link,
+            uri: created.uri,
+        })
+    }
+}
+
+/// The prepared name of a configured host. The default is the first host.
+fn served(host: Option<&str>, config: &Config) -> Result<String, Failure> {
+    let found = match host {
+        Some(host) => BareJid::new(None, host)
+            .ok()
+            .and_then(|jid| config.host(jid.domain())),
+        None => config.hosts.first(),
+    };
+    found.map(|host| host.name.clone()).ok_or_else(|| {
+        let hosts: Vec<_> = config.hosts.iter().map(|host| host.name.as_str()).collect();
+        let what = format!("{} is not a host of this server", host.unwrap_or_default());
+        let hint = format!("the configured hosts are: {}", hosts.join(", "));
+        Failure::new(FailureKind::NotFound, what).hint(hint)
+    })
+}
+
+fn validity(seconds: Option<u64>) -> Result<Option<Duration>, Failure> {
+    let valid_for = seconds.map(Duration::from_secs);
+    if valid_for > Some(Duration::from_hours(VALID_HOURS_MAX.into())) {
+        let what = "a link can be valid for at most 365 days";
+        return Err(Failure::new(FailureKind::Usage, what));
+    }
+    Ok(valid_for)
+}
+
+fn failure(error: Error) -> Failure {
+    let what = error.to_string();
+    match error {
+        Error::Account(error) => error.into(),
+        Error::BadName => {
+            Failure::new(FailureKind::Usage, what).hint("give the name without @ and the host")
+        }
+        Error::NameTaken => Failure::new(
+            FailureKind::Exists,
+            "an account with this name already exists",
+        )
+        .hint("for a forgotten password, run: eider user reset ACCOUNT"),
+        Error::NotAllowed => Failure::new(FailureKind::Failed, "invitations are off for this host")
+            .hint("set invitations = \"admins\" in its [[hosts]] section"),
+        _ => Failure::new(FailureKind::Failed, what),
+    }
+}
+
+fn kind_name(kind: Kind) -> String {
+    let name = match kind {
+        Kind::Account => "account",
+        Kind::Contact => "contact",
+        Kind::Reset => "reset",
+    };
+    name.to_owned()
+}
+
+fn info(record: InvitationRecord) -> InvitationInfo {
+    InvitationInfo {
+        id: record.id,
+        kind: kind_name(record.kind),
+        host: record.host,
+        name: record.localpart,
+        inviter: record.inviter,
+        expires: date(record.expires_at),
+    }
+}

@@ -1,0 +1,87 @@
+//! Prints the startup message: the listeners, the data directory, and the next step.
+
+use std::io::{IsTerminal, Write};
+use std::time::Duration;
+
+use eider_xmpp::jid::BareJid;
+
+use super::core::Core;
+use crate::account::invitations::{Kind, NewInvitation};
+use crate::config::Config;
+use crate::tls;
+
+/// How long the link for the first account is valid. Every start prints a new one until there is an account.
+const FIRST_LINK_VALID_FOR: Duration = Duration::from_secs(3_600);
+
+/// Prints the message. `core` is `None` if the server is already stopping.
+pub(crate) async fn announce(
+    config: &Config,
+    listeners: &[String],
+    program: &str,
+    core: Option<Core>,
+) {
+    let names: Vec<_> = config.hosts.iter().map(|h| h.name.as_str()).collect();
+    let version = env!("CARGO_PKG_VERSION");
+    let mut text = format!("eider {version} serves {}\n", names.join(", "));
+    for line in listeners {
+        text += &format!("  listening  {line}\n");
+    }
+    let data = std::path::absolute(&config.data_directory);
+    let data = data.unwrap_or_else(|_| config.data_directory.clone());
+    text += &format!("  data       {}\n", data.display());
+    let authority = tls::authority_file(&data);
+    if authority.exists() {
+        text += &format!(
+            "  trust      {} (certificate authority, for your client)\n",
+            authority.display()
+        );
+    }
+    let host = names.first().copied().unwrap_or("localhost");
+    let add = format!("in another terminal: {program} user add anna@{host}");
+    match first_link(config, core).await {
+        Some(link) => {
+            text += &format!("Create the first account within an hour: {link}\nOr, {add}\n")
+        }
+        None => text += &format!("Next, {add}\n"),
+    }
+    if !config.listeners.web.is_empty() {
+        let address = config.web_authority(host);
+        text += &format!("Then chat in a browser: https://{address}/chat\n");
+    }
+    // Standard output may be closed.
+    let _ = std::io::stdout().write_all(text.as_bytes());
+}
+
+/// Creates an invitation if there is no account yet. Only a terminal gets one, because other people may be able to read a log.
+async fn first_link(config: &Config, core: Option<Core>) -> Option<String> {
+    if !std::io::stdout().is_terminal() || config.first_account.address.is_some() {
+        return None;
+    }
+    let (core, host) = (core?, config.hosts.first()?);
+    let accounts = core
+        .parts
+        .storage
+        .account_ids(eider_storage::AccountId(0), 1);
+    if !accounts.await.ok()?.is_empty() {
+        return None;
+    }
+    // Invitees cannot choose an administrator's name themselves.
+    let mut admins = host
+        .admins
+        .iter()
+        .filter_map(|admin| BareJid::parse(admin).ok());
+    let admin = admins.find(|admin| admin.domain() == host.name);
+    let new = NewInvitation {
+        kind: Kind::Account,
+        host: &host.name,
+        name: admin.as_ref().and_then(BareJid::localpart),
+        inviter: None,
+        valid_for: Some(FIRST_LINK_VALID_FOR),
+    };
+    let created = core.extensions.invitations.create(new).await;
+    let created =
+        created.inspect_err(|error| tracing::info!("no link for the first account: {error}"));
+    created
+        .ok()
+        .map(|created| created.link.unwrap_or(created.uri))
+}

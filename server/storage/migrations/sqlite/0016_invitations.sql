@@ -1,0 +1,19 @@
+-- Invitations and password reset links. `id` is a hash of the token, which is not stored.
+-- `account` is the inviter, or the account whose password may be reset.
+-- `state`: 0 unused; 1 and 2 used, but `contact` is not a contact of the inviter yet (1 has registered, 2 has subscribed); 3 used.
+CREATE TABLE invitation (
+    id TEXT PRIMARY KEY,
+    kind INTEGER NOT NULL,
+    host TEXT NOT NULL,
+    localpart TEXT,
+    account INTEGER REFERENCES account (id) ON DELETE CASCADE,
+    inviter TEXT,
+    created_at INTEGER NOT NULL,
+    expires_at INTEGER NOT NULL,
+    state INTEGER NOT NULL DEFAULT 0,
+    contact TEXT
+) STRICT;
+
+CREATE INDEX invitation_account ON invitation (account);
+CREATE INDEX invitation_name ON invitation (host, localpart);
+CREATE INDEX invitation_pending ON invitation (id) WHERE contact IS NOT NULL;

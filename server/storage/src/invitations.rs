@@ -1,0 +1,138 @@
+//! Invitations (XEP-0401) and password reset links. Each can be used once.
+
+use async_trait::async_trait;
+
+use crate::{AccountId, Credentials, Error, Timestamp};
+
+/// What an invitation's token allows. The numbers are stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum InvitationKind {
+    /// Creating an account.
+    Account = 0,
+    /// Becoming a contact of the inviter, with a new account or an existing one.
+    Contact = 1,
+    /// Setting a new password for an account.
+    Reset = 2,
+}
+
+impl InvitationKind {
+    pub(crate) fn decode(number: i16) -> Result<InvitationKind, Error> {
+        match number {
+            0 => Ok(InvitationKind::Account),
+            1 => Ok(InvitationKind::Contact),
+            2 => Ok(InvitationKind::Reset),
+            _ => Err(Error::Corrupt(format!("invitation of kind {number}"))),
+        }
+    }
+}
+
+/// A stored invitation.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct InvitationRecord {
+    /// A hash of the token.
+    pub id: String,
+    /// What the token allows.
+    pub kind: InvitationKind,
+    /// The host of the account that it creates or resets.
+    pub host: String,
+    /// The name of that account, unless the invitee may choose it.
+    pub localpart: Option<String>,
+    /// The inviter, or the account to reset. The invitation is unusable while this account is disabled, and is removed with it.
+    pub account: Option<AccountId>,
+    /// The bare JID of the inviter, who becomes a contact of the invitee.
+    pub inviter: Option<String>,
+    /// When it was created.
+    pub created_at: Timestamp,
+    /// When it expires.
+    pub expires_at: Timestamp,
+}
+
+/// A used invitation whose inviter and invitee are not contacts yet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PendingContact {
+    /// The invitation's id.
+    pub id: String,
+    /// The inviter's bare JID.
+    pub inviter: String,
+    /// The invitee's bare JID.
+    pub invitee: String,
+    /// Whether the invitee created an account with the token, as opposed to sending it in a subscription request.
+    pub has_registered: bool,
+}
+
+/// The condition, in the SQL of both engines, that a row is unused and its account is not disabled.
+macro_rules! usable {
+    () => {
+        "state = 0 AND NOT EXISTS (SELECT 1 FROM account a WHERE a.id = invitation.account AND a.disabled <> 0)"
+    };
+}
+pub(crate) use usable;
+
+/// Invitations. The calls that use one up do not check its expiry, because XEP-0445 §4 checks it only when the token is presented.
+#[async_trait]
+pub trait Invitations {
+    /// Stores an invitation. Returns false, and stores nothing, if its inviter already has `limit` invitations that have not
+    /// expired. Used ones count too.
+    async fn invitation_add(&self, new: &InvitationRecord, limit: u32) -> Result<bool, Error>;
+
+    /// A usable invitation, which may have expired.
+    async fn invitation_get(&self, id: &str) -> Result<Option<InvitationRecord>, Error>;
+
+    /// The unused invitations of a host, or of all hosts, that have not expired; newest first.
+    async fn invitation_list(
+        &self,
+        host: Option<&str>,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<InvitationRecord>, Error>;
+
+    /// Whether an unused invitation that has not expired is for a new account of this name.
+    async fn invitation_reserves(
+        &self,
+        host: &str,
+        localpart: &str,
+        now: Timestamp,
+    ) -> Result<bool, Error>;
+
+    /// Deletes an unused invitation. Returns false if there is none.
+    async fn invitation_revoke(&self, id: &str) -> Result<bool, Error>;
+
+    /// Deletes an account's password reset links.
+    async fn invitation_revoke_resets(&self, account: AccountId) -> Result<(), Error>;
+
+    /// Uses up an invitation and creates the account, in one transaction. Returns false if the invitation is not usable for this
+    /// account. If the account exists, the result is `Conflict` and the invitation stays unused.
+    async fn invitation_register(
+        &self,
+        id: &str,
+        (host, localpart): (&str, &str),
+        credentials: &Credentials,
+        now: Timestamp,
+    ) -> Result<bool, Error>;
+
+    /// Uses up a password reset link and replaces the account's keys, in one transaction. Returns false if the link is not usable
+    /// for this account.
+    async fn invitation_reset(
+        &self,
+        id: &str,
+        account: AccountId,
+        credentials: &Credentials,
+    ) -> Result<bool, Error>;
+
+    /// Uses up a contact invitation of `inviter` for a subscription request of `invitee`. Returns false if it is not usable.
+    async fn invitation_subscribe(
+        &self,
+        id: &str,
+        inviter: AccountId,
+        invitee: &str,
+    ) -> Result<bool, Error>;
+
+    /// Used invitations for which [`Invitations::invitation_finish`] has not been called, in the order of their ids.
+    async fn invitation_pending(&self, limit: u32) -> Result<Vec<PendingContact>, Error>;
+
+    /// Records that the inviter and the invitee of a used invitation need no further roster changes.
+    async fn invitation_finish(&self, id: &str) -> Result<(), Error>;
+
+    /// Deletes up to `limit` invitations that expired before a time, except pending ones. Returns their number.
+    async fn invitation_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error>;
+}

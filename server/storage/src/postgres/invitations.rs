@@ -1,0 +1,222 @@
+//! Invitations on PostgreSQL.
+
+use async_trait::async_trait;
+use sqlx::postgres::PgRow;
+
+use super::accounts::{create, created, set_keys};
+use super::pool::Lease;
+use super::{Postgres, get};
+use crate::invitations::usable;
+use crate::{
+    AccountId, Credentials, Error, InvitationKind, InvitationRecord, Invitations, PendingContact,
+    Timestamp,
+};
+
+macro_rules! select {
+    ($($condition:expr),+) => {
+        concat!(
+            "SELECT id, kind, host, localpart, account, inviter, created_at, expires_at FROM invitation WHERE ",
+            $($condition),+
+        )
+    };
+}
+
+fn record(row: &PgRow) -> Result<InvitationRecord, Error> {
+    Ok(InvitationRecord {
+        id: get(row, 0)?,
+        kind: InvitationKind::decode(get(row, 1)?)?,
+        host: get(row, 2)?,
+        localpart: get(row, 3)?,
+        account: get::<Option<i64>>(row, 4)?.map(AccountId),
+        inviter: get(row, 5)?,
+        created_at: Timestamp(get(row, 6)?),
+        expires_at: Timestamp(get(row, 7)?),
+    })
+}
+
+/// Makes changes to an account's invitations take turns. Removing an account also locks it before its invitations.
+async fn lock(lease: &mut Lease, account: AccountId) -> Result<(), Error> {
+    let sql = "SELECT 1 FROM account WHERE id = $1 FOR NO KEY UPDATE";
+    let statement = sqlx::query(sql).bind(account.0);
+    lease.execute(statement).await.map(drop)
+}
+
+async fn add(lease: &mut Lease, new: &InvitationRecord, limit: u32) -> Result<bool, Error> {
+    if let Some(account) = new.account {
+        lock(lease, account).await?;
+    }
+    let sql = "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at)
+               SELECT $1, $2, $3, $4, $5, $6, $7, $8
+               WHERE (SELECT count(*) FROM invitation WHERE account = $5 AND kind <> 2 AND expires_at > $7) < $9
+               RETURNING id";
+    let statement = sqlx::query(sql)
+        .bind(&new.id)
+        .bind(new.kind as i16)
+        .bind(&new.host)
+        .bind(&new.localpart)
+        .bind(new.account.map(|account| account.0))
+        .bind(&new.inviter)
+        .bind(new.created_at.0)
+        .bind(new.expires_at.0)
+        .bind(i64::from(limit));
+    Ok(lease.optional(statement).await?.is_some())
+}
+
+/// A second transaction for the same invitation waits at the `UPDATE`, and then finds the row used.
+async fn register(
+    lease: &mut Lease,
+    id: &str,
+    (host, localpart): (&str, &str),
+    credentials: &Credentials,
+    now: Timestamp,
+) -> Result<bool, Error> {
+    let sql = concat!(
+        "UPDATE invitation SET state = CASE WHEN inviter IS NULL THEN 3 ELSE 1 END,
+         contact = CASE WHEN inviter IS NOT NULL THEN $3 || '@' || $2 END
+         WHERE id = $1 AND kind <> 2 AND host = $2 AND coalesce(localpart, $3) = $3 AND ",
+        usable!(),
+        " RETURNING id"
+    );
+    let statement = sqlx::query(sql).bind(id).bind(host).bind(localpart);
+    if lease.optional(statement).await?.is_none() {
+        return Ok(false);
+    }
+    let statement = create(host, localpart, credentials, now);
+    created(lease.optional(statement).await?).map(|_| true)
+}
+
+async fn reset(
+    lease: &mut Lease,
+    id: &str,
+    account: AccountId,
+    credentials: &Credentials,
+) -> Result<bool, Error> {
+    lock(lease, account).await?;
+    let sql = concat!(
+        "DELETE FROM invitation WHERE id = $1 AND kind = 2 AND account = $2 AND ",
+        usable!(),
+        " RETURNING id"
+    );
+    let statement = sqlx::query(sql).bind(id).bind(account.0);
+    if lease.optional(statement).await?.is_none() {
+        return Ok(false);
+    }
+    let changed = lease.optional(set_keys(account, credentials)).await?;
+    Ok(changed.is_some())
+}
+
+#[async_trait]
+impl Invitations for Postgres {
+    async fn invitation_add(&self, new: &InvitationRecord, limit: u32) -> Result<bool, Error> {
+        let mut lease = self.begin().await?;
+        let result = add(&mut lease, new, limit).await;
+        lease.end(result).await
+    }
+
+    async fn invitation_get(&self, id: &str) -> Result<Option<InvitationRecord>, Error> {
+        let sql = select!("id = $1 AND ", usable!());
+        let row = self.optional(sqlx::query(sql).bind(id)).await?;
+        row.as_ref().map(record).transpose()
+    }
+
+    async fn invitation_list(
+        &self,
+        host: Option<&str>,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<InvitationRecord>, Error> {
+        let sql = select!(
+            "($1::text IS NULL OR host = $1) AND state = 0 AND expires_at > $2 ORDER BY created_at DESC LIMIT $3"
+        );
+        let statement = sqlx::query(sql).bind(host).bind(now.0);
+        let rows = self.all(statement.bind(i64::from(limit))).await?;
+        rows.iter().map(record).collect()
+    }
+
+    async fn invitation_reserves(
+        &self,
+        host: &str,
+        localpart: &str,
+        now: Timestamp,
+    ) -> Result<bool, Error> {
+        let sql = "SELECT 1 FROM invitation
+                   WHERE host = $1 AND localpart = $2 AND kind <> 2 AND state = 0 AND expires_at > $3 LIMIT 1";
+        let statement = sqlx::query(sql).bind(host).bind(localpart).bind(now.0);
+        Ok(self.optional(statement).await?.is_some())
+    }
+
+    async fn invitation_revoke(&self, id: &str) -> Result<bool, Error> {
+        let sql = "DELETE FROM invitation WHERE id = $1 AND state = 0 RETURNING id";
+        Ok(!self.write(sqlx::query(sql).bind(id)).await?.is_empty())
+    }
+
+    async fn invitation_revoke_resets(&self, account: AccountId) -> Result<(), Error> {
+        let sql = "DELETE FROM invitation WHERE account = $1 AND kind = 2";
+        self.write(sqlx::query(sql).bind(account.0)).await.map(drop)
+    }
+
+    async fn invitation_register(
+        &self,
+        id: &str,
+        name: (&str, &str),
+        credentials: &Credentials,
+        now: Timestamp,
+    ) -> Result<bool, Error> {
+        let mut lease = self.begin().await?;
+        let result = register(&mut lease, id, name, credentials, now).await;
+        lease.end(result).await
+    }
+
+    async fn invitation_reset(
+        &self,
+        id: &str,
+        account: AccountId,
+        credentials: &Credentials,
+    ) -> Result<bool, Error> {
+        let mut lease = self.begin().await?;
+        let result = reset(&mut lease, id, account, credentials).await;
+        lease.end(result).await
+    }
+
+    async fn invitation_subscribe(
+        &self,
+        id: &str,
+        inviter: AccountId,
+        invitee: &str,
+    ) -> Result<bool, Error> {
+        let sql = concat!(
+            "UPDATE invitation SET state = 2, contact = $3 WHERE id = $1 AND kind = 1 AND account = $2 AND ",
+            usable!(),
+            " RETURNING id"
+        );
+        let statement = sqlx::query(sql).bind(id).bind(inviter.0).bind(invitee);
+        Ok(!self.write(statement).await?.is_empty())
+    }
+
+    async fn invitation_pending(&self, limit: u32) -> Result<Vec<PendingContact>, Error> {
+        let sql = "SELECT id, inviter, contact, state = 1 FROM invitation WHERE contact IS NOT NULL ORDER BY id LIMIT $1";
+        let rows = self.all(sqlx::query(sql).bind(i64::from(limit))).await?;
+        let read = |row| {
+            Ok(PendingContact {
+                id: get(row, 0)?,
+                inviter: get(row, 1)?,
+                invitee: get(row, 2)?,
+                has_registered: get(row, 3)?,
+            })
+        };
+        rows.iter().map(read).collect()
+    }
+
+    async fn invitation_finish(&self, id: &str) -> Result<(), Error> {
+        let sql =
+            "UPDATE invitation SET state = 3, contact = NULL WHERE id = $1 AND contact IS NOT NULL";
+        self.write(sqlx::query(sql).bind(id)).await.map(drop)
+    }
+
+    async fn invitation_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
+        let sql = "DELETE FROM invitation WHERE contact IS NULL AND id IN
+                   (SELECT id FROM invitation WHERE expires_at < $1 AND contact IS NULL LIMIT $2) RETURNING 1";
+        let statement = sqlx::query(sql).bind(before.0).bind(i64::from(limit));
+        Ok(self.write(statement).await?.len() as u64)
+    }
+}

@@ -1,0 +1,194 @@
+//! Invitations on SQLite.
+
+use async_trait::async_trait;
+use rusqlite::{Connection, Params, params};
+
+use super::accounts::{create, set_keys};
+use super::{Sqlite, all, execute, optional};
+use crate::codec::encode_credentials;
+use crate::invitations::usable;
+use crate::{
+    AccountId, Credentials, Error, InvitationKind, InvitationRecord, Invitations, PendingContact,
+    Timestamp,
+};
+
+fn select(
+    connection: &Connection,
+    condition: &str,
+    values: impl Params,
+) -> Result<Vec<InvitationRecord>, Error> {
+    let sql = format!(
+        "SELECT id, kind, host, localpart, account, inviter, created_at, expires_at FROM invitation WHERE {condition}"
+    );
+    let records = all(connection, &sql, values, |row| {
+        let kind = match InvitationKind::decode(row.get(1)?) {
+            Ok(kind) => kind,
+            Err(error) => return Ok(Err(error)),
+        };
+        Ok(Ok(InvitationRecord {
+            id: row.get(0)?,
+            kind,
+            host: row.get(2)?,
+            localpart: row.get(3)?,
+            account: row.get::<_, Option<i64>>(4)?.map(AccountId),
+            inviter: row.get(5)?,
+            created_at: Timestamp(row.get(6)?),
+            expires_at: Timestamp(row.get(7)?),
+        }))
+    })?;
+    records.into_iter().collect()
+}
+
+#[async_trait]
+impl Invitations for Sqlite {
+    async fn invitation_add(&self, new: &InvitationRecord, limit: u32) -> Result<bool, Error> {
+        let new = new.clone();
+        let sql = "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at)
+                   SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8
+                   WHERE (SELECT count(*) FROM invitation WHERE account = ?5 AND kind <> 2 AND expires_at > ?7) < ?9";
+        self.write(move |connection| {
+            let values = params![
+                new.id,
+                new.kind as i16,
+                new.host,
+                new.localpart,
+                new.account.map(|account| account.0),
+                new.inviter,
+                new.created_at.0,
+                new.expires_at.0,
+                limit
+            ];
+            Ok(execute(connection, sql, values)? > 0)
+        })
+        .await
+    }
+
+    async fn invitation_get(&self, id: &str) -> Result<Option<InvitationRecord>, Error> {
+        let (id, condition) = (id.to_owned(), concat!("id = ?1 AND ", usable!()));
+        self.read(move |c| Ok(select(c, condition, [id])?.pop()))
+            .await
+    }
+
+    async fn invitation_list(
+        &self,
+        host: Option<&str>,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<InvitationRecord>, Error> {
+        let host = host.map(str::to_owned);
+        let condition = "(?1 IS NULL OR host = ?1) AND state = 0 AND expires_at > ?2 ORDER BY created_at DESC LIMIT ?3";
+        self.read(move |c| select(c, condition, params![host, now.0, limit]))
+            .await
+    }
+
+    async fn invitation_reserves(
+        &self,
+        host: &str,
+        localpart: &str,
+        now: Timestamp,
+    ) -> Result<bool, Error> {
+        let (host, localpart) = (host.to_owned(), localpart.to_owned());
+        let sql = "SELECT 1 FROM invitation WHERE host = ?1 AND localpart = ?2 AND kind <> 2 AND state = 0 AND expires_at > ?3";
+        self.read(move |c| {
+            Ok(optional(c, sql, params![host, localpart, now.0], |_| Ok(()))?.is_some())
+        })
+        .await
+    }
+
+    async fn invitation_revoke(&self, id: &str) -> Result<bool, Error> {
+        let id = id.to_owned();
+        let sql = "DELETE FROM invitation WHERE id = ?1 AND state = 0";
+        self.write(move |c| Ok(execute(c, sql, [id])? > 0)).await
+    }
+
+    async fn invitation_revoke_resets(&self, account: AccountId) -> Result<(), Error> {
+        let sql = "DELETE FROM invitation WHERE account = ?1 AND kind = 2";
+        self.write(move |c| execute(c, sql, [account.0]).map(drop))
+            .await
+    }
+
+    async fn invitation_register(
+        &self,
+        id: &str,
+        (host, localpart): (&str, &str),
+        credentials: &Credentials,
+        now: Timestamp,
+    ) -> Result<bool, Error> {
+        let (id, host, localpart) = (id.to_owned(), host.to_owned(), localpart.to_owned());
+        let keys = encode_credentials(credentials);
+        let sql = concat!(
+            "UPDATE invitation SET state = CASE WHEN inviter IS NULL THEN 3 ELSE 1 END,
+             contact = CASE WHEN inviter IS NOT NULL THEN ?3 || '@' || ?2 END
+             WHERE id = ?1 AND kind <> 2 AND host = ?2 AND coalesce(localpart, ?3) = ?3 AND ",
+            usable!()
+        );
+        self.write(move |connection| {
+            if execute(connection, sql, [&id, &host, &localpart])? == 0 {
+                return Ok(false);
+            }
+            create(connection, (&host, &localpart), &keys, now).map(|_| true)
+        })
+        .await
+    }
+
+    async fn invitation_reset(
+        &self,
+        id: &str,
+        account: AccountId,
+        credentials: &Credentials,
+    ) -> Result<bool, Error> {
+        let (id, keys) = (id.to_owned(), encode_credentials(credentials));
+        let sql = concat!(
+            "DELETE FROM invitation WHERE id = ?1 AND kind = 2 AND account = ?2 AND ",
+            usable!()
+        );
+        self.write(move |c| {
+            Ok(execute(c, sql, params![id, account.0])? > 0 && set_keys(c, account, &keys)?)
+        })
+        .await
+    }
+
+    async fn invitation_subscribe(
+        &self,
+        id: &str,
+        inviter: AccountId,
+        invitee: &str,
+    ) -> Result<bool, Error> {
+        let (id, invitee) = (id.to_owned(), invitee.to_owned());
+        let sql = concat!(
+            "UPDATE invitation SET state = 2, contact = ?3 WHERE id = ?1 AND kind = 1 AND account = ?2 AND ",
+            usable!()
+        );
+        self.write(move |c| Ok(execute(c, sql, params![id, inviter.0, invitee])? > 0))
+            .await
+    }
+
+    async fn invitation_pending(&self, limit: u32) -> Result<Vec<PendingContact>, Error> {
+        let sql = "SELECT id, inviter, contact, state = 1 FROM invitation WHERE contact IS NOT NULL ORDER BY id LIMIT ?1";
+        self.read(move |connection| {
+            all(connection, sql, [limit], |row| {
+                Ok(PendingContact {
+                    id: row.get(0)?,
+                    inviter: row.get(1)?,
+                    invitee: row.get(2)?,
+                    has_registered: row.get(3)?,
+                })
+            })
+        })
+        .await
+    }
+
+    async fn invitation_finish(&self, id: &str) -> Result<(), Error> {
+        let id = id.to_owned();
+        let sql =
+            "UPDATE invitation SET state = 3, contact = NULL WHERE id = ?1 AND contact IS NOT NULL";
+        self.write(move |c| execute(c, sql, [id]).map(drop)).await
+    }
+
+    async fn invitation_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
+        let sql = "DELETE FROM invitation WHERE id IN
+                   (SELECT id FROM invitation WHERE expires_at < ?1 AND contact IS NULL LIMIT ?2)";
+        self.write(move |c| Ok(execute(c, sql, params![before.0, limit])? as u64))
+            .await
+    }
+}

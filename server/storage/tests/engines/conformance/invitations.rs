@@ -1,0 +1,201 @@
+//! Invitations on either engine.
+
+use eider_storage::{Error, InvitationKind, InvitationRecord, PendingContact};
+
+use super::*;
+
+const HOST: &str = "example.org";
+const ALICE: &str = "alice@example.org";
+
+/// A contact invitation of alice, created at `NOW` and valid for a minute.
+pub fn invitation(id: &str, alice: AccountId) -> InvitationRecord {
+    InvitationRecord {
+        id: id.into(),
+        kind: InvitationKind::Contact,
+        host: HOST.into(),
+        localpart: None,
+        account: Some(alice),
+        inviter: Some(ALICE.into()),
+        created_at: NOW,
+        expires_at: at(60),
+    }
+}
+
+pub fn reset(id: &str, alice: AccountId) -> InvitationRecord {
+    InvitationRecord {
+        kind: InvitationKind::Reset,
+        localpart: Some("alice".into()),
+        inviter: None,
+        ..invitation(id, alice)
+    }
+}
+
+async fn add(s: &Arc<dyn Storage>, new: &InvitationRecord) {
+    assert!(s.invitation_add(new, u32::MAX).await.unwrap());
+}
+
+async fn register(s: &Arc<dyn Storage>, id: &str, name: &str) -> Result<bool, Error> {
+    s.invitation_register(id, (HOST, name), &keys(7), NOW).await
+}
+
+pub async fn an_invitation_creates_one_account(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let new = invitation("i", alice);
+    add(s, &new).await;
+    assert!(matches!(
+        register(s, "i", "alice").await,
+        Err(Error::Conflict(_))
+    ));
+    assert_eq!(s.invitation_get("i").await.unwrap(), Some(new));
+    let tasks = (0..8).map(|n| {
+        let s = s.clone();
+        tokio::spawn(async move {
+            let name = format!("guest{n}");
+            register(&s, "i", &name).await.unwrap().then_some(name)
+        })
+    });
+    let mut created = Vec::new();
+    for task in tasks.collect::<Vec<_>>() {
+        created.extend(task.await.unwrap());
+    }
+    assert_eq!(created.len(), 1);
+    assert_eq!(s.account_count(HOST).await.unwrap(), 2);
+    let login = s.account_login(HOST, &created[0]).await.unwrap();
+    assert_eq!(login.unwrap().credentials, keys(7));
+    assert_eq!(s.invitation_get("i").await.unwrap(), None);
+    assert!(!s.invitation_revoke("i").await.unwrap());
+
+    bench.reopen().await;
+    let s = &bench.storage;
+    let pending = PendingContact {
+        id: "i".into(),
+        inviter: ALICE.into(),
+        invitee: format!("{}@{HOST}", created[0]),
+        has_registered: true,
+    };
+    assert_eq!(s.invitation_sweep(at(99), 9).await.unwrap(), 0);
+    assert_eq!(s.invitation_pending(9).await.unwrap(), [pending]);
+    s.invitation_finish("i").await.unwrap();
+    assert_eq!(s.invitation_pending(9).await.unwrap(), []);
+    assert!(!register(s, "i", "late").await.unwrap());
+    assert_eq!(s.invitation_sweep(at(60), 9).await.unwrap(), 0);
+    assert_eq!(s.invitation_sweep(at(61), 9).await.unwrap(), 1);
+}
+
+pub async fn an_invitation_can_fix_the_name(bench: &mut Bench) {
+    let s = &bench.storage;
+    let named = InvitationRecord {
+        kind: InvitationKind::Account,
+        localpart: Some("bob".into()),
+        account: None,
+        inviter: None,
+        ..invitation("i", AccountId(0))
+    };
+    add(s, &named).await;
+    let reserves = async |name, now| s.invitation_reserves(HOST, name, now).await.unwrap();
+    assert!(reserves("bob", at(59)).await);
+    assert!(!reserves("bob", at(60)).await && !reserves("eve", NOW).await);
+    let list = async |host, now| s.invitation_list(host, now, 9).await.unwrap();
+    assert_eq!(list(None, NOW).await, [named]);
+    assert_eq!(list(Some("example.net"), NOW).await, []);
+    assert_eq!(list(Some(HOST), at(60)).await, []);
+    assert!(!register(s, "i", "eve").await.unwrap());
+    let other_host = ("example.net", "bob");
+    let created = s.invitation_register("i", other_host, &keys(7), NOW).await;
+    assert!(!created.unwrap());
+    assert!(register(s, "i", "bob").await.unwrap());
+    assert!(!reserves("bob", NOW).await);
+    assert_eq!(list(None, NOW).await, []);
+    assert_eq!(s.invitation_pending(9).await.unwrap(), []);
+}
+
+pub async fn invitations_of_an_inviter_are_limited(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    add(s, &reset("reset", alice)).await;
+    add(s, &invitation("used", alice)).await;
+    assert!(register(s, "used", "bob").await.unwrap());
+    let tasks = (0..8).map(|n| {
+        let (s, new) = (s.clone(), invitation(&format!("i{n}"), alice));
+        tokio::spawn(async move { s.invitation_add(&new, 3).await.unwrap() })
+    });
+    let mut added = 0;
+    for task in tasks.collect::<Vec<_>>() {
+        added += u32::from(task.await.unwrap());
+    }
+    assert_eq!(added, 2);
+    let later = InvitationRecord {
+        created_at: at(60),
+        ..invitation("later", alice)
+    };
+    assert!(s.invitation_add(&later, 3).await.unwrap());
+}
+
+pub async fn invitations_depend_on_their_account(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    add(s, &invitation("i", alice)).await;
+    add(s, &reset("r", alice)).await;
+    s.account_set_disabled(alice, true).await.unwrap();
+    assert_eq!(s.invitation_get("i").await.unwrap(), None);
+    assert!(!register(s, "i", "bob").await.unwrap());
+    assert!(!s.invitation_subscribe("i", alice, "b@far").await.unwrap());
+    assert!(!s.invitation_reset("r", alice, &keys(7)).await.unwrap());
+    s.account_set_disabled(alice, false).await.unwrap();
+    assert!(s.invitation_get("i").await.unwrap().is_some());
+    s.account_remove(alice).await.unwrap();
+    assert_eq!(s.invitation_list(None, NOW, 9).await.unwrap(), []);
+}
+
+pub async fn a_token_works_once_and_only_for_its_purpose(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    for new in [
+        invitation("i", alice),
+        reset("r", alice),
+        reset("old", alice),
+    ] {
+        add(s, &new).await;
+    }
+    assert!(!s.invitation_reset("i", alice, &keys(7)).await.unwrap());
+    assert!(!s.invitation_subscribe("r", alice, "b@far").await.unwrap());
+    assert!(!register(s, "r", "alice").await.unwrap());
+    assert!(s.invitation_reset("r", alice, &keys(8)).await.unwrap());
+    assert!(!s.invitation_reset("r", alice, &keys(9)).await.unwrap());
+    s.invitation_revoke_resets(alice).await.unwrap();
+    assert!(!s.invitation_reset("old", alice, &keys(9)).await.unwrap());
+    let login = s.account_by_id(alice).await.unwrap();
+    assert_eq!(login.unwrap().credentials, keys(8));
+    assert!(s.invitation_subscribe("i", alice, "b@far").await.unwrap());
+    assert!(!s.invitation_subscribe("i", alice, "c@far").await.unwrap());
+    let pending = s.invitation_pending(9).await.unwrap().remove(0);
+    assert_eq!(
+        (&*pending.invitee, pending.has_registered),
+        ("b@far", false)
+    );
+    add(s, &invitation("revoked", alice)).await;
+    assert!(s.invitation_revoke("revoked").await.unwrap());
+    assert!(!register(s, "revoked", "bob").await.unwrap());
+}
+
+/// Tries alice's invitations with eve's key, and returns each call with whether it had no effect.
+pub async fn calls_of_a_stranger(
+    s: &Arc<dyn Storage>,
+    alice: AccountId,
+    eve: AccountId,
+) -> [(&'static str, bool); 4] {
+    add(s, &invitation("i", alice)).await;
+    add(s, &reset("r", alice)).await;
+    let has_room = s.invitation_add(&invitation("eves", eve), 1).await.unwrap();
+    let is_reset = s.invitation_reset("r", eve, &keys(9)).await.unwrap();
+    let is_used = s.invitation_subscribe("i", eve, "b@far").await.unwrap();
+    s.invitation_revoke_resets(eve).await.unwrap();
+    let is_left = s.invitation_get("r").await.unwrap().is_some();
+    [
+        ("invitation_add", has_room),
+        ("invitation_reset", !is_reset),
+        ("invitation_subscribe", !is_used),
+        ("invitation_revoke_resets", is_left),
+    ]
+}
