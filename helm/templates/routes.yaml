@@ -5,7 +5,7 @@
 {{- with .Values.config.public_name }}{{ $hosts = list . }}{{ end -}}
 {{- $hosts = (.Values.route).hosts | default $hosts -}}
 {{- /* Only Eider's own paths, so that a website can use the same host name. */ -}}
-{{- $paths := list "/ws" "/bosh" "/chat" "/files" "/http-bind" "/xmpp-websocket" "/.well-known/host-meta" "/.well-known/host-meta.json" -}}
+{{- $paths := list "/ws" "/bosh" "/chat" "/files" "/invite" "/account" "/http-bind" "/xmpp-websocket" "/.well-known/host-meta" "/.well-known/host-meta.json" -}}
 apiVersion: v1
 kind: Service
 metadata:

@@ -187,7 +187,7 @@ metrics! {
     pub resends_recognised: Counter = counter,
     /// Panics caught. Each one closed a session or discarded the in-memory state of a room.
     pub panics: Counter = counter,
-    /// Login attempts, by SASL mechanism and outcome: success, refused, throttled, forbidden, aborted or unavailable.
+    /// Login attempts, by SASL mechanism (or `web`) and outcome: success, refused, throttled, forbidden, aborted or unavailable.
     logins: Family<TwoLabels, Counter> = family(&["mechanism", "outcome"]),
     /// Sessions closed, by reason.
     session_ends: Family<OneLabel, Counter> = family(&["reason"]),

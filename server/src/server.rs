@@ -230,7 +230,7 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
     let serve = move |authenticated| bind::serve(parts.clone(), authenticated);
     let always_open = watch::Sender::new(true);
     let bosh = listeners::bosh(&streams, lifecycle, serve.clone(), None);
-    let router = begun.pages(&storage, files.as_ref(), bosh, &streams.tls);
+    let router = begun.pages(&streams, core.extensions.clone(), files.as_ref(), bosh);
     let open = always_open.subscribe();
     let meet = hosts.clone().meet();
     listeners::accept(bound, &open, &streams, lifecycle, router, (serve, meet));
@@ -346,20 +346,25 @@ impl Begun {
     /// The HTTP routes of the web listeners.
     pub(crate) fn pages(
         &self,
-        storage: &Arc<dyn Storage>,
+        streams: &Arc<StreamParts>,
+        extensions: Arc<extensions::Extensions>,
         files: Option<&Arc<Files>>,
         bosh: Arc<Bosh>,
-        tls: &Arc<TlsContext>,
     ) -> Router {
         let chat = web::chat::routes(self.reloader.watch());
-        let chat = chat.merge(web::plain::challenge_routes(tls.clone()));
+        let chat = chat.merge(web::plain::challenge_routes(streams.tls.clone()));
+        let chat = chat.merge(web::pages::routes(web::pages::PageParts {
+            streams: streams.clone(),
+            changes: extensions.changes.clone(),
+            invitations: extensions.invitations.clone(),
+        }));
         let pages = chat.merge(web::routes(self.reloader.watch(), bosh));
         let Some(files) = files else {
             return pages;
         };
         pages.merge(uploads::http::routes(Served {
             config: self.reloader.watch(),
-            storage: storage.clone(),
+            storage: streams.storage.clone(),
             files: files.clone(),
         }))
     }

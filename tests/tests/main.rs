@@ -15,6 +15,7 @@ mod hostile;
 mod loss;
 mod models;
 mod operators;
+mod pages;
 mod proxies;
 mod released;
 mod removal;

@@ -20,7 +20,7 @@ const UNSAFE_FILES: [&str; 0] = [];
 
 /// Which folder or file of `server/src` may import which, beside [`ANYWHERE`]. Each imports only what stands above it, so
 /// that none needs itself on a detour. Tests may import what they like.
-const IMPORTS: [(&str, &str); 30] = [
+const IMPORTS: [(&str, &str); 31] = [
     ("slots", ""),
     ("https", ""),
     ("dns", ""),
@@ -65,19 +65,20 @@ const IMPORTS: [(&str, &str); 30] = [
         "c2s",
         "access account config peers router sessions slots stream xep",
     ),
+    ("pages", "account config stream tls web"),
     (
         "admin",
         "access account calls uploads services config dns peers s2s sessions stream tls web xep",
     ),
     (
         "server",
-        "access account admin aws uploads c2s calls cluster services config listener peers pubsub router s2s sessions slots stream tls web xep",
+        "access account admin aws uploads c2s calls cluster services config listener pages peers pubsub router s2s sessions slots stream tls web xep",
     ),
     ("cli", "admin config dns s2s server uploads xep"),
     ("lib", ""),
 ];
 /// Modules that are stored with their feature, but belong to another layer of [`IMPORTS`] than their top directory.
-const LAYERS: [(&str, &str); 9] = [
+const LAYERS: [(&str, &str); 10] = [
     ("ban_lists::subscriber", "services"),
     ("cluster::member", "server"),
     ("cluster::peers", "peers"),
@@ -87,6 +88,7 @@ const LAYERS: [(&str, &str); 9] = [
     ("pubsub::service", "services"),
     ("uploads::http", "web"),
     ("uploads::request", "xep"),
+    ("web::pages", "pages"),
 ];
 /// What knows no other part, and what every part may import.
 const ANYWHERE: &str = "clock errors fault lifecycle metrics networks sealed_ids tasks text trace";

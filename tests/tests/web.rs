@@ -13,7 +13,7 @@ use tokio_rustls::TlsConnector;
 const BODY: &str = "<body xmlns='http://jabber.org/protocol/httpbind'";
 
 /// What a server says to this on its port for browsers, until the one who ends it does.
-async fn says(server: &Server, alpn: &[&str], sent: &str, until: &str) -> Result<String> {
+pub async fn says(server: &Server, alpn: &[&str], sent: &str, until: &str) -> Result<String> {
     let tcp = TcpStream::connect((server.address, server.web_port)).await?;
     let mut config = server.tls_config()?;
     config.alpn_protocols = alpn.iter().map(|name| name.as_bytes().to_vec()).collect();

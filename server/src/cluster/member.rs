@@ -130,7 +130,9 @@ pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
     let (lifecycle, others) = (&begun.lifecycle, Arc::new(OtherMembers(election.clone())));
     let bosh = listeners::bosh(&streams, lifecycle, serve.clone(), Some(others));
     let bosh = member.bosh.get_or_init(async || bosh).await.clone();
-    let router = begun.pages(&member.storage, member.files.as_ref(), bosh, &streams.tls);
+    let extensions = member.core().map(|core| core.extensions);
+    let extensions = extensions.expect("only the shutdown takes the core");
+    let router = begun.pages(&streams, extensions, member.files.as_ref(), bosh);
     let watched = open.subscribe();
     let meeting = member.clone();
     let meet = move |connection, kind| {

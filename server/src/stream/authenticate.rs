@@ -23,11 +23,11 @@ use crate::tls::xmpp_addresses;
 /// The number of random bytes in the server's half of a SCRAM nonce.
 const NONCE_BYTES: usize = 18;
 /// A PLAIN password is checked with the first of these hashes that has keys: cheapest first, but SHA-1 last.
-const PLAIN_HASHES: [ScramHash; 3] = [ScramHash::Sha256, ScramHash::Sha512, ScramHash::Sha1];
+pub const PLAIN_HASHES: [ScramHash; 3] = [ScramHash::Sha256, ScramHash::Sha512, ScramHash::Sha1];
 /// The longest time that an attempt waits for its turn. Some clients time out after ten seconds.
-const TURN_TIMEOUT: Duration = Duration::from_secs(8);
+pub const TURN_TIMEOUT: Duration = Duration::from_secs(8);
 /// How often a waiting attempt checks whether its turn has come.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A login that is authenticated and allowed.
 #[derive(Debug)]

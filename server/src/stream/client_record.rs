@@ -36,8 +36,7 @@ pub struct KnownClient {
 
 /// Whether a client has a token that is valid with these keys.
 pub fn has_token(client: &ClientRecord, credentials: &Credentials, now: Timestamp) -> bool {
-    is_current(client, credentials)
-        && client.token_expiry.is_some_and(|expiry| now < expiry)
+    is_current(client, credentials) && client.token_expiry.is_some_and(|expiry| now < expiry)
 }
 
 /// How a client describes itself (XEP-0388 §2.3).
@@ -134,7 +133,9 @@ impl Negotiation<'_> {
             None => self.parts.storage.client_get(login.id, &id).await,
         };
         let stored = stored.map_err(|error| unavailable(&error, account))?;
-        let current = stored.as_ref().filter(|client| is_current(client, &login.credentials));
+        let current = stored
+            .as_ref()
+            .filter(|client| is_current(client, &login.credentials));
         let fingerprint = current.map(|client| client.keys_fingerprint);
         let fingerprint = fingerprint.or_else(|| fingerprints(&login.credentials).next());
         let visit = Visit {

@@ -41,7 +41,12 @@ impl TokenKey {
         expiry: Timestamp,
     ) -> String {
         let mut mac = hmac::Context::with_key(&self.0);
-        for number in [login.id.0, client.first_seen.0, client.keys_fingerprint, expiry.0] {
+        for number in [
+            login.id.0,
+            client.first_seen.0,
+            client.keys_fingerprint,
+            expiry.0,
+        ] {
             mac.update(&number.to_be_bytes());
         }
         // The id has a fixed length, so the boundary between these two is unambiguous.

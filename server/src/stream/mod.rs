@@ -22,6 +22,7 @@ mod secret;
 #[cfg(test)]
 pub(crate) mod tests;
 mod transport;
+mod web_login;
 pub mod wire;
 
 use std::net::{IpAddr, SocketAddr};
@@ -56,6 +57,7 @@ pub use passwords::PasswordWorkers;
 pub use revocation::{Kick, LoginBasis, Revocations};
 pub use secret::LoginKeys;
 pub use transport::{Bytes, MaySpeak, Relayed, Secured, Transport};
+pub use web_login::{MAX_PASSWORD_BYTES, WebLogin, WebRefusal};
 
 /// The owner of a stream. It is fixed when SASL succeeds, and never derived again.
 #[derive(Debug, Clone)]

@@ -16,7 +16,7 @@ use serde_json::json;
 use tower::ServiceExt as _;
 use tower_http::services::ServeDir;
 
-use super::{asked_domain, host_at};
+use super::host_for;
 use crate::config::{ConfigWatch, Feature, Host};
 
 /// Name and gzip of each file in `web/`, in order of names.
@@ -41,11 +41,7 @@ pub fn routes(config: ConfigWatch) -> Router {
 /// What the page has to know of the server.
 async fn server(State(config): State<ConfigWatch>, headers: HeaderMap) -> impl IntoResponse {
     let config = config.borrow().clone();
-    let domain = asked_domain(&headers).unwrap_or_default();
-    // A page at chat.example.org is that of example.org.
-    let parent = domain.split_once('.').map_or("", |(_, parent)| parent);
-    let host = host_at(&config, &domain).or_else(|| host_at(&config, parent));
-    let host = host.or(config.hosts.first());
+    let host = host_for(&config, &headers);
     let registration = |host: &Host| host.registration && host.has(Feature::Registration);
     let said = json!({
         "domain": host.map(|host| &host.name),

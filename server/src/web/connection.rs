@@ -128,7 +128,7 @@ impl Http {
             (Err(why), _) => (StatusCode::FORBIDDEN, why).into_response(),
             (Ok(_), _) if cors::asks(&request) => cors::preflight(&request),
             (Ok(client), _) => {
-                tracing::debug!(peer = %client.address, tls = client.has_tls, method = %request.method(), path = request.uri().path(), "request");
+                tracing::debug!(peer = %client.address, tls = client.has_tls, method = %request.method(), path = loggable(request.uri().path()), "request");
                 request.extensions_mut().insert(client);
                 request.extensions_mut().insert(Switch { client, asked });
                 let answer = TowerToHyperService::new(self.router.clone()).call(request);
@@ -174,6 +174,13 @@ impl Http {
             false => Err("No access rule allows this address.\n"),
         }
     }
+}
+
+/// The path of a request, without the token of an invitation link, even if the link was mistyped around it.
+fn loggable(path: &str) -> &str {
+    const INVITE: &str = "/invite/";
+    path.find(INVITE)
+        .map_or(path, |at| &path[..at + INVITE.len()])
 }
 
 /// Ends a connection so that its last answer arrives: with bytes unread, the system would throw that away.

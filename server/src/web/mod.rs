@@ -10,6 +10,7 @@ mod connection;
 mod cors;
 pub mod forwarded;
 pub mod host_meta;
+pub(crate) mod pages;
 pub mod plain;
 pub mod websocket;
 
@@ -54,6 +55,14 @@ fn asked_domain(headers: &HeaderMap) -> Option<String> {
 fn host_at<'a>(config: &'a Config, domain: &str) -> Option<&'a Host> {
     let mut hosts = config.hosts.iter();
     hosts.find(|host| tls::ascii(&host.name) == domain)
+}
+
+/// The host that a page is for: the one in the request, its parent domain (`chat.example.org` serves `example.org`), or the first.
+fn host_for<'a>(config: &'a Config, headers: &HeaderMap) -> Option<&'a Host> {
+    let domain = asked_domain(headers).unwrap_or_default();
+    let parent = domain.split_once('.').map_or("", |(_, parent)| parent);
+    let host = host_at(config, &domain).or_else(|| host_at(config, parent));
+    host.or(config.hosts.first())
 }
 
 /// Lets a handler have its connection, which speaks something else behind the answer.

@@ -29,8 +29,8 @@ const WRONG_SERVER: Kind = Kind {
     what: "something other than this server answers at the web address {address}, which the server advertises to clients (HTTP \
            status {reason})",
     effect: "web clients cannot connect, and uploads and downloads fail",
-    remedy: "make the proxy on that port forward /ws, /bosh, /files, /chat and /.well-known/host-meta to listeners.web, or set \
-             public_name and web.public_port to the name and port that reach this server",
+    remedy: "make the proxy on that port forward /ws, /bosh, /files, /chat, /invite, /account and /.well-known/host-meta to \
+             listeners.web, or set public_name and web.public_port to the name and port that reach this server",
 };
 
 const CORS: Kind = Kind {

@@ -66,7 +66,9 @@ fn pinned() -> Vec<String> {
 #[test]
 fn messages_and_replies_keep_their_bytes_and_routes() {
     let mut lines = Lines::default();
-    for add in [stanzas, presence, rooms, accounts, clients, federation, sessions] {
+    for add in [
+        stanzas, presence, rooms, accounts, clients, federation, sessions,
+    ] {
         add(&mut lines);
     }
     let failed = escaped(&messages::encode(&Reply::Failed));

@@ -1,0 +1,56 @@
+//! The HTML pages for invitations (`/invite/TOKEN`) and for managing an account (`/account`).
+//!
+//! They use no JavaScript and no cookies, and a member keeps no state for them, so any member can answer any request.
+
+mod account;
+mod apps;
+mod html;
+mod invite;
+mod language;
+mod layout;
+mod request;
+mod ticket;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::middleware::map_response;
+use axum::routing::get;
+
+use self::ticket::Tickets;
+use crate::account::changes::AccountChanges;
+use crate::account::invitations::Invitations;
+use crate::config::Config;
+use crate::stream::StreamParts;
+
+/// The parts of the server that the pages use.
+pub struct PageParts {
+    /// The configuration, the database, and the limits on logins.
+    pub streams: Arc<StreamParts>,
+    /// Changes passwords.
+    pub changes: AccountChanges,
+    /// Creates and redeems invitations.
+    pub invitations: Arc<Invitations>,
+}
+
+/// The state of the handlers.
+struct Pages {
+    parts: PageParts,
+    tickets: Tickets,
+}
+
+impl Pages {
+    fn config(&self) -> Arc<Config> {
+        self.parts.streams.config.borrow().clone()
+    }
+}
+
+/// The routes of both pages. Only POST requests change anything, because messengers fetch links to show a preview.
+pub fn routes(parts: PageParts) -> Router {
+    let tickets = Tickets::new(&parts.streams.config.borrow(), &*parts.streams.random);
+    Router::new()
+        .route("/invite/{token}", get(invite::show).post(invite::submit))
+        .route("/account", get(account::show).post(account::submit))
+        .route_layer(map_response(layout::protect))
+        .with_state(Arc::new(Pages { parts, tickets }))
+}

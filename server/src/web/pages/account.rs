@@ -1,0 +1,266 @@
+//! The account page, on which users change their password and invite others.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use eider_xmpp::jid::BareJid;
+
+use super::html::{Html, html};
+use super::language::Texts;
+use super::layout::{self, Problem, page, section};
+use super::request::{Form, Visitor};
+use super::{Pages, invite};
+use crate::account::changes::{self, Account, Change};
+use crate::clock;
+use crate::config::{Config, Feature};
+use crate::stream::{WebLogin, WebRefusal};
+use crate::web::host_for;
+
+/// A request from a user who is logged in.
+struct Session<'a> {
+    pages: &'a Pages,
+    visitor: &'a Visitor,
+    config: Arc<Config>,
+    account: BareJid,
+    ticket: String,
+}
+
+pub async fn show(visitor: Visitor) -> Response {
+    login_page(visitor.texts, "", None)
+}
+
+pub async fn submit(
+    State(pages): State<Arc<Pages>>,
+    visitor: Visitor,
+    headers: HeaderMap,
+    form: Form,
+) -> Response {
+    let (texts, action) = (visitor.texts, form.get("action"));
+    let session = match action {
+        "login" => Session::log_in(&pages, &visitor, &headers, &form).await,
+        _ => Session::resume(&pages, &visitor, form.get("ticket")).await,
+    };
+    let session = match session {
+        Ok(session) => session,
+        Err(problem) => return login_page(texts, form.get("address"), Some(problem)),
+    };
+    let done = match action {
+        "invite" => session.invite().await,
+        "password" => match session.change_password(&form).await {
+            Ok(()) => return password_changed(texts, &session.account),
+            Err(problem) => Err(problem),
+        },
+        _ => Ok(Html::default()),
+    };
+    session.overview(done)
+}
+
+fn login_page(texts: &Texts, address: &str, problem: Option<Problem>) -> Response {
+    page(texts, &texts.account, problem, login_form(texts, address))
+}
+
+/// The new password has invalidated the ticket, so the user has to log in again.
+fn password_changed(texts: &Texts, account: &BareJid) -> Response {
+    let body = html!(
+        "<p>{note}</p>{form}",
+        note = texts.log_in_again,
+        form = login_form(texts, account.as_str()),
+    );
+    page(texts, &texts.password_changed, None, body)
+}
+
+fn login_form(texts: &Texts, address: &str) -> Html {
+    html!(
+        "<section><form method='post'><label>{label}<input name='address' value='{address}' inputmode='email' \
+         autocomplete='username' autocapitalize='none' spellcheck='false' required></label>\
+         <label>{password}<input type='password' name='password' autocomplete='current-password' required></label>\
+         <input type='hidden' name='action' value='login'><button>{log_in}</button></form></section>\
+         <footer>{forgot}</footer>",
+        label = texts.address,
+        address = address,
+        password = texts.password,
+        log_in = texts.log_in,
+        forgot = texts.forgot_password,
+    )
+}
+
+fn explain(texts: &Texts, refusal: WebRefusal) -> Problem {
+    match refusal {
+        WebRefusal::Wrong => Problem::new(StatusCode::FORBIDDEN, &texts.wrong_password),
+        WebRefusal::Throttled { seconds } => Problem::new(
+            StatusCode::TOO_MANY_REQUESTS,
+            texts.throttled.with("number", seconds),
+        ),
+        WebRefusal::Forbidden(_) => Problem::new(StatusCode::FORBIDDEN, &texts.login_forbidden),
+        WebRefusal::Unavailable(error) => Problem::unavailable(texts, &error),
+    }
+}
+
+fn login<'a>(pages: &'a Pages, visitor: &Visitor, account: &'a BareJid) -> WebLogin<'a> {
+    WebLogin {
+        parts: &pages.parts.streams,
+        account,
+        peer: visitor.address,
+    }
+}
+
+impl<'a> Session<'a> {
+    /// Checks the address and the password from the login form. A user name alone belongs to the host that the page is for.
+    async fn log_in(
+        pages: &'a Pages,
+        visitor: &'a Visitor,
+        headers: &HeaderMap,
+        form: &Form,
+    ) -> Result<Session<'a>, Problem> {
+        let (config, address) = (pages.config(), form.get("address").trim());
+        let account = match host_for(&config, headers) {
+            Some(host) if !address.contains('@') => BareJid::new(Some(address), &host.name),
+            _ => BareJid::parse(address),
+        };
+        let account = account.map_err(|_| explain(visitor.texts, WebRefusal::Wrong))?;
+        let checked = login(pages, visitor, &account)
+            .verify(form.get("password"))
+            .await;
+        let record = checked.map_err(|refusal| explain(visitor.texts, refusal))?;
+        let ticket = pages
+            .tickets
+            .issue(&account, &record.credentials, clock::timestamp());
+        Ok(Session {
+            pages,
+            visitor,
+            config,
+            account,
+            ticket,
+        })
+    }
+
+    /// Checks a ticket, and that its account could still log in with the same password.
+    async fn resume(
+        pages: &'a Pages,
+        visitor: &'a Visitor,
+        text: &str,
+    ) -> Result<Session<'a>, Problem> {
+        let expired = || Problem::new(StatusCode::FORBIDDEN, &visitor.texts.login_expired);
+        let ticket = pages.tickets.open(text, clock::timestamp());
+        let ticket = ticket.ok_or_else(expired)?;
+        let found = login(pages, visitor, &ticket.account).recheck().await;
+        match found {
+            Ok(record) if ticket.fits(&record.credentials) => Ok(Session {
+                pages,
+                visitor,
+                config: pages.config(),
+                account: ticket.account,
+                ticket: text.to_owned(),
+            }),
+            Ok(_) | Err(WebRefusal::Wrong) => Err(expired()),
+            Err(refusal) => Err(explain(visitor.texts, refusal)),
+        }
+    }
+
+    /// The same switch lets clients change passwords (XEP-0077 §3.3).
+    fn may_change_password(&self) -> bool {
+        let host = self.config.host(self.account.domain());
+        host.is_some_and(|host| host.has(Feature::Registration))
+    }
+
+    /// Asks for the current password again, so that a page left open is not enough to take over the account.
+    async fn change_password(&self, form: &Form) -> Result<(), Problem> {
+        let texts = self.visitor.texts;
+        if !self.may_change_password() {
+            return Err(Problem::new(StatusCode::FORBIDDEN, &texts.not_allowed));
+        }
+        let password = form.new_password(texts)?;
+        let minimum = self.config.registration.password_min_characters;
+        if password.chars().count() < minimum as usize {
+            return Err(Problem::input(texts.short_password.with("number", minimum)));
+        }
+        let login = login(self.pages, self.visitor, &self.account);
+        let checked = login.verify(form.get("password")).await;
+        checked.map_err(|refusal| explain(texts, refusal))?;
+        let account = Account {
+            localpart: self.account.localpart().unwrap_or_default().to_owned(),
+            host: self.account.domain().to_owned(),
+        };
+        let (changes, change) = (
+            &self.pages.parts.changes,
+            Change::Password(password.to_owned()),
+        );
+        match changes
+            .change(self.config.clone(), account, change, None)
+            .await
+        {
+            Ok(_) => {
+                tracing::info!(account = %self.account, peer = %self.visitor.address, "password changed on the account page");
+                Ok(())
+            }
+            Err(changes::Error::Password(_)) => Err(Problem::input(&texts.bad_password)),
+            Err(error) => Err(Problem::unavailable(texts, &error)),
+        }
+    }
+
+    /// Creates an invitation, and returns the section that shows it.
+    async fn invite(&self) -> Result<Html, Problem> {
+        let texts = self.visitor.texts;
+        let (invitations, address) = (&self.pages.parts.invitations, self.visitor.address.ip());
+        let created = invitations.invite(&self.account, Some(address)).await;
+        let invitation = created.map_err(|error| invite::explain(texts, error))?;
+        let link = invitation.link.unwrap_or(invitation.uri);
+        Ok(html!(
+            "<section><p>{send}</p><p class='copy'>{link}</p>{code}<p><small>{validity}</small></p></section>",
+            send = texts.send_link,
+            link = link,
+            code = layout::qr_code(texts, &link),
+            validity = texts
+                .valid_until
+                .with("time", layout::time(invitation.expires)),
+        ))
+    }
+
+    /// A form that carries the ticket.
+    fn form(&self, action: &str, fields: Html, button: impl AsRef<str>) -> Html {
+        html!(
+            "<form method='post'><input type='hidden' name='ticket' value='{ticket}'>\
+             <input type='hidden' name='action' value='{action}'>{fields}<button>{button}</button></form>",
+            ticket = self.ticket,
+            action = action,
+            fields = fields,
+            button = button.as_ref(),
+        )
+    }
+
+    /// The page with everything that the user may do, below the outcome of the last action.
+    fn overview(&self, outcome: Result<Html, Problem>) -> Response {
+        let texts = self.visitor.texts;
+        let (mut parts, problem) = match outcome {
+            Ok(result) => (vec![result], None),
+            Err(problem) => (Vec::new(), Some(problem)),
+        };
+        let (invitations, address) = (&self.pages.parts.invitations, self.visitor.address.ip());
+        if invitations.may_invite(&self.account, Some(address)) {
+            let hint = html!("<p>{hint}</p>", hint = texts.invite_hint);
+            let form = self.form("invite", hint, &texts.create_invitation);
+            parts.push(section(&texts.invite, form));
+        }
+        if self.may_change_password() {
+            // The hidden address tells password managers which entry to update.
+            let fields = html!(
+                "<input name='address' value='{account}' autocomplete='username' hidden>\
+                 <label>{current}<input type='password' name='password' autocomplete='current-password' required></label>{new}",
+                account = self.account.as_str(),
+                current = texts.current_password,
+                new = layout::new_password_fields(texts, &self.config),
+            );
+            let form = self.form("password", fields, &texts.change_password);
+            parts.push(section(&texts.password, form));
+        }
+        parts.push(html!("<footer>{text}</footer>", text = texts.close_page));
+        page(
+            texts,
+            self.account.as_str(),
+            problem,
+            Html::from_iter(parts),
+        )
+    }
+}

@@ -1,0 +1,314 @@
+//! The invitation page and the account page, over plain HTTP requests. `tests/clients/pages` uses them in a browser.
+
+use anyhow::{Context, Result, ensure};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use eider_tests::harness::{Cluster, Kind, Server};
+
+use crate::web::says;
+
+const PASSWORD: &str = "first-password";
+const NEW_PASSWORD: &str = "second-password";
+const EVERYONE_INVITES: &str = "hosts = [{ name = 'localhost', invitations = 'accounts' }]\n";
+
+/// A whole HTTP response.
+struct Page(String);
+
+impl Page {
+    #[track_caller]
+    fn expect(&self, status: u16, texts: &[&str]) -> &Page {
+        let status = format!("HTTP/1.0 {status} ");
+        let has_all = texts.iter().all(|text| self.0.contains(text));
+        assert!(
+            self.0.starts_with(&status) && has_all,
+            "expected {status} with {texts:?}:\n{}",
+            self.0
+        );
+        self
+    }
+
+    #[track_caller]
+    fn lacks(&self, text: &str) -> &Page {
+        assert!(!self.0.contains(text), "unexpected {text}:\n{}", self.0);
+        self
+    }
+
+    fn between(&self, start: &str, end: char) -> Result<&str> {
+        let (_, rest) = self.0.split_once(start).with_context(|| self.0.clone())?;
+        rest.split(end).next().context("no end")
+    }
+
+    fn ticket(&self) -> Result<&str> {
+        self.between("name='ticket' value='", '\'')
+    }
+}
+
+/// `line` is the method and the path. Each of the `headers` ends with CRLF.
+async fn request(server: &Server, line: &str, headers: &str, body: &str) -> Result<Page> {
+    let length = body.len();
+    let request = format!("{line} HTTP/1.0\r\n{headers}Content-Length: {length}\r\n\r\n{body}");
+    Ok(Page(says(server, &[], &request, "").await?))
+}
+
+async fn get(server: &Server, path: &str, headers: &str) -> Result<Page> {
+    request(server, &format!("GET {path}"), headers, "").await
+}
+
+async fn post(server: &Server, path: &str, form: &str) -> Result<Page> {
+    request(server, &format!("POST {path}"), "", form).await
+}
+
+async fn log_in(server: &Server, address: &str, password: &str) -> Result<Page> {
+    let form = format!("action=login&address={address}&password={password}");
+    post(server, "/account", &form).await
+}
+
+/// Submits a form of the account page.
+async fn act(server: &Server, ticket: &str, action: &str) -> Result<Page> {
+    post(
+        server,
+        "/account",
+        &format!("ticket={ticket}&action={action}"),
+    )
+    .await
+}
+
+fn twice(password: &str) -> String {
+    format!("new_password={password}&repeat_password={password}")
+}
+
+/// The action that changes a password.
+fn change(current: &str, new: &str) -> String {
+    format!("password&password={current}&{}", twice(new))
+}
+
+/// The server's answer to SASL PLAIN, which must fail.
+async fn failed_xmpp_login(server: &Server, user: &str, password: &str) -> Result<String> {
+    let message = BASE64_STANDARD.encode(format!("\0{user}\0{password}"));
+    let stream = format!(
+        "<stream:stream to='localhost' version='1.0' xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>\
+         <auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{message}</auth>"
+    );
+    says(server, &[], &stream, "</failure>").await
+}
+
+/// The path of the link that a command prints.
+fn link(server: &Server, command: &[&str]) -> Result<String> {
+    let printed = server.told(command)?;
+    let link = printed.first().and_then(|line| line["link"].as_str());
+    let (_, token) = link
+        .and_then(|link| link.rsplit_once('/'))
+        .context("no link")?;
+    Ok(format!("/invite/{token}"))
+}
+
+async fn with_anna(config: &str) -> Result<Server> {
+    let server = Server::start(Kind::Eider, config)?;
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    Ok(server)
+}
+
+#[tokio::test]
+async fn a_link_survives_previews_and_mistakes_and_creates_one_account() -> Result<()> {
+    let server = with_anna("logging.level = 'debug'").await?;
+    let path = link(&server, &["invite", "--from", "anna@localhost"])?;
+    let token = path.trim_start_matches("/invite/");
+    let uri = format!("link: <xmpp:anna@localhost?roster;preauth={token};ibr=y>");
+    let headers = [
+        &uri,
+        "cache-control: no-store",
+        "referrer-policy: no-referrer",
+        "content-security-policy: default-src 'none'",
+    ];
+    let head = request(&server, &format!("HEAD {path}"), "", "").await?;
+    head.expect(200, &headers).lacks("<html");
+    let page = get(&server, &path, "").await?;
+    page.expect(200, &["anna@localhost invites you", "<svg"]);
+
+    let good = twice(PASSWORD);
+    for (form, problem) in [
+        (format!("name=anna&{good}"), "name is taken"),
+        (
+            format!("name=%27%3E%3Ci%3E&{good}"),
+            "value='&apos;&gt;&lt;i&gt;'",
+        ),
+        (format!("name=&{good}"), "name is not valid"),
+        (format!("name=bert&{}", twice("short")), "needs at least 8"),
+        (
+            format!("name=bert&{}", twice(&"x".repeat(1025))),
+            "too long",
+        ),
+        (format!("name=bert&{good}x"), "not the same"),
+    ] {
+        let page = post(&server, &path, &form).await?;
+        page.expect(422, &[problem]).lacks(PASSWORD);
+    }
+    let page = post(&server, &path, &format!("name=Bert+&{good}")).await?;
+    page.expect(200, &["account is ready", "bert@localhost"]);
+    log_in(&server, "bert", PASSWORD).await?.expect(200, &[]);
+
+    let page = post(&server, &path, &format!("name=carl&{good}")).await?;
+    page.expect(404, &["already used", "cache-control: no-store"]);
+    get(&server, &path, "")
+        .await?
+        .expect(404, &[])
+        .lacks("xmpp:");
+    let log = server.log_of_run();
+    ensure!(log.contains("/invite/"), "requests are not logged:\n{log}");
+    ensure!(!log.contains(token) && !log.contains(PASSWORD), "{log}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_page_follows_the_language_and_the_device() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let path = link(&server, &["invite", "--name", "bert"])?;
+    let headers = "Accept-Language: sv, de-AT;q=0.8, en;q=0.5\r\nUser-Agent: Mozilla/5.0 (Linux; Android 10; K)\r\n";
+    let page = get(&server, &path, headers).await?;
+    page.expect(
+        200,
+        &[
+            "lang='de'",
+            "Konto erstellen",
+            "Conversations",
+            "value='bert'",
+        ],
+    );
+    page.lacks("Monal").lacks("Dino");
+    let headers = "User-Agent: Mozilla/5.0 (iPhone; CPU iPhone OS 18_0 like Mac OS X)\r\n";
+    let page = get(&server, &path, headers).await?;
+    page.expect(200, &["lang='en'", "Monal"])
+        .lacks("Conversations");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_reset_link_sets_the_password_once() -> Result<()> {
+    let server = with_anna("").await?;
+    let path = link(&server, &["user", "reset", "anna@localhost"])?;
+    let page = get(&server, &path, "").await?;
+    page.expect(200, &["Choose a new password", "value='anna'"]);
+    log_in(&server, "anna", PASSWORD).await?.expect(200, &[]);
+    let page = post(&server, &path, &twice(NEW_PASSWORD)).await?;
+    page.expect(200, &["password was changed"]);
+    post(&server, &path, &twice(PASSWORD))
+        .await?
+        .expect(404, &[]);
+    log_in(&server, "anna", NEW_PASSWORD)
+        .await?
+        .expect(200, &[]);
+    log_in(&server, "anna", PASSWORD).await?.expect(403, &[]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_page_and_xmpp_share_the_limit_on_failed_logins() -> Result<()> {
+    let server = with_anna("login.attempts_per_account = 2").await?;
+    let page = log_in(&server, "nobody", PASSWORD).await?;
+    page.expect(403, &["password is wrong"]);
+    let page = log_in(&server, "anna@localhost", "one-typo").await?;
+    page.expect(403, &["password is wrong"]);
+    let answer = failed_xmpp_login(&server, "anna", "another-typo").await?;
+    ensure!(answer.contains("not-authorized"), "{answer}");
+
+    let page = log_in(&server, "anna", PASSWORD).await?;
+    page.expect(429, &["Too many login attempts"])
+        .lacks("ticket");
+    let answer = failed_xmpp_login(&server, "anna", PASSWORD).await?;
+    ensure!(answer.contains("too many login attempts"), "{answer}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_account_page_allows_only_what_the_configuration_allows() -> Result<()> {
+    let server =
+        with_anna("hosts = [{ name = 'localhost', features_off = ['registration'] }]").await?;
+    let page = log_in(&server, "anna", PASSWORD).await?;
+    page.expect(200, &[]).lacks("set-cookie");
+    page.lacks("Create an invitation").lacks("Change password");
+
+    let reload = async |config: &str| {
+        server.change_config(config)?;
+        server.command(&["reload".to_owned()], "").await
+    };
+    reload(EVERYONE_INVITES).await?;
+    let page = log_in(&server, "anna", PASSWORD).await?;
+    page.expect(200, &["Create an invitation", "Change password"]);
+    let ticket = page.ticket()?;
+    reload("hosts = [{ name = 'localhost', features_off = ['registration'] }]").await?;
+    for action in ["invite", &change(PASSWORD, NEW_PASSWORD)] {
+        act(&server, ticket, action)
+            .await?
+            .expect(403, &["does not allow"]);
+    }
+
+    server.told(&["user", "disable", "anna@localhost"])?;
+    act(&server, ticket, "").await?.expect(403, &["disabled"]);
+    log_in(&server, "anna", PASSWORD)
+        .await?
+        .expect(403, &["disabled"]);
+    server.told(&["user", "enable", "anna@localhost"])?;
+    act(&server, ticket, "").await?.expect(200, &[]);
+    reload("login.plain = false").await?;
+    let page = log_in(&server, "anna", PASSWORD).await?;
+    page.expect(403, &["may not log in here"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn unusable_forms_are_refused() -> Result<()> {
+    let server = with_anna("").await?;
+    let form = format!("action=login&address=anna&password={PASSWORD}");
+    let page = request(
+        &server,
+        "POST /account",
+        "Sec-Fetch-Site: cross-site\r\n",
+        &form,
+    )
+    .await?;
+    page.expect(403, &["another site"]);
+    let page = post(&server, "/account", &"x".repeat(17 * 1024)).await?;
+    page.expect(413, &["16 KiB"]);
+    act(&server, "", "invite")
+        .await?
+        .expect(403, &["has expired"]);
+    get(&server, "/invite/x", "")
+        .await?
+        .expect(404, &["incomplete"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn each_request_can_go_to_another_member() -> Result<()> {
+    let cluster = Cluster::start(3, EVERYONE_INVITES)?;
+    let member = |turn: usize| &*cluster.members[turn % 3];
+    member(0)
+        .add_accounts(&["anna".to_owned()], PASSWORD)
+        .await?;
+    let mut current = PASSWORD.to_owned();
+    // Each step runs once on every member, so it runs both on and off the account's home.
+    for turn in 0..3 {
+        let (one, next) = (member(turn), member(turn + 1));
+        let page = log_in(one, "anna", &current).await?;
+        let ticket = page.ticket()?;
+        let invited = act(next, ticket, "invite").await?;
+        let path = format!("/invite/{}", invited.between("/invite/", '<')?);
+        let form = format!("name=guest{turn}&{}", twice(PASSWORD));
+        post(one, &path, &form)
+            .await?
+            .expect(200, &["account is ready"]);
+
+        let new = format!("{NEW_PASSWORD}-{turn}");
+        let page = act(next, ticket, &change("a-typo", &new)).await?;
+        page.expect(403, &["password is wrong"]);
+        let page = act(next, ticket, &change(&current, "short")).await?;
+        page.expect(422, &["needs at least 8"]);
+        let page = act(next, ticket, &change(&current, &new)).await?;
+        page.expect(200, &["password was changed"]);
+        act(one, ticket, "invite")
+            .await?
+            .expect(403, &["has expired"]);
+        current = new;
+    }
+    Ok(())
+}
