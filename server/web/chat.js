@@ -1,6 +1,6 @@
 // Starts the browser client on the server that this page came from.
 
-/** @type {{domain: string, registration: boolean}} */
+/** @type {{domain: string, registration: boolean, omemo: boolean}} */
 const server = await (await fetch('server.json')).json();
 
 /**
@@ -13,6 +13,7 @@ function replace(name, content) {
         connectedCallback() {
             this.replaceChildren(document.getElementById(content).content.cloneNode(true));
             this.querySelectorAll('[data-domain]').forEach((one) => one.append(server.domain));
+            this.querySelector(`[data-omemo="${!server.omemo}"]`)?.remove();
         }
     });
 }
@@ -27,6 +28,12 @@ socket.protocol = socket.protocol === 'http:' ? 'ws:' : 'wss:';
 
 // Import Converse only now, because it checks for these elements when it loads.
 const { default: converse } = await import('./converse/converse.min.js');
+
+// Left to itself, Converse would tell the OMEMO library to look for its WebAssembly file beside this page.
+if (server.omemo) {
+    globalThis.__WASM_BASE__ = new URL('converse/', location.href).href;
+    globalThis.libomemo = await import('./converse/libomemo.esm.min.js');
+}
 
 // A reloaded page resumes its session. Converse stores only the bare JID and generates a new resource, and a stanza from that
 // resource would close the resumed stream. So the full JID is put into its storage before it starts. Once connected, Converse
@@ -49,8 +56,8 @@ converse.initialize({
     assets_path: new URL('converse', location.href).href,
     authentication: 'login',
     auto_reconnect: true,
-    // Encryption would need files under another licence.
-    blacklisted_plugins: ['converse-omemo', 'converse-omemo-views'],
+    // The library for encryption is under the GPL, and only there if the operator has added it.
+    blacklisted_plugins: server.omemo ? [] : ['converse-omemo', 'converse-omemo-views'],
     default_domain: server.domain,
     discover_connection_methods: false,
     // By default, every room name that a user types is sent to search.jabber.network. An empty value would hide the input field.

@@ -77,6 +77,11 @@ const DEPENDENCIES: &[Dependency] = &[
         reason: "listeners.web is empty",
     },
     Dependency {
+        keys: "web.omemo_directory",
+        is_met: |config| config.web.chat_directory.is_none(),
+        reason: "web.chat_directory replaces the built-in client",
+    },
+    Dependency {
         keys: "uploads.bucket.",
         is_met: |config| config.uploads.bucket.name.is_some(),
         reason: "uploads.bucket.name is not set",

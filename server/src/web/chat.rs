@@ -1,7 +1,7 @@
 //! Serves the web client at `/chat`, either from the binary or from the operator's own copy.
 
 use std::io::Read as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use axum::Router;
 use axum::body::Body;
@@ -14,7 +14,7 @@ use base64::prelude::BASE64_URL_SAFE;
 use flate2::read::GzDecoder;
 use serde_json::json;
 use tower::ServiceExt as _;
-use tower_http::services::ServeDir;
+use tower_http::services::{ServeDir, ServeFile};
 
 use super::host_for;
 use crate::config::{ConfigWatch, Feature, Host};
@@ -22,8 +22,11 @@ use crate::config::{ConfigWatch, Feature, Host};
 /// Name and gzip of each file in `web/`, in order of names.
 const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/web.rs"));
 
-/// Scripts come from here alone; pictures and files that people send each other may come from anywhere.
-const POLICY: &str = "default-src 'self'; script-src 'self'; style-src 'self' 'unsafe-inline'; \
+/// The files that are served from `web.omemo_directory`, as if they were beside Converse's own.
+const OMEMO_FILES: [&str; 2] = ["libomemo.esm.min.js", "curve25519_compiled.wasm"];
+
+/// Scripts come from here alone; pictures and files that people send each other may come from anywhere. OMEMO needs WebAssembly.
+const POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; \
     img-src * data: blob:; media-src * blob:; connect-src *; frame-ancestors 'self'; base-uri 'none'; form-action 'self'";
 
 /// `/chat` and everything below; who names nothing means that.
@@ -43,7 +46,12 @@ async fn server(State(config): State<ConfigWatch>, headers: HeaderMap) -> impl I
     let config = config.borrow().clone();
     let host = host_for(&config, &headers);
     let registration = |host: &Host| host.registration && host.has(Feature::Registration);
+    let omemo = match &config.web.omemo_directory {
+        Some(directory) => has_omemo(directory).await,
+        None => false,
+    };
     let said = json!({
+        "omemo": omemo,
         "domain": host.map(|host| &host.name),
         "registration": config.registration.enabled && host.is_some_and(registration),
     });
@@ -53,11 +61,33 @@ async fn server(State(config): State<ConfigWatch>, headers: HeaderMap) -> impl I
     )
 }
 
+/// Whether the files for OMEMO are readable. If not, the client runs without it, instead of failing to load.
+async fn has_omemo(directory: &Path) -> bool {
+    for name in OMEMO_FILES {
+        let path = directory.join(name);
+        if let Err(error) = tokio::fs::File::open(&path).await {
+            let path = path.display();
+            tracing::warn!(
+                "the web client runs without OMEMO: cannot read {path} (web.omemo_directory): {error}"
+            );
+            return false;
+        }
+    }
+    true
+}
+
 async fn page(State(config): State<ConfigWatch>, request: Request) -> Response {
-    let own = config.borrow().web.chat_directory.clone();
-    let mut response = match own {
-        Some(directory) => operators(directory, request).await,
-        None => carried(&request),
+    let config = config.borrow().clone();
+    let asked = request.uri().path().strip_prefix("/chat/converse/");
+    let omemo = OMEMO_FILES.into_iter().find(|name| Some(*name) == asked);
+    let omemo = config.web.omemo_directory.as_ref().zip(omemo);
+    let mut response = match (&config.web.chat_directory, omemo) {
+        (Some(directory), _) => operators(directory.clone(), request).await,
+        (None, Some((directory, name))) => {
+            let served = ServeFile::new(directory.join(name)).oneshot(request).await;
+            served.map_or_else(|never| match never {}, |file| file.map(Body::new))
+        }
+        (None, None) => carried(&request),
     };
     let headers = response.headers_mut();
     let mut set = |name, value| headers.insert(name, HeaderValue::from_static(value));
