@@ -17,7 +17,7 @@ use rusqlite::{Connection, OpenFlags};
 const QUIET: Duration = Duration::from_secs(2);
 
 /// Writes once after the TLS handshake, and then only reads.
-async fn one_round_trip(
+pub async fn one_round_trip(
     server: &Server,
     mechanism: &str,
     response: &str,
@@ -28,7 +28,8 @@ async fn one_round_trip(
         "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' \
          from='anna@localhost' to='localhost' version='1.0'>\
          <authenticate xmlns='urn:xmpp:sasl:2' mechanism='{mechanism}'><initial-response>{response}</initial-response>\
-         <user-agent id='d4565fa7-4d72-4749-b3d3-740edbf87770'/>{inline}\
+         <user-agent id='d4565fa7-4d72-4749-b3d3-740edbf87770'><software>Chat &lt;b&gt;</software><device>Phone</device></user-agent>\
+         {inline}\
          <bind xmlns='urn:xmpp:bind:0'><enable xmlns='{SM}' resume='true'/></bind></authenticate>"
     );
     client.send(flight.as_bytes()).await?;

@@ -4,7 +4,9 @@ use anyhow::{Context, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use eider_tests::harness::{Cluster, Kind, Server};
+use eider_tests::load::fast::initial_response;
 
+use crate::fast::one_round_trip;
 use crate::web::says;
 
 const PASSWORD: &str = "first-password";
@@ -90,6 +92,35 @@ async fn failed_xmpp_login(server: &Server, user: &str, password: &str) -> Resul
          <auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{message}</auth>"
     );
     says(server, &[], &stream, "</failure>").await
+}
+
+/// Logs in as anna with a token, and then revokes that client on the page of `web`.
+async fn revoke_a_device(xmpp: &Server, web: &Server, password: &str) -> Result<()> {
+    let plain = BASE64_STANDARD.encode(format!("\0anna\0{password}"));
+    let request = "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>";
+    let (mut client, success) = one_round_trip(xmpp, "PLAIN", &plain, request).await?;
+    let token = success.child("token", "urn:xmpp:fast:0");
+    let token = token.and_then(|token| token.attr("token"));
+    let response = initial_response("anna", token.context("no token")?, b"");
+    client.barrier().await?;
+
+    let page = log_in(web, "anna", password).await?;
+    page.expect(200, &["Chat &lt;b&gt;, Phone", "Last used: 20"]);
+    let id = page.between("name='client' value='", '\'')?;
+    let revoke = format!("revoke&client={id}");
+
+    let other = log_in(web, "bert", PASSWORD).await?;
+    let refused = act(web, other.ticket()?, &revoke).await?;
+    refused.expect(200, &["no longer in the list", "No device"]);
+    client.barrier().await?;
+
+    let revoked = act(web, page.ticket()?, &revoke).await?;
+    revoked.expect(200, &["was logged out", "No device"]);
+    ensure!(client.barrier().await.is_err(), "the session is still open");
+    let fast = "<fast xmlns='urn:xmpp:fast:0'/>";
+    let (_, outcome) = one_round_trip(xmpp, "HT-SHA-256-NONE", &response, fast).await?;
+    ensure!(outcome.name == "failure", "{outcome}");
+    Ok(())
 }
 
 /// The path of the link that a command prints.
@@ -256,6 +287,13 @@ async fn the_account_page_allows_only_what_the_configuration_allows() -> Result<
 }
 
 #[tokio::test]
+async fn users_see_and_revoke_only_their_own_devices() -> Result<()> {
+    let server = with_anna("").await?;
+    server.add_accounts(&["bert".to_owned()], PASSWORD).await?;
+    revoke_a_device(&server, &server, PASSWORD).await
+}
+
+#[tokio::test]
 async fn unusable_forms_are_refused() -> Result<()> {
     let server = with_anna("").await?;
     let form = format!("action=login&address=anna&password={PASSWORD}");
@@ -282,9 +320,8 @@ async fn unusable_forms_are_refused() -> Result<()> {
 async fn each_request_can_go_to_another_member() -> Result<()> {
     let cluster = Cluster::start(3, EVERYONE_INVITES)?;
     let member = |turn: usize| &*cluster.members[turn % 3];
-    member(0)
-        .add_accounts(&["anna".to_owned()], PASSWORD)
-        .await?;
+    let users = ["anna".to_owned(), "bert".to_owned()];
+    member(0).add_accounts(&users, PASSWORD).await?;
     let mut current = PASSWORD.to_owned();
     // Each step runs once on every member, so it runs both on and off the account's home.
     for turn in 0..3 {
@@ -297,6 +334,8 @@ async fn each_request_can_go_to_another_member() -> Result<()> {
         post(one, &path, &form)
             .await?
             .expect(200, &["account is ready"]);
+
+        revoke_a_device(one, next, &current).await?;
 
         let new = format!("{NEW_PASSWORD}-{turn}");
         let page = act(next, ticket, &change("a-typo", &new)).await?;

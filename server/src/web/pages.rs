@@ -4,6 +4,7 @@
 
 mod account;
 mod apps;
+mod devices;
 mod html;
 mod invite;
 mod language;
@@ -27,7 +28,7 @@ use crate::stream::StreamParts;
 pub struct PageParts {
     /// The configuration, the database, and the limits on logins.
     pub streams: Arc<StreamParts>,
-    /// Changes passwords.
+    /// Changes passwords and revokes clients.
     pub changes: AccountChanges,
     /// Creates and redeems invitations.
     pub invitations: Arc<Invitations>,

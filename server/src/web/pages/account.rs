@@ -1,4 +1,4 @@
-//! The account page, on which users change their password and invite others.
+//! The account page, on which users change their password, revoke devices and invite others.
 
 use std::sync::Arc;
 
@@ -11,8 +11,9 @@ use super::html::{Html, html};
 use super::language::Texts;
 use super::layout::{self, Problem, page, section};
 use super::request::{Form, Visitor};
-use super::{Pages, invite};
+use super::{Pages, devices, invite};
 use crate::account::changes::{self, Account, Change};
+use crate::account::clients::Clients;
 use crate::clock;
 use crate::config::{Config, Feature};
 use crate::stream::{WebLogin, WebRefusal};
@@ -48,13 +49,14 @@ pub async fn submit(
     };
     let done = match action {
         "invite" => session.invite().await,
+        "revoke" => session.revoke(form.get("client")).await,
         "password" => match session.change_password(&form).await {
             Ok(()) => return password_changed(texts, &session.account),
             Err(problem) => Err(problem),
         },
         _ => Ok(Html::default()),
     };
-    session.overview(done)
+    session.overview(done).await
 }
 
 fn login_page(texts: &Texts, address: &str, problem: Option<Problem>) -> Response {
@@ -179,10 +181,7 @@ impl<'a> Session<'a> {
         let login = login(self.pages, self.visitor, &self.account);
         let checked = login.verify(form.get("password")).await;
         checked.map_err(|refusal| explain(texts, refusal))?;
-        let account = Account {
-            localpart: self.account.localpart().unwrap_or_default().to_owned(),
-            host: self.account.domain().to_owned(),
-        };
+        let account = Account::of(&self.account);
         let (changes, change) = (
             &self.pages.parts.changes,
             Change::Password(password.to_owned()),
@@ -203,8 +202,8 @@ impl<'a> Session<'a> {
     /// Creates an invitation, and returns the section that shows it.
     async fn invite(&self) -> Result<Html, Problem> {
         let texts = self.visitor.texts;
-        let (invitations, address) = (&self.pages.parts.invitations, self.visitor.address.ip());
-        let created = invitations.invite(&self.account, Some(address)).await;
+        let (invitations, peer) = (&self.pages.parts.invitations, self.visitor.address.ip());
+        let created = invitations.invite(&self.account, Some(peer)).await;
         let invitation = created.map_err(|error| invite::explain(texts, error))?;
         let link = invitation.link.unwrap_or(invitation.uri);
         Ok(html!(
@@ -216,6 +215,30 @@ impl<'a> Session<'a> {
                 .valid_until
                 .with("time", layout::time(invitation.expires)),
         ))
+    }
+
+    /// Revokes a client, and returns the confirmation. A client that is already gone is no error, so the form can be resent.
+    async fn revoke(&self, id: &str) -> Result<Html, Problem> {
+        let (texts, clients) = (self.visitor.texts, Clients::new(&self.pages.parts.changes));
+        let revoked = clients.revoke(&self.account, id).await;
+        let text = match revoked.map_err(|error| Problem::unavailable(texts, &error))? {
+            Some(client) if client.has_token => &texts.device_revoked,
+            Some(_) => &texts.device_has_password,
+            None => &texts.device_gone,
+        };
+        Ok(html!(
+            "<section role='status'><p>{text}</p></section>",
+            text = text
+        ))
+    }
+
+    /// The section that lists the account's clients.
+    async fn devices(&self) -> Result<Html, Problem> {
+        let (texts, clients) = (self.visitor.texts, Clients::new(&self.pages.parts.changes));
+        let listed = clients.list(&self.account).await;
+        let listed = listed.map_err(|error| Problem::unavailable(texts, &error))?;
+        let form = |fields: Html| self.form("revoke", fields, &texts.revoke_device);
+        Ok(devices::list(texts, &listed, form))
     }
 
     /// A form that carries the ticket.
@@ -231,17 +254,21 @@ impl<'a> Session<'a> {
     }
 
     /// The page with everything that the user may do, below the outcome of the last action.
-    fn overview(&self, outcome: Result<Html, Problem>) -> Response {
+    async fn overview(&self, outcome: Result<Html, Problem>) -> Response {
         let texts = self.visitor.texts;
-        let (mut parts, problem) = match outcome {
+        let (mut parts, mut problem) = match outcome {
             Ok(result) => (vec![result], None),
             Err(problem) => (Vec::new(), Some(problem)),
         };
-        let (invitations, address) = (&self.pages.parts.invitations, self.visitor.address.ip());
-        if invitations.may_invite(&self.account, Some(address)) {
+        let (invitations, peer) = (&self.pages.parts.invitations, self.visitor.address.ip());
+        if invitations.may_invite(&self.account, Some(peer)) {
             let hint = html!("<p>{hint}</p>", hint = texts.invite_hint);
             let form = self.form("invite", hint, &texts.create_invitation);
             parts.push(section(&texts.invite, form));
+        }
+        match self.devices().await {
+            Ok(devices) => parts.push(devices),
+            Err(failure) => problem = problem.or(Some(failure)),
         }
         if self.may_change_password() {
             // The hidden address tells password managers which entry to update.

@@ -70,7 +70,8 @@ pub fn explain(texts: &Texts, error: Error) -> Problem {
             Problem::input(texts.short_password.with("number", minimum))
         }
         Error::BadPassword(_) => Problem::input(&texts.bad_password),
-        Error::Upgrading | Error::Account(_) => Problem::unavailable(texts, &error),
+        Error::Upgrading => Problem::unavailable(texts, &Error::Upgrading),
+        Error::Account(error) => Problem::unavailable(texts, &error),
     }
 }
 
