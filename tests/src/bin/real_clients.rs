@@ -9,6 +9,7 @@
 use anyhow::{Context, Result};
 use eider_tests::harness::{Cluster, Front, Kind, Server, free_port, repository};
 use std::net::Ipv4Addr;
+use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
@@ -32,7 +33,7 @@ const WAYS: [(Way, &str, &str); 3] = [
 ];
 
 /// The clients, in the order they run, the seconds each may take, and the ways it comes by.
-const CLIENTS: [(&str, u64, &[Way]); 11] = [
+const CLIENTS: [(&str, u64, &[Way]); 13] = [
     ("slixmpp", 180, &[Directly, Members]),
     ("aioxmpp", 180, &[Directly]),
     ("nbxmpp", 180, &[Directly]),
@@ -44,6 +45,9 @@ const CLIENTS: [(&str, u64, &[Way]); 11] = [
     ("profanity", 300, &[Directly]),
     ("smack", 900, &[Directly]),
     ("converse", 180, &[Directly, Nginx, Members]),
+    ("pages", 180, &[Directly]),
+    // It is the last, so that the others run without the OMEMO directory.
+    ("omemo", 180, &[Directly]),
 ];
 
 struct Outcome {
@@ -54,11 +58,25 @@ struct Outcome {
 }
 
 /// Needs accounts of their own names; a client that makes accounts itself gets a host that allows it.
-const CONFIG: &str = "hosts = [{ name = 'localhost', registration = true, admins = ['smack-romeo@localhost'] }]\n\
+const CONFIG: &str = "hosts = [{ name = 'localhost', registration = true, \
+    admins = ['smack-romeo@localhost', 'pages-romeo@localhost'] }]\n\
     [registration]\nper_address_per_hour = 1000\n";
 
 /// What clients connect to on 127.0.0.1: the ports for STARTTLS, for direct TLS and for browsers.
 type Ports = [u16; 3];
+
+/// The directory into which the `omemo` client unpacks the library.
+fn omemo_directory(server: &Server) -> PathBuf {
+    server.directory.join("omemo")
+}
+
+async fn reconfigure(servers: &[&Server], config: &str) -> Result<()> {
+    for server in servers {
+        server.change_config(config)?;
+        server.command(&["reload".to_owned()], "").await?;
+    }
+    Ok(())
+}
 
 async fn run(name: &'static str, seconds: u64, server: &Server, ports: Ports) -> Result<Outcome> {
     let users = ["romeo", "juliet"].map(|role| format!("{name}-{role}"));
@@ -79,6 +97,7 @@ async fn run(name: &'static str, seconds: u64, server: &Server, ports: Ports) ->
         .env("EIDER_ROMEO", format!("{}@{}", users[0], server.domain))
         .env("EIDER_JULIET", format!("{}@{}", users[1], server.domain))
         .env("EIDER_PASSWORD", PASSWORD)
+        .env("EIDER_OMEMO_DIRECTORY", omemo_directory(server))
         .env("LC_ALL", "C.UTF-8")
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
@@ -109,10 +128,10 @@ async fn run(name: &'static str, seconds: u64, server: &Server, ports: Ports) ->
 /// Runs these clients against one service, which they reach by one way.
 async fn run_all(clients: &[(&'static str, u64)], kind: Kind, way: Way) -> Result<Vec<Outcome>> {
     let (cluster, single, _front);
-    let (server, ports) = match way {
+    let (servers, ports) = match way {
         Directly => {
             single = Server::start(kind, CONFIG)?;
-            (&single, single.ports())
+            (vec![&single], single.ports())
         }
         Nginx => {
             let (port, own) = (free_port()?, free_port()?);
@@ -125,21 +144,24 @@ async fn run_all(clients: &[(&'static str, u64)], kind: Kind, way: Way) -> Resul
             let address = Ipv4Addr::LOCALHOST;
             let block = Front::documented((address, own))?;
             _front = Front::nginx(address, port, &certificate, &block)?;
-            (&single, [single.port, single.direct_port, port])
+            (vec![&single], [single.port, single.direct_port, port])
         }
         Members => {
             cluster = Cluster::start(3, CONFIG)?;
             let (haproxy, ports) = Front::haproxy(&cluster)?;
-            for member in &cluster.members {
-                member.change_config(&format!("[web]\npublic_port = {}", ports[2]))?;
-                member.command(&["reload".to_owned()], "").await?;
-            }
+            let members: Vec<&Server> = cluster.members.iter().map(|member| &**member).collect();
+            reconfigure(&members, &format!("[web]\npublic_port = {}", ports[2])).await?;
             _front = haproxy;
-            (&*cluster.members[0], ports)
+            (members, ports)
         }
     };
-    let mut outcomes = Vec::new();
+    let (server, mut outcomes) = (servers[0], Vec::new());
     for (name, seconds) in clients {
+        if *name == "omemo" {
+            let directory = omemo_directory(server);
+            let config = format!("web.omemo_directory = '{}'", directory.display());
+            reconfigure(&servers, &config).await?;
+        }
         outcomes.push(run(name, *seconds, server, ports).await?);
     }
     Ok(outcomes)
