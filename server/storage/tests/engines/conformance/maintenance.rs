@@ -66,6 +66,8 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
     )
     .await
     .unwrap();
+    let client = clients::client("phone", 1);
+    s.client_add(alice, &client, 9).await.unwrap();
     let invitation = invitations::invitation("i", alice);
     s.invitation_add(&invitation, 9).await.unwrap();
     s.meta_set("secret", &[0, 255, 7]).await.unwrap();
