@@ -12,6 +12,7 @@ mod docs;
 mod fast;
 mod fuzz;
 mod hostile;
+mod invitations;
 mod loss;
 mod models;
 mod operators;

@@ -143,6 +143,7 @@ const REGISTER: &str = "jabber:iq:register";
 const SESSION: &str = "urn:ietf:params:xml:ns:xmpp-session";
 const BIND: &str = "urn:ietf:params:xml:ns:xmpp-bind";
 const COMMANDS: &str = "http://jabber.org/protocol/commands";
+const CLIENTS: &str = "urn:xmpp:cam:0";
 const MAM: &str = "urn:xmpp:mam:2";
 const CARBONS: &str = "urn:xmpp:carbons:2";
 const BLOCKING: &str = "urn:xmpp:blocking";
@@ -173,6 +174,12 @@ fn server_cells() -> Vec<Cell> {
             .own(Gets::Result),
         server("set", COMMANDS, "command")
             .attributes("node='http://jabber.org/protocol/admin#delete-user' action='execute'")
+            .everyone(Refused("forbidden")),
+        server("set", COMMANDS, "command")
+            .attributes("node='urn:xmpp:invite#invite' action='execute'")
+            .everyone(Refused("forbidden")),
+        server("set", COMMANDS, "command")
+            .attributes("node='urn:xmpp:invite#create-account' action='execute'")
             .everyone(Refused("forbidden")),
     ]
 }
@@ -217,6 +224,10 @@ fn account_cells() -> Vec<Cell> {
         account("set", MAM, "prefs")
             .attributes("default='never'")
             .content(prefs),
+        account("get", CLIENTS, "list"),
+        account("set", CLIENTS, "revoke")
+            .attributes("id='unknown'")
+            .own(Refused("item-not-found")),
         account("get", BLOCKING, "blocklist"),
         account("set", BLOCKING, "block").content(block),
         account("set", BLOCKING, "unblock").content("<item jid='paris@localhost'/>"),
