@@ -183,6 +183,12 @@ metrics! {
     pub turn_packets: Counter = counter,
     /// Bytes relayed for calls.
     pub turn_bytes: Counter = counter,
+    /// Push notifications, by outcome: accepted, refused, failed (retried later), expired or dropped.
+    push_notifications: Family<OneLabel, Counter> = family(&["outcome"]),
+    /// Devices for which a push notification may be due.
+    pub push_waiting: Level = level,
+    /// Push registrations removed because their app server kept refusing them.
+    pub push_registrations_refused: Counter = counter,
     /// Messages detected as duplicates of an earlier transmission.
     pub resends_recognised: Counter = counter,
     /// Panics caught. Each one closed a session or discarded the in-memory state of a room.
@@ -242,6 +248,12 @@ impl Metrics {
     /// Counts one end of a session. `reason` is one of a few words.
     pub fn session_ended(&self, reason: &'static str) {
         self.session_ends.get_or_create(&[("reason", reason)]).inc();
+    }
+
+    /// Counts one push notification.
+    pub fn push(&self, outcome: &'static str) {
+        let labels = [("outcome", outcome)];
+        self.push_notifications.get_or_create(&labels).inc();
     }
 
     /// Counts one stream error sent, and the limit that was passed, if any.

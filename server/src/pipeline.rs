@@ -19,6 +19,7 @@ use crate::account::delivery::{Takers, Verdict, message_verdict};
 use crate::account::federation::RemoteDomains;
 use crate::account::message::{Message, Outward, Row};
 use crate::account::presence::forged_delay;
+use crate::account::push::Wake;
 use crate::account::roster::Rosters;
 use crate::config::{ArchiveDefault, ArchiveForce, Config, Feature, Host};
 use crate::destination::Destination;
@@ -256,13 +257,16 @@ impl Pipeline {
         let (verdict, reachable) = self.verdict(out.to, kind, kept);
         let takers = match verdict {
             Verdict::Deliver(takers) => takers,
-            Verdict::Refuse => return refuse(&stanza, StanzaCondition::ServiceUnavailable),
+            Verdict::Refuse => return refuse_or_wake(host, out, recipient, stanza),
             Verdict::Drop => return Next::End(None),
         };
         let rows = match self.rows(host, out, recipient, &stanza, kept) {
             Ok(rows) => rows,
             Err(account) => return Next::LoadContacts(account),
         };
+        let is_stored = rows.iter().any(|row| !row.outgoing);
+        let wake = with_push(host, recipient)
+            .and_then(|account| Wake::for_message(account, &self.sessions, &stanza, is_stored));
         // A message for a bound resource is not an offline message, even if that resource does not receive messages for the
         // bare JID (RFC 6121 §8.5.3.1).
         let taken = reachable || takers == Takers::Resource;
@@ -287,6 +291,7 @@ impl Pipeline {
                 Counted::new(facts, archived, stanza.as_bytes().len() as u64)
             }),
             over_bound,
+            wakes: Vec::from_iter(wake),
             ..Message::new(stanza, out.from.clone(), out.to.clone())
         };
         if message.rows.is_empty() {
@@ -499,6 +504,32 @@ fn refuse(stanza: &Stanza, condition: StanzaCondition) -> Next {
         return Next::End(None);
     }
     Next::End(error_reply(stanza, &StanzaError::new(condition)))
+}
+
+/// The recipient, if it has devices that can be woken.
+fn with_push<'a>(host: &Host, recipient: Option<&'a CachedAccount>) -> Option<&'a CachedAccount> {
+    recipient.filter(|account| account.push.is_some() && host.has(Feature::Push))
+}
+
+/// Refuses a message that no resource can get. If a device has asked for the group chat messages that this room sends to absent
+/// members, the message is accepted instead, and only wakes that device.
+fn refuse_or_wake(
+    host: &Host,
+    out: &Outgoing<'_>,
+    recipient: Option<&CachedAccount>,
+    stanza: Stanza,
+) -> Next {
+    let is_from_room = out.to.is_bare() && stanza.message_type() == MessageType::Groupchat;
+    let recipient = with_push(host, recipient)
+        .filter(|account| is_from_room && Wake::is_room_named(account, out.from));
+    let Some(account) = recipient else {
+        return refuse(&stanza, StanzaCondition::ServiceUnavailable);
+    };
+    let wakes = Vec::from_iter(Wake::for_absent_member(account, &stanza));
+    Next::Deliver(Message {
+        wakes,
+        ..Message::new(stanza, out.from.clone(), out.to.clone())
+    })
 }
 
 /// Which messages with one peer an account archives.

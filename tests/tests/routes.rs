@@ -146,6 +146,7 @@ const COMMANDS: &str = "http://jabber.org/protocol/commands";
 const CLIENTS: &str = "urn:xmpp:cam:0";
 const MAM: &str = "urn:xmpp:mam:2";
 const CARBONS: &str = "urn:xmpp:carbons:2";
+const PUSH: &str = "urn:xmpp:push:0";
 const BLOCKING: &str = "urn:xmpp:blocking";
 const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
 const OWNER: &str = "http://jabber.org/protocol/pubsub#owner";
@@ -202,6 +203,10 @@ fn account_cells() -> Vec<Cell> {
         account("set", BIND, "bind").own(Refused("not-allowed")),
         account("set", CARBONS, "enable"),
         account("set", CARBONS, "disable"),
+        account("set", PUSH, "enable")
+            .attributes("jid='push.example' node='n'")
+            .own(Refused("not-allowed")),
+        account("set", PUSH, "disable").attributes("jid='push.example'"),
         account("get", REGISTER, "query"),
         account("set", REGISTER, "query")
             .content("<remove/>")

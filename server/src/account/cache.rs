@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 use tokio::time::Instant;
 
+use crate::account::push::Devices;
 use crate::cluster::peers::{Peers, messages};
 use crate::config::ConfigWatch;
 
@@ -153,19 +154,22 @@ pub struct CachedAccount {
     pub archive_preferences: Option<ArchivePreferences>,
     /// The size of the account's offline backlog.
     pub owed: Owed,
+    /// The devices that are registered for push notifications, if there are any.
+    pub push: Option<Box<Devices>>,
     bare: BareJid,
     blocked: HashSet<String>,
 }
 
 impl CachedAccount {
     /// Keeps the parts of the account's login record that messages need.
-    pub fn new(bare: BareJid, record: LoginRecord) -> CachedAccount {
+    pub fn new(bare: BareJid, record: LoginRecord, push: Option<Box<Devices>>) -> CachedAccount {
         CachedAccount {
             id: record.id,
             disabled: record.disabled,
             pending_requests: record.pending_requests,
             archive_preferences: record.archive_preferences,
             owed: Owed::default(),
+            push,
             bare,
             blocked: record.block_list.jids.into_iter().collect(),
         }
@@ -258,8 +262,15 @@ impl AccountCache {
             }
             None => None,
         };
+        let push = match &known {
+            Some(record) if record.has_push => {
+                let devices = Devices::load(&*self.storage, record.id, account);
+                Some(Box::new(devices.await?))
+            }
+            _ => None,
+        };
         let known: Known =
-            known.map(|record| Arc::new(CachedAccount::new(account.clone(), record)));
+            known.map(|record| Arc::new(CachedAccount::new(account.clone(), record, push)));
         // The insert fails if `forget` was called in the meantime. The next reader then queries the database again.
         let _ = guard.insert(known.clone());
         Ok(known)
@@ -298,6 +309,14 @@ impl AccountCache {
         self.peers.tell_all(changed);
     }
 
+    /// Invalidates an account whose bookmarks have changed. They are cached only for accounts with push.
+    pub fn forget_bookmarks(&self, account: &str) {
+        let cached = self.cached(account).flatten();
+        if cached.is_none_or(|cached| cached.push.is_some()) {
+            self.forget(account);
+        }
+    }
+
     /// Invalidates an account on this member only, for example because another member reported a change.
     pub fn forget_locally(&self, account: &str) {
         self.cache.remove(account);
@@ -329,6 +348,7 @@ mod tests {
             pending_requests: 0,
             archive_preferences: None,
             owed: Owed::default(),
+            push: None,
             bare,
             blocked: blocked.iter().map(|jid| (*jid).to_owned()).collect(),
         })

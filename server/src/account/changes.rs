@@ -20,6 +20,7 @@ use crate::account::cache::AccountCache;
 use crate::account::federation::RemoteDomains;
 use crate::account::leftovers;
 use crate::account::presence::{Presence, RoomChange, RoomOrder};
+use crate::account::push::Push;
 use crate::account::roster::Rosters;
 pub use crate::cluster::peers::payload::Change;
 use crate::cluster::peers::payload::Told;
@@ -177,6 +178,11 @@ impl AccountChanges {
             remote_domains,
         );
         AccountChanges::new(&sessions, &facts, &Arc::new(presence), &storage)
+    }
+
+    /// The push registrations of accounts.
+    pub fn push(&self) -> &Arc<Push> {
+        &self.presence.push
     }
 
     /// Ends sessions: one (full JID) or all of an account (bare JID), resumable ones too. The client
@@ -392,7 +398,11 @@ impl AccountChanges {
         };
         let mut handles = self.sessions.of(&jid);
         handles.retain(|handle| asking.is_none_or(|asking| asking.key != handle.key));
-        Ok(end(&handles, reason).await)
+        let ended = end(&handles, reason).await;
+        if matches!(change, Change::Password(_)) {
+            self.push().password_changed(&jid, asking).await;
+        }
+        Ok(ended)
     }
 
     async fn leaving(&self, account: &str) {

@@ -32,7 +32,7 @@ impl Clients {
         self.ask(account, None).await
     }
 
-    /// Ends a client's token and session. Returns the client as it was, or `None` if there is no such client.
+    /// Ends a client's token, push registrations and session. Returns the client as it was, or `None` if there is no such client.
     ///
     /// # Errors
     /// If the database or the account's home fails.
@@ -103,6 +103,12 @@ impl Clients {
             ));
         }
         clients.extend(sessions.iter().map(|session| unrecorded(session, now)));
+        for (resource, enabled_at) in self.0.push().resources(account).await? {
+            let is_listed = |client: &Client| client.resource.as_ref() == Some(&resource);
+            if !clients.iter().any(is_listed) {
+                clients.push(registered(account, resource, enabled_at));
+            }
+        }
         clients.sort_by_key(|client| std::cmp::Reverse(client.last_seen));
         Ok(clients)
     }
@@ -125,6 +131,10 @@ impl Clients {
                 .any(|resource| resource.as_deref() == handle.full.resource())
         });
         changes::end(&handles, Kick::ClientRevoked).await;
+        // This comes last, so that the session cannot register again. After a failure the device is still listed.
+        for resource in resources.into_iter().flatten() {
+            self.0.push().remove_resource(account, &resource).await?;
+        }
         tracing::info!(%account, client = client.id, "client revoked");
         Ok(())
     }
@@ -162,6 +172,20 @@ fn unrecorded(session: &SessionHandle, now: Timestamp) -> Client {
         first_seen: Timestamp::from_system(session.since).0,
         last_seen: last_used(session, now),
         connected: true,
+        has_token: false,
+    }
+}
+
+/// A client that is known only by its push registration. It has the same id as while it had a session.
+fn registered(account: &BareJid, resource: String, enabled_at: Timestamp) -> Client {
+    Client {
+        id: format!("{:016x}", jid_digest(&format!("{account}/{resource}"))),
+        software: None,
+        device: None,
+        resource: Some(resource),
+        first_seen: enabled_at.0,
+        last_seen: enabled_at.0,
+        connected: false,
         has_token: false,
     }
 }

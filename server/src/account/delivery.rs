@@ -13,6 +13,7 @@ use smallvec::{SmallVec, smallvec};
 
 use crate::account::federation::RemoteDomains;
 use crate::account::message::Message;
+use crate::account::push::Push;
 use crate::account::stanza_ids::StanzaIds;
 use crate::account::writer::Deliver;
 use crate::cluster::peers::messages;
@@ -100,6 +101,7 @@ pub struct LocalDelivery {
     sessions: Arc<Sessions>,
     ids: Arc<StanzaIds>,
     remote_domains: Arc<RemoteDomains>,
+    push: Option<Arc<Push>>,
 }
 
 impl LocalDelivery {
@@ -113,7 +115,19 @@ impl LocalDelivery {
             sessions,
             ids,
             remote_domains,
+            push: None,
         }
+    }
+
+    /// Also wakes devices through `push`.
+    pub fn with_push(mut self, push: &Arc<Push>) -> LocalDelivery {
+        self.push = Some(push.clone());
+        self
+    }
+
+    /// The service that wakes devices.
+    pub fn push(&self) -> Option<&Arc<Push>> {
+        self.push.as_ref()
     }
 
     /// Delivers a message to the recipient's resources or remote server, and then sends carbons to the sender's other
@@ -146,6 +160,11 @@ impl LocalDelivery {
             });
             // The resource has gone since the verdict, and no debt will deliver the message later.
             bounced = !taken && !stored.is_some_and(|stored| stored.debt);
+        }
+        if let Some(push) = &self.push {
+            for wake in &message.wakes {
+                push.wake(wake, message.is_stored());
+            }
         }
         if let Some(outward) = message.outward {
             let outbound = Outbound {

@@ -9,6 +9,7 @@ use smallvec::SmallVec;
 
 use crate::account::cache::Counted;
 use crate::account::delivery::Takers;
+use crate::account::push::Wake;
 use crate::cluster::peers::Receipt;
 use eider_xmpp::payload::carbons::Copies;
 
@@ -39,6 +40,8 @@ pub struct Message {
     pub resend_key: Option<ResendKey>,
     /// The archived messages that it retracts, in the same commit.
     pub tombstones: Vec<Tombstone>,
+    /// The devices that may have to be woken for it. Their markers are committed with its rows.
+    pub wakes: Vec<Wake>,
     /// Set if the sender's home is another member, which waits for this confirmation.
     pub receipt: Option<Receipt>,
 }
@@ -86,6 +89,7 @@ impl Message {
             over_bound: false,
             resend_key: None,
             tombstones: Vec::new(),
+            wakes: Vec::new(),
             receipt: None,
         }
     }

@@ -12,6 +12,7 @@ mod leftovers;
 pub mod message;
 pub mod presence;
 pub mod presence_rules;
+pub mod push;
 pub mod roster;
 pub mod stanza_ids;
 pub mod strangers;

@@ -31,6 +31,7 @@ use futures_util::future::BoxFuture;
 use crate::account::cache::{AccountCache, CachedAccount, Known};
 use crate::account::contacts::Contacts;
 use crate::account::federation::RemoteDomains;
+use crate::account::push::Push;
 use crate::account::roster::Rosters;
 use crate::account::subscription::Request;
 use crate::cluster::peers::messages;
@@ -108,6 +109,8 @@ pub trait RoomPresence: Send + Sync {
 
 /// Handles presence and subscription stanzas, and notifies rooms and [`PresenceWatcher`]s of changes.
 pub struct Presence {
+    /// Wakes devices, for subscription requests and for all other events.
+    pub push: Arc<Push>,
     config: ConfigWatch,
     sessions: Arc<Sessions>,
     facts: Arc<AccountCache>,
@@ -150,6 +153,14 @@ impl Presence {
         remote_domains: Arc<RemoteDomains>,
     ) -> Presence {
         Presence {
+            push: Push::new(
+                &config,
+                &storage,
+                &sessions,
+                &facts,
+                &remote_domains,
+                &metrics,
+            ),
             config,
             sessions,
             facts,

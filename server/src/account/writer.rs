@@ -23,6 +23,7 @@ pub use self::heartbeat::{Pulse, Trouble};
 use self::heartbeat::Outcome;
 use self::queue::Queue;
 use crate::account::message::{Message, Outward};
+use crate::account::push::Wake;
 use crate::fault::{self, Point};
 use crate::metrics::Metrics;
 use crate::sessions::ledger::Acknowledged;
@@ -359,6 +360,8 @@ impl WriterTask {
             commit
                 .rows
                 .extend(rows.map(|row| row.owner_row(stored, message, now, acknowledged)));
+            let markers = stored.wakes.iter().flat_map(Wake::markers);
+            commit.push_due.extend(markers);
             let kept = stored.outward.and_then(Outward::kept);
             commit.outbox.extend(kept.map(|seq| OutboxRow {
                 seq,

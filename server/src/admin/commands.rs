@@ -224,6 +224,7 @@ impl Commands {
                 json(super::clients::answer(self, self.live()?, wanted).await?)
             }
             Request::Invitation(wanted) => self.invitation(wanted).await,
+            Request::Push(wanted) => json(super::push::test(self, self.live()?, wanted).await?),
             Request::Room(wanted) => self.room(wanted).await,
             Request::Pubsub(wanted) => self.pubsub(wanted).await,
             Request::ReportList { host, limit } => self.reports(host.as_deref(), limit).await,

@@ -18,6 +18,7 @@ pub mod log;
 pub mod maintenance;
 pub mod protocol;
 pub mod pubsub;
+pub mod push;
 pub mod reload;
 pub mod reports;
 pub mod rooms;

@@ -10,6 +10,7 @@ pub use super::cluster::{ClusterMember, ClusterStatus, NameHome, Talker};
 use super::components::ComponentRequest;
 use super::federation::FederationRequest;
 use super::pubsub::PubsubRequest;
+use super::push::PushRequest;
 use super::rooms::RoomRequest;
 use super::sessions::SessionInfo;
 use crate::account::changes;
@@ -81,6 +82,8 @@ pub enum Request {
     Room(RoomRequest),
     /// Lists or revokes the clients of an account.
     Client(ClientRequest),
+    /// Sends test notifications to the devices of an account.
+    Push(PushRequest),
     /// Something about nodes of publish-subscribe services.
     Pubsub(PubsubRequest),
     /// Something about other servers.
@@ -186,6 +189,7 @@ impl Request {
             | Self::Trace { .. } => true,
             Self::Status
             | Self::Client(_)
+            | Self::Push(_)
             | Self::Invitation(_)
             | Self::ReportList { .. }
             | Self::Database

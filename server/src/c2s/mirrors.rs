@@ -39,7 +39,13 @@ impl Mirror {
         let newly = news.acknowledged.wrapping_sub(self.acknowledged) as usize;
         self.queue.drain(..newly.min(self.queue.len()));
         let sent = news.sent.into_iter();
-        let sent = sent.map(|(stanza, debt, copy)| SavedDelivery { stanza, debt, copy });
+        let at = Some(crate::clock::timestamp().0);
+        let sent = sent.map(|(stanza, debt, copy)| SavedDelivery {
+            stanza,
+            debt,
+            copy,
+            at,
+        });
         self.queue.extend(sent);
         if self.queue.is_empty() {
             self.queue = VecDeque::new();

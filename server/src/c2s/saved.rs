@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
@@ -59,6 +60,37 @@ pub struct Saved {
     /// That home held presence back for its sleeping client.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_missed: bool,
+    /// Set if the session's device has push notifications.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    hibernation: Option<Hibernation>,
+}
+
+/// The longer resumption time of a device with push notifications. A restore does not restart it.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+struct Hibernation {
+    seconds: u32,
+    /// When the session was disconnected, in Unix seconds; 0 if it was connected.
+    since: u64,
+}
+
+impl Hibernation {
+    fn of(handle: &SessionHandle) -> Option<Hibernation> {
+        let seconds = handle.push.resume_seconds();
+        let since = handle.about.waits_since.load(Ordering::Relaxed);
+        // A session that is not resumable is saved only while its stream is carried to another member.
+        let applies = seconds > 0 && handle.about.resumable.load(Ordering::Relaxed);
+        applies.then_some(Hibernation { seconds, since })
+    }
+
+    /// How long the session has been disconnected.
+    fn waited(self) -> Duration {
+        if self.since == 0 {
+            return Duration::ZERO;
+        }
+        let since = SystemTime::UNIX_EPOCH + Duration::from_secs(self.since);
+        let waited = crate::clock::now().duration_since(since);
+        waited.unwrap_or_default()
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -73,6 +105,9 @@ pub(super) struct SavedDelivery {
     pub stanza: String,
     pub debt: Option<i64>,
     pub copy: bool,
+    /// When it was queued, in microseconds. Older versions do not save it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<i64>,
 }
 
 /// What a restored session starts from.
@@ -93,6 +128,8 @@ pub struct Restored {
     pub mirrored: Option<Acknowledged>,
     /// Where a home has died with it lately.
     pub orphaned: Option<Orphaned>,
+    /// The part of its resumption time that has passed.
+    pub waited: Duration,
 }
 
 /// What a session has to see to when its client is back after the death of its home.
@@ -152,12 +189,17 @@ impl Saved {
             mirrored: None,
             is_unsure: false,
             has_missed: false,
+            hibernation: Hibernation::of(handle),
         }
     }
 
     /// As storage takes it; it waits for its client from now on.
     pub(super) fn stored(&self, id: String, account: AccountId) -> Option<SavedSession> {
-        let resume = Duration::from_secs(self.resume_seconds);
+        let mut resume = Duration::from_secs(self.resume_seconds);
+        if let Some(hibernation) = self.hibernation {
+            let whole = resume.max(Duration::from_secs(hibernation.seconds.into()));
+            resume = whole.saturating_sub(hibernation.waited());
+        }
         Some(SavedSession {
             id,
             account,
@@ -196,6 +238,9 @@ pub fn restore(
         sm,
         mechanism,
         debts,
+        waited: state
+            .hibernation
+            .map_or(Duration::ZERO, Hibernation::waited),
         sent: state.sent,
         left: state.left,
         mirrored: (state.mirrored).map(|(up_to, above)| Acknowledged { up_to, above }),
@@ -211,6 +256,9 @@ fn handle(
 ) -> Option<Arc<SessionHandle>> {
     let handle = SessionHandle::new(full, account, None, since, limit_bytes);
     handle.set_carbons(state.carbons);
+    if let Some(hibernation) = state.hibernation {
+        handle.push.set_resume_seconds(hibernation.seconds);
+    }
     if state.interested {
         handle.set_interested();
     }
@@ -243,7 +291,17 @@ pub(super) fn delivery(sent: &Sent) -> SavedDelivery {
         stanza: text(&sent.bytes),
         debt: sent.debt,
         copy: sent.origin != Origin::Direct,
+        at: Some(sent.at.0),
     }
+}
+
+/// The same with the time written into the stanza, because an update of a mirror has no field for it.
+pub(super) fn delayed_delivery(sent: &Sent, host: &str) -> SavedDelivery {
+    let mut saved = delivery(sent);
+    if let Some(delayed) = sent.delayed(host) {
+        saved.stanza = text(delayed.as_bytes());
+    }
+    saved
 }
 
 fn restored_delivery(saved: &SavedDelivery) -> Option<Sent> {
@@ -256,6 +314,7 @@ fn restored_delivery(saved: &SavedDelivery) -> Option<Sent> {
         bytes: stanza(&saved.stanza)?.into_bytes(),
         debt: saved.debt,
         origin,
+        at: saved.at.map_or_else(crate::clock::timestamp, Timestamp),
     })
 }
 

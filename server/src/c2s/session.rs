@@ -8,6 +8,7 @@ mod deliver;
 mod end;
 mod fetch;
 mod frames;
+mod hibernation;
 mod mirror;
 mod owed;
 mod resume;
@@ -20,6 +21,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use eider_storage::{AccountId, Storage};
 use eider_xmpp::error::StreamError;
@@ -113,6 +115,8 @@ pub struct Session {
     /// Set after a failover, until the client resumes.
     orphaned: Option<Orphaned>,
     detached_at: Option<Instant>,
+    /// How long a hibernating session had been disconnected when it was restored.
+    waited: Duration,
     /// Reading is paused until this time, because the client exceeded the rate of its traffic class.
     paused_until: Option<Instant>,
     request_at: Option<Instant>,
@@ -180,6 +184,8 @@ impl Session {
         session.took_messages = session.handle.takes_messages();
         session.sm = Some(Box::new(restored.sm));
         session.orphaned = restored.orphaned;
+        session.waited = restored.waited;
+        session.note_progress();
         let mut meter = Meter::new(session.traffic_class(None), std::time::Instant::now());
         meter.add_totals(restored.sent);
         session.meter = Some(Box::new(meter));
@@ -246,6 +252,7 @@ impl Session {
             mirrored: None,
             orphaned: None,
             detached_at: Some(now),
+            waited: Duration::ZERO,
             paused_until: None,
             request_at: None,
             requested_at: None,

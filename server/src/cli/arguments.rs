@@ -45,6 +45,9 @@ enum Command {
     /// List or revoke the devices of an account
     #[command(subcommand)]
     Client(cli::client::Client),
+    /// Test push notifications
+    #[command(subcommand)]
+    Push(cli::push::Push),
     /// Manage group chat rooms (MUC)
     #[command(subcommand)]
     Room(cli::room::Room),
@@ -166,6 +169,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Room(command) => cli::room::run(global, command).await,
             Command::Pubsub(command) => cli::pubsub::run(global, command).await,
             Command::Client(command) => cli::client::run(global, command).await,
+            Command::Push(command) => cli::push::run(global, command).await,
             Command::Report(command) => cli::report::run(global, command).await,
             Command::Federation(command) => cli::federation::run(global, command).await,
             Command::Component(command) => cli::component::run(global, command).await,

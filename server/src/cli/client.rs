@@ -15,7 +15,7 @@ pub enum Client {
         /// The account, such as anna@example.org
         account: String,
     },
-    /// End a device's token and session
+    /// End a device's token, push notifications and session
     Revoke {
         /// The account, such as anna@example.org
         account: String,

@@ -20,6 +20,7 @@ mod manual;
 pub mod output;
 pub mod password;
 pub mod pubsub;
+pub mod push;
 pub mod report;
 pub mod request;
 mod restore;

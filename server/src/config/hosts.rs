@@ -280,5 +280,7 @@ choice! {
         Commands = "commands",
         /// XEP-0077: In-Band Registration, including password changes and account removal.
         Registration = "registration",
+        /// XEP-0357: Push Notifications.
+        Push = "push",
     }
 }

@@ -26,6 +26,7 @@ pub mod listeners;
 pub mod load;
 pub mod logging;
 pub mod login;
+pub mod push;
 mod reference;
 pub mod registration;
 pub mod reload;
@@ -81,6 +82,7 @@ pub use listeners::{
 pub use load::{Error, Problem, Secrets, Sources};
 pub use logging::{Level, LogFormat, Logging};
 pub use login::{Login, Mechanism, ResourceConflict};
+pub use push::Push;
 pub use registration::Registration;
 pub use reload::Changes;
 pub use secret::Secret;
@@ -128,6 +130,8 @@ section! {
         pub limits: Limits = Limits::default(),
         /// Acknowledgements, and resumption of sessions after a lost connection (XEP-0198).
         pub stream_management: StreamManagement = StreamManagement::default(),
+        /// Push notifications (XEP-0357), which wake phones whose app is suspended. A host can disable the feature `push`.
+        pub push: Push = Push::default(),
         /// Probes that detect dead client connections.
         pub keepalive: Keepalive = Keepalive::default(),
         /// Connections with other XMPP servers (server-to-server, s2s).

@@ -136,6 +136,7 @@ const SCOPES: &[(&str, &str, &str)] = &[
     ),
     ("item", "registration", "password_min_characters"),
     ("cluster", "invitations", "per_account"),
+    ("cluster", "push", "registrations refusals"),
 ];
 
 /// The option reference as Markdown, with one table per section.

@@ -1,5 +1,5 @@
-//! Determines which members of a room missed a message because they had no client in it. Every feature that notifies absent users
-//! about messages implements [`WhoWasAway`].
+//! Determines which members of a room missed a message because they had no client in it. A feature that sends them stanzas
+//! about it implements [`WhoWasAway`].
 
 use std::collections::BTreeSet;
 
@@ -22,9 +22,6 @@ pub struct Missed<'a> {
     pub(super) room: &'a Room,
     /// The message as everybody inside got it.
     pub message: &'a Stanza,
-    /// Where it lies in the room's archive; 0: it does not.
-    #[expect(dead_code, reason = "reserved for push notifications")]
-    pub position: i64,
     /// When it was said.
     pub at: Timestamp,
 }
@@ -35,20 +32,7 @@ impl<'a> Missed<'a> {
         &self.room.jid
     }
 
-    /// Every account that was away, of whatever server, and whether the message mentions it.
-    #[cfg_attr(
-        not(test),
-        expect(dead_code, reason = "reserved for push notifications")
-    )]
-    pub fn accounts(&self) -> impl Iterator<Item = (&'a str, bool)> {
-        let mut away: BTreeSet<&str> = self.room.affiliations.members().collect();
-        self.remove_present(&mut away);
-        let mentioned = self.room.mentioned(self.message);
-        away.into_iter()
-            .map(move |account| (account, mentioned.contains(account)))
-    }
-
-    /// Those alone that the message mentions, without a look at all the others.
+    /// The absent members that the message mentions, of whatever server.
     pub fn mentioned(&self) -> BTreeSet<&'a str> {
         let mut mentioned = self.room.mentioned(self.message);
         self.remove_present(&mut mentioned);
@@ -71,12 +55,13 @@ impl Task {
         let Known::Room(room) = &self.known else {
             return Effects::default();
         };
-        let missed = Missed {
-            room,
-            message,
-            position,
-            at,
-        };
+        // The devices for a stored message were selected for its commit.
+        if let Some(push) = self.shared.post.delivery.push().filter(|_| position == 0) {
+            for wake in super::push::select(&self.shared, room, message) {
+                push.wake(&wake, false);
+            }
+        }
+        let missed = Missed { room, message, at };
         let who = self.shared.who_was_away.iter();
         let notifications: Vec<Notification> = who.flat_map(|one| one.said(&missed)).collect();
         let mut out = Effects::default();

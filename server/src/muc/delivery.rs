@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use eider_xmpp::error::{StanzaCondition, StanzaError};
-use eider_xmpp::ns;
 use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza, error_reply};
 
 use super::read_position::DeliveryState;
 use super::room::{Ask, Event, Frame, Room};
 use crate::account::cache::AccountCache;
+use crate::account::push::visible;
 use crate::fault::{self, Point};
 use crate::metrics::Metrics;
 use crate::sessions::SessionHandle;
@@ -80,9 +80,7 @@ pub struct Late {
 
 /// Whether a frame must be sent to an inactive client (XEP-0352). Messages must; joins and leaves can wait.
 pub fn wakes(frame: &Frame) -> bool {
-    let stanza = &frame.forms.open;
-    let says_something = stanza.kind() == Kind::Message && stanza.has("body", ns::CLIENT);
-    frame.position > 0 || says_something || is_only_live(frame)
+    frame.position > 0 || visible(&frame.forms.open).is_some() || is_only_live(frame)
 }
 
 /// Whether a frame is a message that would be archived if the host allowed it. Such a message cannot be sent later.

@@ -32,6 +32,7 @@ mod opening;
 mod operator_commands;
 mod owner;
 mod presence;
+mod push;
 mod rate_limit;
 mod read_position;
 mod recent_occupants;

@@ -72,7 +72,9 @@ impl Task {
             debt: false,
         };
         let full_text = self.shared.config.borrow().archive.full_text && is_kept;
+        let wakes = is_kept.then(|| super::push::select(&self.shared, room, &stanza));
         let message = Message {
+            wakes: wakes.unwrap_or_default(),
             rows: is_kept.then_some(row).into_iter().collect(),
             text: full_text.then(|| hints::body_text(&stanza)).flatten(),
             tombstones: std::mem::take(&mut burial.tombstones),

@@ -62,6 +62,8 @@ const RESUMPTION_ID_KEY: &str = "resumption_id_key";
 const OCCUPANT_ID_KEY: &str = "occupant_id_key";
 /// How long a shutdown waits for other members to accept the last peer messages.
 const PEER_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a shutdown waits until the push notifications that are due have been stored.
+const MARKER_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a shutdown waits for each of the rooms, the pubsub services and the streams to remote servers.
 const SERVICE_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -144,6 +146,7 @@ impl Core {
         remote_domains.open(&(outbound.clone() as Arc<dyn OutboundRoute>), &parts.writer);
         ground.peers.open(&(dispatcher.clone() as Arc<dyn Taker>));
         tokio::spawn(reconfigure(parts.clone()));
+        tokio::spawn(parts.presence.push.clone().run(parts.draining.clone()));
         Ok(Core {
             parts,
             extensions: Arc::new(extensions),
@@ -201,6 +204,7 @@ impl Core {
         let waiting = session_transfer::restore(&self.parts, taken);
         self.tell_of_left(self.parts.presence.left_records(|_| true).await?);
         self.parts.presence.gap_in([Slot::KEEPER]);
+        self.parts.presence.push.recover([Slot::KEEPER].into());
         self.look_after().await;
         self.parts.router.pubsub().start();
         Ok(waiting)
@@ -242,6 +246,7 @@ impl Core {
             tracing::warn!("some sessions did not close before the shutdown timeout");
         }
         self.close_rooms().await;
+        let _ = tokio::time::timeout(MARKER_FLUSH_TIMEOUT, self.parts.presence.push.flush()).await;
         self.parts.sessions.peers.flush(PEER_FLUSH_TIMEOUT).await;
         self.close_outbound().await;
     }
@@ -396,7 +401,7 @@ async fn parts(
         base.rosters.clone(),
     );
     let delivery = LocalDelivery::new(sessions.clone(), base.ids.clone(), remote_domains.clone());
-    let delivery = Arc::new(delivery);
+    let delivery = Arc::new(delivery.with_push(&presence.push));
     let (writer, task) = archive_writer(ground, &delivery);
     let stanza_ids = base.ids.clone();
     let (now, is_member) = (crate::clock::timestamp(), ground.peers.is_member());

@@ -191,6 +191,12 @@ fn account_routes(
     routes.extend(last.routes());
     routes.extend(archives.routes());
     routes.extend(xep::clients::routes(&Clients::new(&parts.changes)));
+    let registrations = xep::push::Registrations {
+        push: parts.changes.push().clone(),
+        policy: parts.policy.clone(),
+        remote_domains: parts.remote_domains.clone(),
+    };
+    routes.extend(registrations.routes());
     routes
 }
 

@@ -76,6 +76,7 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
         };
         if saved.expires_at <= now {
             restored.sm.resume = Duration::ZERO;
+            restored.handle.push.set_resume_seconds(0);
         }
         let known = paid.entry(saved.account).or_default();
         known.add(bind::acknowledged(&watermark));

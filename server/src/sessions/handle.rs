@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 use crate::sessions::federation::{OutboundRoute, ToServer};
 use crate::sessions::joined_rooms::Seats;
 use crate::sessions::mailbox::Mailbox;
+use crate::sessions::push_state::PushState;
 use crate::sessions::resends::Watch;
 use crate::tasks::BackgroundTask;
 
@@ -66,6 +67,8 @@ pub struct SessionHandle {
     ended: OnceLock<CancellationToken>,
     /// Details for administrators.
     pub about: About,
+    /// What push notifications need to know about the session.
+    pub push: PushState,
     peer: Mutex<Option<IpAddr>>,
     weight: AtomicU32,
     priority: AtomicI16,
@@ -127,6 +130,7 @@ impl SessionHandle {
             to: OnceLock::new(),
             ended: OnceLock::new(),
             about: About::default(),
+            push: PushState::default(),
             peer: Mutex::new(peer),
             weight: AtomicU32::new(0),
             priority: AtomicI16::new(UNAVAILABLE),
@@ -184,7 +188,8 @@ impl SessionHandle {
         self.version.load(Ordering::Acquire)
     }
 
-    fn changed(&self) {
+    /// Records that the state that is saved with the session has changed.
+    pub fn changed(&self) {
         self.version.fetch_add(1, Ordering::AcqRel);
     }
 

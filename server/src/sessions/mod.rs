@@ -11,6 +11,7 @@ pub mod joined_rooms;
 pub mod ledger;
 pub mod mailbox;
 pub mod outlet;
+pub mod push_state;
 pub mod remote_sessions;
 pub mod resends;
 pub mod resumable;

@@ -6,6 +6,7 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza};
 
+use crate::account::push::visible;
 use crate::config::Feature;
 use crate::sessions::mailbox::Delivery;
 use crate::xep::{Spec, Status};
@@ -120,6 +121,7 @@ impl ClientState {
 
 fn weight(stanza: &Stanza) -> Weight {
     match stanza.kind() {
+        _ if visible(stanza).is_some() => Weight::Important,
         Kind::Iq => Weight::Important,
         // Subscription requests, probes' errors and room traffic matter; plain availability does not.
         Kind::Presence

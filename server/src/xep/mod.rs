@@ -27,6 +27,7 @@ pub mod ping;
 pub mod preauth;
 pub mod private;
 pub mod published;
+pub mod push;
 pub mod register;
 pub mod result_sets;
 pub mod retraction;
@@ -98,6 +99,7 @@ pub const SPECS: &[&Spec] = &[
     &client_state::SPEC,
     &components::DELEGATION_SPEC,
     &components::PRIVILEGE_SPEC,
+    &push::SPEC,
     &stanza_ids::SPEC,
     &upload::SPEC,
     &blocking::REPORTS_SPEC,
@@ -122,6 +124,7 @@ pub const SPECS: &[&Spec] = &[
     &sasl2::FAST_SPEC,
     &room_avatars::SPEC,
     &pep::DISPLAYED_SPEC,
+    &push::SETTINGS_SPEC,
     &clients::SPEC,
     &slow_mode::SPEC,
 ];

@@ -219,8 +219,19 @@ impl Pep {
                 &request.payload,
             )
             .await?;
+        if request.set {
+            self.note_change(&request.to, &request.payload);
+        }
         self.send(answer.notices).await;
         Ok(answer.payload)
+    }
+
+    /// Push notifications follow the nicknames and settings in bookmarks (XEP-0492).
+    fn note_change(&self, account: &BareJid, pubsub: &Element) {
+        let mut parts = pubsub.children();
+        if parts.any(|part| part.attr("node") == Some(ns::BOOKMARKS)) {
+            self.parts.facts.forget_bookmarks(account.as_str());
+        }
     }
 
     /// Nobody learns by asking which accounts exist (RFC 6121 §8.5.1): who does not see the
@@ -469,6 +480,7 @@ impl Pep {
             .engine
             .handle(&self.call(account, &from, true), pubsub)
             .await?;
+        self.note_change(account, pubsub);
         self.send(answer.notices).await;
         Ok(())
     }

@@ -4,7 +4,11 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eider_xmpp::stanza::Stanza;
+use eider_storage::Timestamp;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::delay::Delay;
+use eider_xmpp::stanza::{Kind, Stanza};
 
 use crate::config::Feature;
 use crate::sessions::mailbox::{Delivery, Origin, STANZA_OVERHEAD_BYTES};
@@ -40,11 +44,29 @@ pub struct Sent {
     pub debt: Option<i64>,
     /// Why the stanza was sent, which decides how it is counted and whether it bounces.
     pub origin: Origin,
+    /// When it was queued.
+    pub at: Timestamp,
 }
 
 impl Sent {
     fn cost_bytes(&self) -> usize {
         self.bytes.len() + STANZA_OVERHEAD_BYTES
+    }
+
+    /// The stanza as it is resent. A message gets a `<delay/>` from `host` unless it has one (XEP-0198 §4), so that a phone does
+    /// not ring for an old call.
+    pub fn delayed(&self, host: &str) -> Option<Stanza> {
+        let stanza = Stanza::parse_stored(self.bytes.clone()).ok()?;
+        if stanza.kind() != Kind::Message || stanza.is_error() || stanza.has("delay", ns::DELAY) {
+            return Some(stanza);
+        }
+        let delay = Delay {
+            unix_micros: self.at.0,
+            from: Jid::parse(host).ok(),
+            reason: Some("Resent".to_owned()),
+        };
+        let delay = delay.fragment();
+        Some(stanza.rewrite().append(&delay).build())
     }
 
     /// The stanza, where its client has not taken it; what was written reads again.
@@ -64,6 +86,7 @@ impl From<Delivery> for Sent {
             bytes: delivery.stanza.into_bytes(),
             debt: delivery.debt,
             origin: delivery.origin,
+            at: crate::clock::timestamp(),
         }
     }
 }
@@ -81,6 +104,10 @@ pub struct StreamManagement {
     pub sent: u32,
     /// Stanzas the client has acknowledged, modulo 2³².
     pub acknowledged: u32,
+    /// When the newest acknowledged stanza was queued.
+    pub acknowledged_to: Timestamp,
+    /// When the client last resumed.
+    pub resumed_at: Timestamp,
     queue: VecDeque<Sent>,
     queue_bytes: usize,
     answer_bytes: usize,
@@ -100,6 +127,8 @@ impl StreamManagement {
             handled: 0,
             sent: 0,
             acknowledged: 0,
+            acknowledged_to: Timestamp(0),
+            resumed_at: Timestamp(0),
             queue: VecDeque::new(),
             queue_bytes: 0,
             answer_bytes: 0,
@@ -166,6 +195,7 @@ impl StreamManagement {
                 break;
             };
             *self.bytes_of(&sent) -= sent.cost_bytes();
+            self.acknowledged_to = sent.at;
             paid.extend(sent.debt);
         }
         if self.queue.is_empty() {

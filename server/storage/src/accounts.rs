@@ -35,6 +35,8 @@ pub struct LoginRecord {
     pub watermark: Watermark,
     /// Pending inbound subscription requests.
     pub pending_requests: u32,
+    /// Whether any device is registered for push notifications.
+    pub has_push: bool,
     pub last_activity: Option<LastActivity>,
 }
 

@@ -10,7 +10,7 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::{AccountId, Error, OutboxCleared, OutboxRow, Timestamp};
+use crate::{AccountId, Error, OutboxCleared, OutboxRow, PushDue, Timestamp};
 
 /// A place in an owner's archive. Starts at 1; 0 means "no row" ([`Archive::archive_commit`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
@@ -154,6 +154,8 @@ pub struct Commit {
     pub outbox_removed: Vec<i64>,
     /// Of rows that were there before, each once.
     pub tombstones: Vec<Tombstone>,
+    /// Devices that may have to be woken for these messages.
+    pub push_due: Vec<PushDue>,
 }
 
 impl Commit {
@@ -166,6 +168,7 @@ impl Commit {
             && self.outbox_cleared.is_empty()
             && self.outbox_removed.is_empty()
             && self.tombstones.is_empty()
+            && self.push_due.is_empty()
     }
 }
 

@@ -25,6 +25,7 @@ mod preferences;
 mod pubsub;
 mod pubsub_collections;
 mod pubsub_events;
+mod push;
 mod reports;
 mod rooms;
 mod roster;
@@ -66,6 +67,7 @@ pub use pubsub_collections::{
     COLLECTION_NODES_MAX, COLLECTIONS_ABOVE_MAX, PubsubCollections, PubsubMove,
 };
 pub use pubsub_events::{PubsubEvent, PubsubEvents, PubsubSubscriber};
+pub use push::{Push, PushDue, PushRegistration};
 pub use reports::{Report, Reports};
 pub use rooms::{
     RoomAffiliation, RoomFound, RoomGone, RoomOccupant, RoomRecord, RoomSettings, Rooms,
@@ -89,6 +91,7 @@ pub trait Storage:
     + Pubsub
     + PubsubCollections
     + PubsubEvents
+    + Push
     + Reports
     + Rooms
     + SavedSessions
@@ -111,6 +114,7 @@ impl<T> Storage for T where
         + Pubsub
         + PubsubCollections
         + PubsubEvents
+        + Push
         + Reports
         + Rooms
         + SavedSessions

@@ -363,6 +363,28 @@ pub(crate) const TABLES: &[Table] = &[
         ],
     },
     Table {
+        name: "push_registration",
+        key: 2,
+        columns: &[
+            ("account", Integer),
+            ("device", Integer),
+            ("resource", Text),
+            ("request", Text),
+            ("enabled_at", Integer),
+            ("refusals", Integer),
+        ],
+    },
+    Table {
+        name: "push_due",
+        key: 2,
+        columns: &[
+            ("account", Integer),
+            ("device", Integer),
+            ("at", Integer),
+            ("summary", Text),
+        ],
+    },
+    Table {
         name: "session_record",
         key: 2,
         columns: &[

@@ -210,6 +210,8 @@ namespaces! {
     JINGLE_MESSAGE = "urn:xmpp:jingle-message:0";
     /// XEP-0357
     PUSH = "urn:xmpp:push:0";
+    /// XEP-0357
+    PUSH_SUMMARY = "urn:xmpp:push:summary";
     /// XEP-0359
     STANZA_ID = "urn:xmpp:sid:0";
     /// XEP-0363
@@ -300,8 +302,24 @@ namespaces! {
     SASL_UPGRADE = "urn:xmpp:sasl:upgrade:0";
     /// XEP-0494
     CLIENT_ACCESS = "urn:xmpp:cam:0";
+    /// XEP-0482
+    CALL_INVITES = "urn:xmpp:call-invites:0";
     /// XEP-0484
     FAST = "urn:xmpp:fast:0";
     /// XEP-0490
     DISPLAYED = "urn:xmpp:mds:displayed:0";
+    /// XEP-0492
+    NOTIFICATION_SETTINGS = "urn:xmpp:notification-settings:1";
+    /// Tigase's extension of XEP-0357
+    TIGASE_ENCRYPT = "tigase:push:encrypt:0";
+    /// Tigase's extension of XEP-0357
+    TIGASE_ENCRYPT_AES = "tigase:push:encrypt:aes-128-gcm";
+    /// Tigase's extension of XEP-0357
+    TIGASE_GROUPCHAT = "tigase:push:filter:groupchat:0";
+    /// Tigase's extension of XEP-0357
+    TIGASE_JINGLE = "tigase:push:jingle:0";
+    /// Tigase's extension of XEP-0357
+    TIGASE_MUTED = "tigase:push:filter:muted:0";
+    /// Tigase's extension of XEP-0357
+    TIGASE_PRIORITY = "tigase:push:priority:0";
 }

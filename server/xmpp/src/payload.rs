@@ -27,6 +27,7 @@ pub mod ping;
 pub mod private;
 pub mod privilege;
 pub mod pubsub;
+pub mod push;
 pub mod references;
 pub mod register;
 pub mod reporting;

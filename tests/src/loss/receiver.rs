@@ -179,7 +179,10 @@ impl Receiver {
                 Way::Copied
             } else if crate::load::wire::contains(stanza, "urn:xmpp:mam:2") {
                 Way::Fetched
-            } else if crate::load::wire::contains(stanza, "urn:xmpp:delay") {
+            } else if crate::load::wire::contains(stanza, "urn:xmpp:delay")
+                // A message that is resent on resumption keeps its place among the live ones.
+                && !crate::load::wire::contains(stanza, ">Resent</delay>")
+            {
                 Way::Owed
             } else {
                 Way::Live

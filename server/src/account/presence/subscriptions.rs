@@ -392,6 +392,9 @@ impl Presence {
         if let Some(pushed) = pushed {
             self.push_roster(to, &pushed);
         }
+        if matches!(decision.deliver, Deliver::Available) {
+            self.push.wake_for_request(&facts, stanza, now).await;
+        }
         Ok(Some((decision.reply, decision.presence)))
     }
 

@@ -127,6 +127,7 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(file.and_then(|file| readable(config, file)));
     findings.extend(directory(&config.data_directory));
+    findings.extend(super::push::check(config));
     for ignored in config.ignored() {
         findings.push(IGNORED.found(&[("key", &ignored.key), ("reason", &ignored.reason)]));
     }

@@ -16,6 +16,7 @@ pub mod listeners;
 pub mod logins;
 pub mod page;
 mod permissions;
+pub mod push;
 mod same_config;
 pub mod services;
 pub mod system;
@@ -37,6 +38,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         web::KINDS,
         uploads::KINDS,
         calls::KINDS,
+        push::KINDS,
         database::KINDS,
         cluster::KINDS,
         same_config::KINDS,

@@ -69,6 +69,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("schema", "7"),
     ("seconds", "90"),
     ("sections", "limits"),
+    ("servers", "p2.siacs.eu"),
     ("settings", "fsync=off"),
     ("target", "xmpp.example.org"),
     ("times", "2"),

@@ -14,6 +14,7 @@ use crate::config::{Config, Feature, Host};
 use crate::sessions::SessionHandle;
 use crate::sessions::control::{Control, PendingLogin, Resume};
 use crate::stream::{BindRequest, Inline, Kick, random};
+use crate::tasks::to_its_end;
 use crate::xep::archive;
 
 impl Binding {
@@ -106,6 +107,10 @@ impl Binding {
     pub(super) async fn bound_element(&self, handle: &SessionHandle) -> Option<Element> {
         self.inline.as_ref()?;
         let bound = Element::new("bound", ns::BIND2);
+        if self.account.is_some() {
+            // Then the inline `<enabled/>` announces the longer time of a device with push notifications.
+            self.parts.presence.push.extend_resumption(handle).await;
+        }
         let Some(account) = self.account.filter(|_| handle.fetches_owed()) else {
             return Some(bound);
         };
@@ -126,7 +131,7 @@ impl Binding {
 
     /// Stores a SASL2 client's new resource, and ends its session with the old one, so that revoking the client reaches its only
     /// session. Returns why the new session must end, if the client was revoked meanwhile.
-    pub(super) async fn record_resource(&self, handle: &SessionHandle) -> Option<Kick> {
+    pub(super) async fn record_resource(&self, handle: &Arc<SessionHandle>) -> Option<Kick> {
         let (account, client) = self.account.zip(self.grounds.client.as_ref())?;
         let resource = handle
             .full
@@ -138,6 +143,14 @@ impl Binding {
             .find(|old| old.full.resource() == Some(&client.resource))
         {
             let _ = old.mailbox.control(Control::Replaced);
+        }
+        if !client.resource.is_empty() {
+            let (push, new) = (self.parts.presence.push.clone(), handle.clone());
+            let old = client.resource.clone();
+            let moved = to_its_end(async move { push.change_resource(&new, &old).await });
+            if let Err(error) = moved.await {
+                tracing::warn!(jid = %handle.full, %error, "cannot move a client's push registration to its new resource");
+            }
         }
         match self
             .parts

@@ -113,6 +113,7 @@ impl Session {
                 self.paid_when_written.extend(owed);
             }
         }
+        self.note_progress();
     }
 
     /// Requests an acknowledgement if one is due, or schedules the request.

@@ -280,6 +280,7 @@ impl Session {
         match sm.acknowledge(h) {
             Ok(paid) => {
                 self.begun_over_bound = 0;
+                self.note_progress();
                 self.pay(paid.into_iter());
                 self.request_acknowledgement();
                 Move::Some
@@ -304,7 +305,9 @@ impl Session {
             let resumables = &self.parts.resumables;
             resumables.register(&self.handle, now, watch.failed())
         });
-        let enabled = self.enabled(id.as_deref(), resume);
+        if id.is_some() {
+            (self.parts.presence.push).extend_resumption_soon(&self.handle);
+        }
         self.handle
             .about
             .stream_management
@@ -313,12 +316,12 @@ impl Session {
             .about
             .resumable
             .store(id.is_some(), Ordering::Relaxed);
-        self.sm = Some(Box::new(StreamManagement::new(id, resume)));
+        self.sm = Some(Box::new(StreamManagement::new(id.clone(), resume)));
         self.begin_mirror();
         if let Some(wire) = &self.wire {
             wire.acknowledged();
         }
-        enabled
+        self.enabled(id.as_deref(), self.resume_time())
     }
 
     fn enabled(&self, id: Option<&str>, resume: Duration) -> Element {

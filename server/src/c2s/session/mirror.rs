@@ -179,7 +179,14 @@ impl Session {
                 .len()
                 .min(sm.sent.wrapping_sub(mirrored.sent) as usize),
         };
-        let sent = queue.iter().skip(queue.len() - new).map(saved::delivery);
+        // The mirror notes when each stanza reaches it, which is too late for those in a full copy.
+        let sent = queue
+            .iter()
+            .skip(queue.len() - new)
+            .map(|one| match is_whole {
+                true => saved::delayed_delivery(one, handle.bare.domain()),
+                false => saved::delivery(one),
+            });
         let mut heard = Vec::new();
         // Read the version under the rooms' lock, because updates name each room by its index in the state.
         let version = handle.with_seats(|seats| {

@@ -1,7 +1,7 @@
 //! XEP-0198 §5: a disconnected session waits for its client, and is resumed on a new stream.
 
 use std::sync::atomic::Ordering;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use eider_xmpp::element::Element;
 use eider_xmpp::error::StreamError;
@@ -38,12 +38,14 @@ impl Session {
     pub(super) fn wait(&mut self) {
         let now = Instant::now();
         self.detached_at = Some(now);
-        let Some(sm) = &self.sm else { return };
-        let since = crate::clock::now();
-        let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
-        let resume = sm.resume;
-        self.set_waiting(since.as_secs(), (since + resume).as_secs());
-        self.wake_at(now + resume);
+        if self.sm.is_none() {
+            return;
+        }
+        let since = crate::clock::now().duration_since(UNIX_EPOCH);
+        let since = since.unwrap_or_default().saturating_sub(self.waited);
+        self.set_waiting(since.as_secs(), (since + self.resume_time()).as_secs());
+        self.note_waiting_changed();
+        self.wake_at(self.waiting_deadline(now));
     }
 
     /// Attaches the stream that is waiting to resume. Called when the inbox is empty, so that `h` is exact.
@@ -51,6 +53,7 @@ impl Session {
         let Some(resume) = self.pending_resume.take() else {
             return Move::None;
         };
+        self.end_hibernation();
         match *resume {
             (_, Resume::Asked { h, .. }) if self.has_passed_mirror(h) => {
                 self.pending_resume = Some(resume);
@@ -83,6 +86,7 @@ impl Session {
             }
         };
         sm.new_stream();
+        sm.resumed_at = crate::clock::timestamp();
         let resumed = Element::new("resumed", ns::SM)
             .with_attr("previd", previd.as_str())
             .with_attr("h", sm.handled.to_string());
@@ -93,7 +97,12 @@ impl Session {
             None => resumed.to_xml(),
         };
         wire.send(answer.as_bytes());
-        resend(&mut wire, &self.handle, sm.unacknowledged());
+        for sent in sm.unacknowledged() {
+            match sent.delayed(self.handle.bare.domain()) {
+                Some(stanza) => deliver::write(&mut wire, &self.handle, &stanza),
+                None => wire.send(&sent.bytes),
+            }
+        }
         wire.acknowledged();
         self.parts.metrics.resumptions.inc();
         self.pay(paid.into_iter());
@@ -114,7 +123,10 @@ impl Session {
         self.attach(wire);
         self.acknowledge_at = None;
         self.parts.metrics.sessions_waiting.dec();
+        self.waited = Duration::ZERO;
         self.set_waiting(0, 0);
+        self.note_waiting_changed();
+        self.note_progress();
         self.parts.presence.resumed(&self.handle);
         self.wake_at(Instant::now());
     }

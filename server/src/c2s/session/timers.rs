@@ -43,9 +43,11 @@ impl Session {
     fn due(&mut self, now: Instant) -> Move {
         self.handle.resends.lock().forget_if_over(now);
         if let Some(since) = self.detached_at {
-            let resume = self.sm.as_ref().map_or(Duration::ZERO, |sm| sm.resume);
-            if now >= since + resume && self.pending_resume.is_none() {
+            if now >= self.expires_at(since) && self.pending_resume.is_none() {
                 return Move::End(SessionEnd::ResumeTimeout);
+            }
+            if self.hibernates_at(since).is_some_and(|at| now >= at) {
+                self.client_state.deactivate();
             }
             return Move::None;
         }
@@ -99,8 +101,7 @@ impl Session {
         let config = self.parts.config.borrow();
         let mut next = now + FAR;
         if let Some(since) = self.detached_at {
-            let resume = self.sm.as_ref().map_or(Duration::ZERO, |sm| sm.resume);
-            return next.min(since + resume);
+            return next.min(self.waiting_deadline(since));
         }
         let seconds = |seconds: u32| Duration::from_secs(seconds.into());
         for at in [self.request_at, self.paused_until, self.owed_retry_at]

@@ -216,6 +216,7 @@ impl Member {
             }
         }
         let sessions = session_transfer::restore(parts, taken);
+        parts.presence.push.recover(slots.clone());
         tracing::info!(
             slots = slots.len(),
             sessions,

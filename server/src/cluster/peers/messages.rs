@@ -284,6 +284,16 @@ protocol::messages! {
         /// The subscription becomes `both` at once. Otherwise the account approves the contact's request and sends its own.
         is_mutual: bool,
     } -> Json<bool>;
+
+    /// These devices of an account want a push notification, unless they have a live stream.
+    46 => Wake {
+        account: BareJid,
+        devices: Vec<i64>,
+        /// The event, as JSON.
+        summary: String,
+        /// The database has markers for it.
+        is_marked: bool,
+    } -> ();
 }
 
 /// Encodes a message or a reply with postcard.

@@ -325,6 +325,12 @@ fn clients(lines: &mut Lines) {
         has_token: false,
     };
     lines.add(message, [vec![client]]);
+    lines.acked(messages::Wake {
+        account: bare("a@h"),
+        devices: vec![1],
+        summary: "{}".into(),
+        is_marked: true,
+    });
 }
 
 fn federation(lines: &mut Lines) {

@@ -39,7 +39,6 @@ fn missed<'a>(bench: &'a Bench, message: &'a Stanza) -> Missed<'a> {
     Missed {
         room: &bench.room,
         message,
-        position: 1,
         at: Timestamp(0),
     }
 }
@@ -48,11 +47,9 @@ fn missed<'a>(bench: &'a Bench, message: &'a Stanza) -> Missed<'a> {
 fn members_without_a_client_inside_are_away() {
     let mut bench = bench();
     let message = said("<body>Bert?</body>");
-    let away: Vec<_> = missed(&bench, &message).accounts().collect();
-    assert_eq!(away, [("bert@x", true), ("carl@y", false)]);
+    let away: Vec<_> = missed(&bench, &message).mentioned().into_iter().collect();
+    assert_eq!(away, ["bert@x"]);
     bench.place(&client("bert@x/1"), "b", Role::Participant);
-    let away: Vec<_> = missed(&bench, &message).accounts().collect();
-    assert_eq!(away, [("carl@y", false)]);
     assert!(missed(&bench, &message).mentioned().is_empty());
 }
 

@@ -24,7 +24,8 @@ macro_rules! login {
             "SELECT a.id, a.disabled, a.credentials, a.roster_version, a.archive_preferences, a.blocked_version,
              a.blocked, a.last_at, a.last_status, greatest(o.acked_up_to, ",
             told_by_newest_row!(),
-            "), o.acked_above, (SELECT count(*) FROM pending_request p WHERE p.account = a.id)
+            "), o.acked_above, (SELECT count(*) FROM pending_request p WHERE p.account = a.id),
+             EXISTS (SELECT 1 FROM push_registration r WHERE r.account = a.id)
              FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE ",
             $condition
         )
@@ -58,6 +59,7 @@ fn login(row: &PgRow) -> Result<LoginRecord, Error> {
             ranges.unwrap_or_default(),
         )?,
         pending_requests: pending as u32,
+        has_push: get(row, 12)?,
         last_activity: last_activity(row, 7)?,
     })
 }

@@ -23,10 +23,11 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0014_session_records.sql"),
     include_str!("../../migrations/postgres/0015_clients.sql"),
     include_str!("../../migrations/postgres/0016_invitations.sql"),
+    include_str!("../../migrations/postgres/0017_push.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.
-const LOCKS: [(i64, &str); 5] = [
+const LOCKS: [(i64, &str); 6] = [
     (
         10,
         "LOCK TABLE account, pubsub_node IN SHARE ROW EXCLUSIVE MODE;
@@ -39,6 +40,7 @@ const LOCKS: [(i64, &str); 5] = [
     (13, "LOCK TABLE pubsub_node IN SHARE ROW EXCLUSIVE MODE;"),
     (15, "LOCK TABLE account IN SHARE ROW EXCLUSIVE MODE;"),
     (16, "LOCK TABLE account IN SHARE ROW EXCLUSIVE MODE;"),
+    (17, "LOCK TABLE account IN SHARE ROW EXCLUSIVE MODE;"),
 ];
 
 /// The newest migration known.

@@ -23,6 +23,7 @@ mod pubsub;
 mod pubsub_changes;
 mod pubsub_collections;
 mod pubsub_events;
+mod push;
 mod replica;
 mod reports;
 mod rooms;

@@ -52,6 +52,7 @@ pub(super) fn build(
     add_resend_keys(&mut builder, batch)?;
     outbox::add(&mut builder, batch, cleared)?;
     add_tombstones(&mut builder, batch)?;
+    super::push::add(&mut builder, &batch.push_due)?;
     if builder.parts.is_empty() {
         return Ok(None);
     }

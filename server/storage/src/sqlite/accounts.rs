@@ -24,7 +24,8 @@ const LOGIN: &str = concat!(
     "SELECT a.id, a.disabled, a.credentials, a.roster_version, a.archive_preferences, a.blocked_version,
      a.blocked, a.last_at, a.last_status, max(o.acked_up_to, coalesce(",
     told_by_newest_row!(),
-    ", 0)), o.acked_above, (SELECT count(*) FROM pending_request p WHERE p.account = a.id)
+    ", 0)), o.acked_above, (SELECT count(*) FROM pending_request p WHERE p.account = a.id),
+     EXISTS (SELECT 1 FROM push_registration r WHERE r.account = a.id)
      FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE"
 );
 
@@ -53,6 +54,7 @@ fn login(
             let (id, disabled, roster_version) = (AccountId(row.get(0)?), row.get(1)?, row.get(3)?);
             let (version, last_activity, pending_requests) =
                 (row.get(5)?, last_activity(row, 7)?, row.get(11)?);
+            let has_push = row.get(12)?;
             Ok((|| {
                 Ok(LoginRecord {
                     id,
@@ -66,6 +68,7 @@ fn login(
                     },
                     watermark: watermark?,
                     pending_requests,
+                    has_push,
                     last_activity,
                 })
             })())

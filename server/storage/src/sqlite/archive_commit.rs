@@ -44,6 +44,7 @@ pub(super) fn commit(
         )?;
     }
     outbox::write(connection, batch)?;
+    super::push::mark(connection, &batch.push_due)?;
     for tombstone in &batch.tombstones {
         bury(connection, tombstone)?;
     }

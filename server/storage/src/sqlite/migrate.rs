@@ -22,6 +22,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0014_session_records.sql"),
     include_str!("../../migrations/sqlite/0015_clients.sql"),
     include_str!("../../migrations/sqlite/0016_invitations.sql"),
+    include_str!("../../migrations/sqlite/0017_push.sql"),
 ];
 
 /// The newest migration known.

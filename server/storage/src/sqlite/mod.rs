@@ -14,6 +14,7 @@ mod pubsub;
 mod pubsub_changes;
 mod pubsub_collections;
 mod pubsub_events;
+mod push;
 mod reports;
 mod rooms;
 mod roster;

@@ -12,6 +12,7 @@ use eider_storage::{Config, PostgresConfig, PubsubKeep, PubsubRelation, PubsubTe
 /// Takes the tables back to what version 5 has left.
 pub const VERSION_5: &str = "DROP TABLE upload, outbox, abuse_report, session_record; DROP FUNCTION upload_of_removed CASCADE;
     DROP TABLE client, invitation;
+    DROP TABLE push_registration, push_due;
     DROP TABLE pubsub_child, pubsub_event, pubsub_expiry, pubsub_gone, pubsub_maker, pubsub_size;
     DROP FUNCTION pubsub_subscription_more CASCADE; DROP FUNCTION pubsub_subscription_less CASCADE; DROP FUNCTION pubsub_of_removed CASCADE; DROP FUNCTION pubsub_forget;
     DROP INDEX pubsub_subscription_jid, pubsub_affiliation_jid;

@@ -442,3 +442,10 @@ impl Handle<Dispatcher> for messages::AddContact {
         });
     }
 }
+
+impl Handle<Dispatcher> for messages::Wake {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let push = home.parts.presence.push.clone();
+        spawn_handler(receipt, async move { push.receive(self).await });
+    }
+}

@@ -82,6 +82,9 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
     };
     s.upload_reserve(&upload, limits).await.unwrap();
     rooms::make(s, "coven", "alice@example.org").await;
+    let phone = push::registration(-1);
+    s.push_register(alice, &phone, 9).await.unwrap();
+    s.push_due_set(&[push::due(alice, -1, 0)]).await.unwrap();
     s.report_add(&reports::report(1), 9).await.unwrap();
     let shown = [sessions::record(
         alice,

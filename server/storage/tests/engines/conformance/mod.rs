@@ -12,6 +12,7 @@ pub mod preferences;
 pub mod pubsub;
 pub mod pubsub_collections;
 pub mod pubsub_events;
+pub mod push;
 pub mod reports;
 pub mod rooms;
 pub mod roster;
@@ -190,6 +191,7 @@ macro_rules! conformance {
             pubsub_collections::nodes_lie_in_collections, pubsub_collections::the_tree_of_collections_is_bounded,
             pubsub_events::events_wait_in_the_order_of_changes, pubsub_events::a_name_is_told_of_one_node_after_the_other, pubsub_events::a_large_node_goes_by_and_by,
             pubsub_events::events_are_bounded_and_told_in_turn, pubsub_events::subscribers_are_told_in_pages,
+            push::push_registrations_are_replaced_and_limited, push::the_newest_push_marker_stays,
             reports::the_newest_reports_stay,
             clients::clients_are_kept_updated_and_forgotten,
             clients::keys_are_upgraded_only_if_unchanged,

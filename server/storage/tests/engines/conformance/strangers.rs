@@ -16,7 +16,7 @@ use super::nobodys::NOBODYS;
 use super::*;
 
 /// The traits' sources: where the list of calls comes from.
-const TRAITS: [&str; 15] = [
+const TRAITS: [&str; 16] = [
     include_str!("../../../src/accounts.rs"),
     include_str!("../../../src/archive.rs"),
     include_str!("../../../src/clients.rs"),
@@ -27,6 +27,7 @@ const TRAITS: [&str; 15] = [
     include_str!("../../../src/pubsub.rs"),
     include_str!("../../../src/pubsub_collections.rs"),
     include_str!("../../../src/pubsub_events.rs"),
+    include_str!("../../../src/push.rs"),
     include_str!("../../../src/reports.rs"),
     include_str!("../../../src/rooms.rs"),
     include_str!("../../../src/roster.rs"),
@@ -78,6 +79,7 @@ struct Everything {
     subscriptions: Vec<PubsubRelation>,
     affiliations: Vec<PubsubRelation>,
     upload: Option<Upload>,
+    push: Vec<eider_storage::PushRegistration>,
 }
 
 const PAGE: PageRequest = PageRequest {
@@ -119,6 +121,7 @@ async fn everything(s: &Arc<dyn Storage>, alice: AccountId) -> Everything {
         subscriptions: s.pubsub_subscriptions(ALICE, None, None).await.unwrap(),
         affiliations: s.pubsub_affiliations(ALICE, None, None).await.unwrap(),
         upload: s.upload_get("alices").await.unwrap(),
+        push: s.push_registrations(alice).await.unwrap(),
     }
 }
 
@@ -543,6 +546,8 @@ pub async fn every_call(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = furnished(s).await;
     let eve = account(s, "eve").await;
+    let phone = push::registration(1);
+    s.push_register(alice, &phone, 1).await.unwrap();
     let before = everything(s, alice).await;
     let full = before.archive.rows.len() == 3
         && before.debts.len() == 3
@@ -564,6 +569,9 @@ pub async fn every_call(bench: &mut Bench) {
     let node = before.nodes[0].id;
     pubsub_reads(s, node, &mut table).await;
     pubsub_writes(s, node, &mut table).await;
+    for (call, holds) in push::as_stranger(s, eve).await {
+        table.cell(call, holds);
+    }
     // What alice has uploaded takes none of eve's room.
     let upload = uploads::file(eve, "eves", 1, 0);
     let reserved = s.upload_reserve(&upload, UPLOADS).await.unwrap();

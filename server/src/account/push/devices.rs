@@ -1,0 +1,85 @@
+//! The push data of one account, as the account cache holds it: its devices, and its notification settings for group chats.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use eider_storage::{AccountId, Error, PubsubItem, PushRegistration, Storage, Timestamp};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::push::{Enable, Notify, RoomSetting};
+
+/// The most bookmarks whose notification settings are read.
+const BOOKMARKS_MAX: u32 = 2_000;
+
+/// A registered device.
+#[derive(Debug)]
+pub struct Device {
+    pub(super) id: i64,
+    pub(super) resource: String,
+    pub(super) settings: Enable,
+    pub(super) enabled_at: Timestamp,
+    /// How many notifications in a row its app server has refused.
+    pub(super) refusals: AtomicU32,
+}
+
+/// The devices of an account that has at least one.
+#[derive(Debug)]
+pub struct Devices {
+    pub(super) all: Vec<Arc<Device>>,
+    /// The nicknames and XEP-0492 settings in the account's bookmarks, by room.
+    pub(super) rooms: HashMap<BareJid, RoomSetting>,
+}
+
+/// Identifies a registration within its account. XEP-0357 §5 allows one for each app server and node.
+pub(super) fn device_id(settings: &Enable) -> i64 {
+    let node = settings.node.as_deref().unwrap_or_default();
+    let hash = digest(&SHA256, format!("{}\0{node}", settings.service).as_bytes());
+    i64::from_be_bytes(*hash.as_ref().first_chunk().expect("32 bytes"))
+}
+
+impl Devices {
+    /// Reads an account's registrations and bookmarks.
+    ///
+    /// # Errors
+    /// Fails if a query fails.
+    pub async fn load(
+        storage: &dyn Storage,
+        id: AccountId,
+        account: &BareJid,
+    ) -> Result<Devices, Error> {
+        let registrations = storage.push_registrations(id).await?;
+        let bookmarks = storage.pubsub_items(account.as_str(), ns::BOOKMARKS, BOOKMARKS_MAX);
+        Ok(Devices {
+            all: registrations.into_iter().filter_map(device).collect(),
+            rooms: bookmarks.await?.iter().filter_map(room).collect(),
+        })
+    }
+
+    pub(super) fn find(&self, id: i64) -> Option<&Arc<Device>> {
+        self.all.iter().find(|device| device.id == id)
+    }
+}
+
+fn device(stored: PushRegistration) -> Option<Arc<Device>> {
+    let request = Element::parse_stored(&stored.request).ok()?;
+    Some(Arc::new(Device {
+        id: stored.device,
+        resource: stored.resource,
+        settings: Enable::parse(&request).ok()?,
+        enabled_at: stored.enabled_at,
+        refusals: stored.refusals.into(),
+    }))
+}
+
+fn room(bookmark: &PubsubItem) -> Option<(BareJid, RoomSetting)> {
+    let conference = Element::parse_stored(&bookmark.payload).ok()?;
+    let extensions = conference.child("extensions", ns::BOOKMARKS);
+    let setting = RoomSetting {
+        notify: extensions.and_then(Notify::for_phones),
+        nick: conference.child_text("nick", ns::BOOKMARKS),
+    };
+    Some((BareJid::parse(&bookmark.id).ok()?, setting))
+}

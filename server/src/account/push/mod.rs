@@ -1,0 +1,228 @@
+//! XEP-0357: wakes devices that have no live stream, through the app servers that they have registered.
+//!
+//! `select.rs` turns a stanza into a [`Wake`] for the devices that want it. The account's home queues it (`queue.rs`), and one
+//! task per device decides whether a notification is needed and sends it (`sender.rs`). Markers in the database let the next
+//! start or the next home continue (`markers.rs`). A duplicate notification is harmless, so every doubt is resolved by sending.
+
+mod app_server;
+mod devices;
+mod markers;
+mod notification;
+mod queue;
+mod registrations;
+mod select;
+mod sender;
+mod summary;
+mod visible;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_storage::{PushDue, Storage, Timestamp};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::stanza::Stanza;
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+pub use app_server::{Outcome, Tested};
+pub use devices::Devices;
+pub use select::{InRoom, Wake};
+pub use visible::visible;
+
+use crate::account::cache::{AccountCache, CachedAccount};
+use crate::account::federation::RemoteDomains;
+use crate::cluster::peers::messages;
+use crate::cluster::slots::Slot;
+use crate::config::{ConfigWatch, Feature};
+use crate::metrics::Metrics;
+use crate::sessions::{SessionHandle, Sessions};
+use queue::{Added, Due, Queue};
+use sender::Sender;
+use summary::Summary;
+
+/// The most events whose accounts are being loaded in the background.
+const LOADING_MAX: usize = 256;
+/// How long it is trusted that all members know [`messages::Wake`].
+const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Push registrations, and the notifications that are due on this member.
+pub struct Push {
+    config: ConfigWatch,
+    storage: Arc<dyn Storage>,
+    sessions: Arc<Sessions>,
+    accounts: Arc<AccountCache>,
+    remote_domains: Arc<RemoteDomains>,
+    metrics: Arc<Metrics>,
+    queue: Mutex<Queue>,
+    /// Keeps the writes of markers in order.
+    flushing: tokio::sync::Mutex<()>,
+    loading: Arc<Semaphore>,
+    /// When it was last confirmed that the cluster has no older member.
+    upgraded_at: Mutex<Option<Instant>>,
+    /// Cancelled when the server shuts down. The markers of waiting devices then stay in the database.
+    stop: CancellationToken,
+}
+
+impl Push {
+    /// Creates the service. Markers are written only while [`Push::run`] is running.
+    pub fn new(
+        config: &ConfigWatch,
+        storage: &Arc<dyn Storage>,
+        sessions: &Arc<Sessions>,
+        accounts: &Arc<AccountCache>,
+        remote_domains: &Arc<RemoteDomains>,
+        metrics: &Arc<Metrics>,
+    ) -> Arc<Push> {
+        Arc::new(Push {
+            config: config.clone(),
+            storage: storage.clone(),
+            sessions: sessions.clone(),
+            accounts: accounts.clone(),
+            remote_domains: remote_domains.clone(),
+            metrics: metrics.clone(),
+            queue: Mutex::default(),
+            flushing: tokio::sync::Mutex::default(),
+            loading: Arc::new(Semaphore::new(LOADING_MAX)),
+            upgraded_at: Mutex::default(),
+            stop: CancellationToken::new(),
+        })
+    }
+
+    /// Wakes the devices that need it, wherever the account's home is. It does not wait. `is_marked` is whether
+    /// [`Wake::markers`] have been committed.
+    pub fn wake(self: &Arc<Self>, wake: &Wake, is_marked: bool) {
+        if !self.forward(&wake.account, &wake.devices, &wake.summary, is_marked) {
+            self.enqueue(wake, is_marked);
+        }
+    }
+
+    /// Wakes an account's devices for a subscription request that was stored at the time `at`. It waits only for the markers.
+    pub async fn wake_for_request(
+        self: &Arc<Self>,
+        account: &CachedAccount,
+        stanza: &Stanza,
+        at: Timestamp,
+    ) {
+        let wake = Wake::for_request(account, stanza, at);
+        let Some(wake) = wake.filter(|_| self.is_on(account.bare())) else {
+            return;
+        };
+        let markers: Vec<PushDue> = wake.markers().collect();
+        let is_marked = self.storage.push_due_set(&markers).await.is_ok();
+        self.wake(&wake, is_marked);
+    }
+
+    /// Loads accounts that are not cached in the background, and wakes their devices for a room's message.
+    pub fn wake_after_loading(
+        self: &Arc<Self>,
+        accounts: Vec<(BareJid, InRoom)>,
+        message: Stanza,
+        at: Timestamp,
+    ) {
+        let Ok(permit) = self.loading.clone().try_acquire_owned() else {
+            return self.metrics.push("dropped");
+        };
+        let this = self.clone();
+        let loading = async move {
+            let _permit = permit;
+            for (account, room) in accounts {
+                match this.accounts.load(&account).await {
+                    Ok(Some(account)) => {
+                        if let Some(wake) = Wake::for_room(&account, &message, &room, at) {
+                            this.wake(&wake, false);
+                        }
+                    }
+                    Ok(None) => {}
+                    Err(_) => this.metrics.push("dropped"),
+                }
+            }
+        };
+        tokio::spawn(self.stop.clone().run_until_cancelled_owned(loading));
+    }
+
+    fn enqueue(self: &Arc<Self>, wake: &Wake, is_marked: bool) {
+        for device in &wake.devices {
+            let (key, summary, since) = ((wake.id, *device), wake.summary.clone(), Instant::now());
+            let added = self
+                .queue
+                .lock()
+                .add(key, Due { summary, since }, is_marked);
+            match added {
+                Added::First(events) => {
+                    let sender = Sender {
+                        push: self.clone(),
+                        account: wake.account.clone(),
+                        key,
+                        events,
+                        session: None,
+                    };
+                    tokio::spawn(self.stop.clone().run_until_cancelled_owned(sender.run()));
+                }
+                Added::Merged => {}
+                Added::Full => self.metrics.push("dropped"),
+            }
+        }
+    }
+
+    /// Handles an event that another member has sent to the account's home. Returns `None` if that failed.
+    pub async fn receive(self: &Arc<Self>, message: messages::Wake) -> Option<()> {
+        let known = self.accounts.load(&message.account).await;
+        let wake = Wake {
+            id: known.ok()??.id,
+            summary: Arc::new(serde_json::from_str(&message.summary).ok()?),
+            account: message.account,
+            devices: message.devices,
+        };
+        self.enqueue(&wake, message.is_marked);
+        Some(())
+    }
+
+    /// Sends an event to the account's home, which knows its sessions. Returns false if this member has to handle it.
+    fn forward(
+        &self,
+        account: &BareJid,
+        devices: &[i64],
+        summary: &Summary,
+        is_marked: bool,
+    ) -> bool {
+        let (peers, slot) = (&self.sessions.peers, self.slot(account));
+        // An older member does not know the message. Without the sessions, connected devices are woken too.
+        if peers.serves(slot) || self.has_older_member() {
+            return false;
+        }
+        let message = messages::Wake {
+            account: account.clone(),
+            devices: devices.to_vec(),
+            summary: summary.encode(),
+            is_marked,
+        };
+        peers.send(slot, &message, drop);
+        true
+    }
+
+    /// The check reads every member's record, which is too slow for each member of a group.
+    fn has_older_member(&self) -> bool {
+        let mut upgraded_at = self.upgraded_at.lock();
+        if upgraded_at.is_none_or(|at| at.elapsed() >= VERSION_CHECK_INTERVAL) {
+            *upgraded_at = (!self.sessions.peers.has_older_member()).then(Instant::now);
+        }
+        upgraded_at.is_none()
+    }
+
+    fn slot(&self, account: &BareJid) -> Slot {
+        self.sessions.peers.slot(account.as_str())
+    }
+
+    /// Whether the account's host offers push.
+    fn is_on(&self, account: &BareJid) -> bool {
+        let config = self.config.borrow();
+        let host = config.host(account.domain());
+        host.is_some_and(|host| host.has(Feature::Push))
+    }
+
+    fn session(&self, account: &BareJid, resource: &str) -> Option<Arc<SessionHandle>> {
+        (self.sessions).with(account.as_str(), |entry| entry?.find(resource).cloned())
+    }
+}

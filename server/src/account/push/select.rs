@@ -1,0 +1,228 @@
+//! Selects the devices of an account that want to be notified of a stanza. It does no I/O. Whether a device has to be woken
+//! is decided later, by `sender.rs`.
+
+use std::sync::Arc;
+
+use eider_storage::{AccountId, PushDue, Timestamp};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::push::Notify;
+use eider_xmpp::payload::{forwarding, hints, references};
+use eider_xmpp::stanza::{MessageType, Stanza};
+
+use super::devices::{Device, Devices};
+use super::summary::{Summary, proposal_of, text_of};
+use super::visible::{Visible, visible};
+use crate::account::cache::CachedAccount;
+use crate::sessions::Sessions;
+
+/// The most references of one message that are compared with an account.
+const REFERENCES_MAX: usize = 50;
+
+/// An event, and the devices of one account that want to be notified of it.
+#[derive(Debug)]
+pub struct Wake {
+    pub(super) account: BareJid,
+    pub(super) id: AccountId,
+    pub(super) devices: Vec<i64>,
+    pub(super) summary: Arc<Summary>,
+}
+
+/// What is known about an account's place in the room that a message comes from.
+#[derive(Debug)]
+pub struct InRoom {
+    /// Whether every message notifies by default, or only a mention (XEP-0492 §3).
+    pub is_private: bool,
+    /// The account's current or reserved nickname.
+    pub nick: Option<String>,
+    /// Whether the room has found a mention of the account.
+    pub is_mentioned: bool,
+}
+
+impl InRoom {
+    /// The settings of a remote room are unknown, and a missed message is worse than a needless notification.
+    fn remote() -> InRoom {
+        InRoom {
+            is_private: true,
+            nick: None,
+            is_mentioned: false,
+        }
+    }
+}
+
+impl Wake {
+    /// The markers that make the notifications survive a crash.
+    pub fn markers(&self) -> impl Iterator<Item = PushDue> {
+        let summary = self.summary.encode_for_marker();
+        self.devices.iter().map(move |device| PushDue {
+            account: self.id,
+            device: *device,
+            at: Timestamp(self.summary.at),
+            summary: summary.clone(),
+        })
+    }
+
+    /// For a message that is delivered to an account. If it is not stored, it waits only for devices that have a session.
+    pub fn for_message(
+        account: &CachedAccount,
+        sessions: &Sessions,
+        stanza: &Stanza,
+        is_stored: bool,
+    ) -> Option<Wake> {
+        account.push.as_ref()?;
+        let (to, now) = (stanza.to()?, crate::clock::timestamp());
+        let bound = sessions.of(to.bare_str());
+        // A chat message reaches the other devices through carbons or the archive.
+        let is_for_all = to.is_bare() || stanza.message_type() == MessageType::Chat;
+        let gets_it = |device: &Device| {
+            let resource = Some(device.resource.as_str());
+            (is_for_all || to.resource() == resource)
+                && (is_stored || bound.iter().any(|one| one.full.resource() == resource))
+        };
+        let mut room = InRoom::remote();
+        if let Some(message) = mention_in(stanza) {
+            room.is_mentioned = true;
+            return select(account, &message, Some(&room), now, gets_it);
+        }
+        if stanza.message_type() != MessageType::Groupchat {
+            return select(account, stanza, None, now, gets_it);
+        }
+        let from = stanza.from()?;
+        let session = bound.iter().find(|one| one.full == *to)?;
+        let joined = session.directed();
+        if joined.contains(from) {
+            return None;
+        }
+        let own = joined.iter().find(|own| own.bare_str() == from.bare_str());
+        room.nick = own.and_then(Jid::resource).map(str::to_owned);
+        select(account, stanza, Some(&room), now, gets_it)
+    }
+
+    /// Whether a device of the account has named this room in its Tigase filter.
+    pub fn is_room_named(account: &CachedAccount, room: &Jid) -> bool {
+        let mut all = account.push.iter().flat_map(|devices| &devices.all);
+        all.any(|device| device.settings.rooms.contains_key(room.bare_str()))
+    }
+
+    /// For a group chat message that a remote room sends to the bare JID of an absent member, as Tigase and Snikket do. It
+    /// concerns only the devices that have named this room.
+    pub fn for_absent_member(account: &CachedAccount, stanza: &Stanza) -> Option<Wake> {
+        let from = stanza.from()?.bare_str();
+        let room = InRoom::remote();
+        let has_named = |device: &Device| device.settings.rooms.contains_key(from);
+        let now = crate::clock::timestamp();
+        select(account, stanza, Some(&room), now, has_named)
+    }
+
+    /// For a message that a local room broadcasts after the time `at`.
+    pub fn for_room(
+        account: &CachedAccount,
+        stanza: &Stanza,
+        room: &InRoom,
+        at: Timestamp,
+    ) -> Option<Wake> {
+        select(account, stanza, Some(room), at, |_| true)
+    }
+
+    /// For a subscription request.
+    pub fn for_request(account: &CachedAccount, stanza: &Stanza, at: Timestamp) -> Option<Wake> {
+        select(account, stanza, None, at, |_| true)
+    }
+}
+
+/// The room's message inside a mention notification (XEP-0452 §3.2).
+fn mention_in(stanza: &Stanza) -> Option<Stanza> {
+    let mentions = stanza.child("mentions", ns::MENTIONS)?;
+    let (message, _) = forwarding::read(mentions.child("forwarded", ns::FORWARD)?)?;
+    if !message.is("message", ns::CLIENT) {
+        return None;
+    }
+    let message = Stanza::parse_stored(message.to_xml().into()).ok()?;
+    (message.from()?.bare_str() == stanza.from()?.as_str()).then_some(message)
+}
+
+fn select(
+    account: &CachedAccount,
+    stanza: &Stanza,
+    room: Option<&InRoom>,
+    at: Timestamp,
+    gets_it: impl Fn(&Device) -> bool,
+) -> Option<Wake> {
+    let devices = account.push.as_deref().filter(|_| !account.disabled)?;
+    let (sender, kind) = (stanza.from()?, visible(stanza)?);
+    let is_own = sender.bare_str() == account.bare().as_str();
+    let wants = |device: &&Arc<Device>| {
+        gets_it(device)
+            && !(is_own && sender.resource() == Some(device.resource.as_str()))
+            && !device.settings.muted.contains(sender.bare_str())
+            && room.is_none_or(|room| follows(account.bare(), devices, device, stanza, room))
+    };
+    let wanting: Vec<_> = devices.all.iter().filter(wants).collect();
+    if wanting.is_empty() || account.blocks(sender) {
+        return None;
+    }
+    let encrypts = wanting.iter().any(|one| one.settings.encryption.is_some());
+    let summary = Summary {
+        at: at.0,
+        kind,
+        sender: sender.clone(),
+        is_group: room.is_some(),
+        text: encrypts.then(|| text_of(stanza)).flatten(),
+        proposal: (kind == Visible::Call)
+            .then(|| proposal_of(stanza))
+            .flatten(),
+    };
+    Some(Wake {
+        account: account.bare().clone(),
+        id: account.id,
+        devices: wanting.iter().map(|device| device.id).collect(),
+        summary: Arc::new(summary),
+    })
+}
+
+/// Whether a device wants this group chat message. Its own rule for the room comes first, then the account's bookmark.
+fn follows(
+    account: &BareJid,
+    devices: &Devices,
+    device: &Device,
+    stanza: &Stanza,
+    room: &InRoom,
+) -> bool {
+    let address = stanza.from().map(Jid::bare_str).unwrap_or_default();
+    let settings = [&device.settings.rooms, &devices.rooms].map(|rooms| rooms.get(address));
+    let settings = settings.into_iter().flatten();
+    match settings.clone().find_map(|setting| setting.notify) {
+        Some(Notify::Always) => true,
+        Some(Notify::Never) => false,
+        None if room.is_private => true,
+        Some(Notify::OnMention) | None => {
+            let nicks = settings.filter_map(|setting| setting.nick.as_deref());
+            let nicks: Vec<&str> = nicks.chain(room.nick.as_deref()).collect();
+            room.is_mentioned || mentions(stanza, account, address, &nicks)
+        }
+    }
+}
+
+/// Whether a message refers to the account or one of its nicknames (XEP-0372), or has such a nickname in its text.
+fn mentions(stanza: &Stanza, account: &BareJid, room: &str, nicks: &[&str]) -> bool {
+    let is_meant = |jid: Jid| match jid.resource() {
+        Some(nick) if jid.bare_str() == room => nicks.contains(&nick),
+        _ => jid.bare_str() == account.as_str(),
+    };
+    let mut references = references::mentioned(stanza).take(REFERENCES_MAX);
+    if references.any(is_meant) {
+        return true;
+    }
+    let text = (!nicks.is_empty()).then(|| hints::body_text(stanza));
+    let text = text.flatten().unwrap_or_default().to_lowercase();
+    let mut nicks = nicks.iter().map(|nick| nick.to_lowercase());
+    nicks.any(|nick| has_word(&text, &nick))
+}
+
+fn has_word(text: &str, word: &str) -> bool {
+    let stands_alone = |(at, _): (usize, &str)| {
+        !text[..at].ends_with(char::is_alphanumeric)
+            && !text[at + word.len()..].starts_with(char::is_alphanumeric)
+    };
+    !word.is_empty() && text.match_indices(word).any(stands_alone)
+}

@@ -1,0 +1,84 @@
+//! The description of an event from which its notifications are built.
+
+use eider_storage::Timestamp;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::hints;
+use eider_xmpp::stanza::Stanza;
+use serde::{Deserialize, Serialize};
+
+use super::visible::Visible;
+
+/// The most characters of a message that an encrypted notification contains.
+const TEXT_MAX: usize = 255;
+/// A call with a longer id is announced like a message.
+const CALL_ID_MAX: usize = 256;
+/// After this time the caller has given up, so the phone must not ring.
+const RING_SECONDS: u64 = 60;
+
+/// An event that a person would see. It is stored and sent to other members as JSON, so new fields need a default.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Summary {
+    /// When it happened, in microseconds. No session got its stanza before that.
+    pub(super) at: i64,
+    pub(super) kind: Visible,
+    pub(super) sender: Jid,
+    pub(super) is_group: bool,
+    /// The start of the message. It is set only if a device wants encrypted notifications.
+    pub(super) text: Option<String>,
+    pub(super) proposal: Option<Proposal>,
+}
+
+/// What a phone needs to ring for a call (XEP-0353 §3.1).
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Proposal {
+    pub id: String,
+    pub media: Vec<String>,
+}
+
+impl Summary {
+    /// Whether this is a call that may still be answered.
+    pub(super) fn is_ringing(&self, now: Timestamp) -> bool {
+        self.kind == Visible::Call && self.at > now.minus_seconds(RING_SECONDS).0
+    }
+
+    /// The summary as JSON.
+    pub(super) fn encode(&self) -> String {
+        serde_json::to_string(self).expect("texts and numbers")
+    }
+
+    /// The same for the database. It has no text, because the user may have chosen not to store messages.
+    pub(super) fn encode_for_marker(&self) -> String {
+        let text = None;
+        Summary {
+            text,
+            ..self.clone()
+        }
+        .encode()
+    }
+}
+
+/// The start of a message's body. The body of an end-to-end encrypted message is only a hint for other clients.
+pub(super) fn text_of(stanza: &Stanza) -> Option<String> {
+    let is_encrypted = stanza
+        .children()
+        .any(|child| matches!(child.name, "encrypted" | "encryption" | "openpgp"));
+    let text = hints::body_text(stanza).filter(|_| !is_encrypted)?;
+    Some(text.chars().take(TEXT_MAX).collect())
+}
+
+/// The audio or video call that a message proposes.
+pub(super) fn proposal_of(stanza: &Stanza) -> Option<Proposal> {
+    let propose = stanza.child("propose", ns::JINGLE_MESSAGE)?;
+    let id = propose.attr("id").filter(|id| id.len() <= CALL_ID_MAX)?;
+    let is_offered = |media: &&str| {
+        let mut descriptions = propose.children();
+        descriptions.any(|one| one.attr("media") == Some(media))
+    };
+    let media = ["audio", "video"].into_iter().filter(is_offered);
+    let media: Vec<String> = media.map(str::to_owned).collect();
+    (!media.is_empty()).then(|| Proposal {
+        id: id.to_owned(),
+        media,
+    })
+}

@@ -1,0 +1,53 @@
+//! Decides whether a stanza is something that a person would see. Push notifications, client state indication and rooms all
+//! use this, so that they agree on what is worth waking a phone for.
+
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Child, Kind, PresenceType, Stanza};
+use serde::{Deserialize, Serialize};
+
+/// What a person would see. The names are stored in the database.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Visible {
+    /// Text or a file, possibly encrypted.
+    Message,
+    /// An incoming call (XEP-0353, XEP-0482).
+    Call,
+    /// An invitation to a group chat.
+    Invitation,
+    /// A subscription request.
+    ContactRequest,
+}
+
+/// What a person would see of a stanza. `None` for receipts, chat states, errors, presence and the like.
+pub fn visible(stanza: &Stanza) -> Option<Visible> {
+    match stanza.kind() {
+        Kind::Message if !stanza.is_error() => {
+            let parts = stanza.children().filter_map(|child| part(&child));
+            // Calls and invitations can have a body too, for clients that do not support them.
+            parts.min_by_key(|part| *part == Visible::Message)
+        }
+        Kind::Presence if stanza.presence_type() == Ok(PresenceType::Subscribe) => {
+            Some(Visible::ContactRequest)
+        }
+        Kind::Message | Kind::Presence | Kind::Iq => None,
+    }
+}
+
+fn part(child: &Child<'_>) -> Option<Visible> {
+    let has = |name| child.element().has(name, &child.ns);
+    match (child.ns.as_ref(), child.name) {
+        (ns::CLIENT, "body")
+        | (ns::FILE_SHARING, "file-sharing")
+        | (ns::OPENPGP, "openpgp")
+        | (ns::OPENPGP_OLD, "x")
+        | (ns::MENTIONS, "mentions") => Some(Visible::Message),
+        // Without a payload, it only exchanges keys.
+        (ns::OMEMO | ns::OMEMO_1 | ns::OMEMO_OLD, "encrypted") if has("payload") => {
+            Some(Visible::Message)
+        }
+        (ns::JINGLE_MESSAGE, "propose") | (ns::CALL_INVITES, "invite") => Some(Visible::Call),
+        (ns::CONFERENCE, "x") => Some(Visible::Invitation),
+        (ns::MUC_USER, "x") if has("invite") => Some(Visible::Invitation),
+        _ => None,
+    }
+}

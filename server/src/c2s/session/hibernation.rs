@@ -1,0 +1,64 @@
+//! How long a disconnected session waits for its client. The session of a device with push notifications *hibernates*: it waits
+//! for days, so that the device stays in its rooms and can resume when it is woken.
+
+use std::time::Duration;
+
+use eider_storage::Timestamp;
+use tokio::time::Instant;
+
+use super::Session;
+
+impl Session {
+    /// The time from the disconnection until the session expires.
+    pub(super) fn resume_time(&self) -> Duration {
+        let Some(sm) = &self.sm else {
+            return Duration::ZERO;
+        };
+        let with_push = Duration::from_secs(self.handle.push.resume_seconds().into());
+        sm.resume.max(with_push)
+    }
+
+    /// When a disconnected session expires. The time that it waited before a restart or a move counts.
+    pub(super) fn expires_at(&self, detached_at: Instant) -> Instant {
+        detached_at + self.resume_time().saturating_sub(self.waited)
+    }
+
+    /// When a disconnected session outlasts its ordinary resumption time. It then holds back presence as for an inactive client,
+    /// so that days of presence do not fill its queue. `None` if it does so already.
+    pub(super) fn hibernates_at(&self, detached_at: Instant) -> Option<Instant> {
+        let ordinary = self.sm.as_ref()?.resume;
+        let at = detached_at + ordinary.saturating_sub(self.waited);
+        (!self.client_state.is_inactive()).then_some(at)
+    }
+
+    /// The next deadline of a disconnected session.
+    pub(super) fn waiting_deadline(&self, detached_at: Instant) -> Instant {
+        let hibernates_at = self.hibernates_at(detached_at);
+        hibernates_at.unwrap_or_else(|| self.expires_at(detached_at))
+    }
+
+    /// Queues the presence that was held back during hibernation, so that a new stream gets it with the other stanzas.
+    pub(super) fn end_hibernation(&mut self) {
+        if self.wire.is_none() {
+            self.activate();
+        }
+    }
+
+    /// Makes the mirror of a hibernating session learn when it was disconnected or resumed.
+    pub(super) fn note_waiting_changed(&self) {
+        if self.handle.push.resume_seconds() > 0 {
+            self.handle.changed();
+        }
+    }
+
+    /// Publishes how far the client has acknowledged. Push notifications use this to tell whether the stream is live.
+    pub(super) fn note_progress(&self) {
+        let Some(sm) = &self.sm else {
+            return self.handle.push.set_progress(Timestamp(0), None);
+        };
+        // A client that has just resumed has had no time to acknowledge what was resent.
+        let oldest = sm.unacknowledged().front();
+        let since = oldest.map(|sent| sent.at.max(sm.resumed_at));
+        self.handle.push.set_progress(sm.acknowledged_to, since);
+    }
+}

@@ -1,0 +1,43 @@
+//! What push notifications need to know about a session: whether its client keeps acknowledging, and how long it may hibernate.
+
+use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
+
+use eider_storage::Timestamp;
+
+/// Part of a session's handle. The times are those at which the session queued the stanzas.
+#[derive(Debug, Default)]
+pub struct PushState {
+    resume_seconds: AtomicU32,
+    unacknowledged_since: AtomicI64,
+    acknowledged_to: AtomicI64,
+}
+
+impl PushState {
+    /// The resumption time that the session has because of push, or 0 if its resource is not registered.
+    pub fn resume_seconds(&self) -> u32 {
+        self.resume_seconds.load(Ordering::Relaxed)
+    }
+
+    /// Sets that time, and returns the previous one.
+    pub fn set_resume_seconds(&self, seconds: u32) -> u32 {
+        self.resume_seconds.swap(seconds, Ordering::Relaxed)
+    }
+
+    /// The time of the oldest unacknowledged stanza. Always `None` without stream management.
+    pub fn unacknowledged_since(&self) -> Option<Timestamp> {
+        let since = self.unacknowledged_since.load(Ordering::Relaxed);
+        (since != 0).then_some(Timestamp(since))
+    }
+
+    /// The time of the newest acknowledged stanza.
+    pub fn acknowledged_to(&self) -> Timestamp {
+        Timestamp(self.acknowledged_to.load(Ordering::Acquire))
+    }
+
+    /// Records both times.
+    pub fn set_progress(&self, acknowledged_to: Timestamp, oldest: Option<Timestamp>) {
+        let since = oldest.map_or(0, |since| since.0);
+        self.unacknowledged_since.store(since, Ordering::Relaxed);
+        (self.acknowledged_to).store(acknowledged_to.0, Ordering::Release);
+    }
+}

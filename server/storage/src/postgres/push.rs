@@ -1,0 +1,165 @@
+//! XEP-0357 on PostgreSQL.
+
+use async_trait::async_trait;
+
+use super::pool::Lease;
+use super::statement::Builder;
+use super::{Postgres, get};
+use crate::{AccountId, Error, Push, PushDue, PushRegistration, Timestamp};
+
+/// The statement that writes markers from four arrays. It locks rows in key order, so that two of them cannot deadlock.
+macro_rules! mark {
+    ($columns:literal) => {
+        concat!(
+            "INSERT INTO push_due (account, device, at, summary)
+             SELECT DISTINCT ON (u.account, u.device) u.* FROM unnest(",
+            $columns,
+            ") u (account, device, at, summary) ORDER BY u.account, u.device, u.at DESC
+             ON CONFLICT (account, device) DO UPDATE SET at = excluded.at, summary = excluded.summary
+             WHERE push_due.at < excluded.at"
+        )
+    };
+}
+
+/// Accounts, devices, times and summaries.
+fn columns(markers: &[PushDue]) -> (Vec<i64>, Vec<i64>, Vec<i64>, Vec<&str>) {
+    let rows = markers.iter();
+    rows.map(|due| (due.account.0, due.device, due.at.0, due.summary.as_str()))
+        .collect()
+}
+
+/// Adds markers to the statement of a commit.
+pub(super) fn add(builder: &mut Builder, markers: &[PushDue]) -> Result<(), Error> {
+    if markers.is_empty() {
+        return Ok(());
+    }
+    let (accounts, devices, times, summaries) = columns(markers);
+    let places = [
+        builder.add(accounts)?,
+        builder.add(devices)?,
+        builder.add(times)?,
+        builder.add(summaries)?,
+    ];
+    let sql = format!(mark!("{}"), places.join(", "));
+    builder.parts.push(format!("marked AS ({sql})"));
+    Ok(())
+}
+
+async fn register(
+    lease: &mut Lease,
+    account: AccountId,
+    new: &PushRegistration,
+    max: u32,
+) -> Result<(), Error> {
+    let sql = "INSERT INTO push_registration (account, device, resource, request, enabled_at, refusals)
+               SELECT id, $2, $3, $4, $5, $6 FROM account WHERE id = $1
+               ON CONFLICT (account, device) DO UPDATE SET resource = excluded.resource, request = excluded.request,
+               enabled_at = excluded.enabled_at, refusals = excluded.refusals";
+    let statement = sqlx::query(sql)
+        .bind(account.0)
+        .bind(new.device)
+        .bind(&new.resource)
+        .bind(&new.request)
+        .bind(new.enabled_at.0)
+        .bind(i64::from(new.refusals));
+    lease.execute(statement).await?;
+    let sql = "DELETE FROM push_registration WHERE account = $1 AND device IN
+               (SELECT device FROM push_registration WHERE account = $1
+                ORDER BY device <> $2, refusals, enabled_at DESC OFFSET $3)";
+    let statement = sqlx::query(sql).bind(account.0).bind(new.device);
+    let statement = statement.bind(i64::from(max));
+    lease.execute(statement).await.map(drop)
+}
+
+#[async_trait]
+impl Push for Postgres {
+    async fn push_register(
+        &self,
+        account: AccountId,
+        registration: &PushRegistration,
+        max: u32,
+    ) -> Result<(), Error> {
+        let mut lease = self.begin().await?;
+        let result = register(&mut lease, account, registration, max).await;
+        lease.end(result).await
+    }
+
+    async fn push_registrations(&self, account: AccountId) -> Result<Vec<PushRegistration>, Error> {
+        let sql = "SELECT device, resource, request, enabled_at, refusals FROM push_registration
+                   WHERE account = $1 ORDER BY enabled_at, device";
+        let rows = self.all(sqlx::query(sql).bind(account.0)).await?;
+        let read = |row| {
+            Ok(PushRegistration {
+                device: get(row, 0)?,
+                resource: get(row, 1)?,
+                request: get(row, 2)?,
+                enabled_at: Timestamp(get(row, 3)?),
+                refusals: get::<i64>(row, 4)? as u32,
+            })
+        };
+        rows.iter().map(read).collect()
+    }
+
+    async fn push_unregister(&self, account: AccountId, devices: &[i64]) -> Result<(), Error> {
+        let sql = "DELETE FROM push_registration WHERE account = $1 AND device = ANY($2)";
+        let statement = sqlx::query(sql).bind(account.0).bind(devices);
+        self.write(statement).await.map(drop)
+    }
+
+    async fn push_set_refusals(
+        &self,
+        account: AccountId,
+        device: i64,
+        refusals: u32,
+    ) -> Result<(), Error> {
+        let sql = "UPDATE push_registration SET refusals = $3 WHERE account = $1 AND device = $2";
+        let statement = sqlx::query(sql).bind(account.0).bind(device);
+        let statement = statement.bind(i64::from(refusals));
+        self.write(statement).await.map(drop)
+    }
+
+    async fn push_due_set(&self, markers: &[PushDue]) -> Result<(), Error> {
+        let (accounts, devices, times, summaries) = columns(markers);
+        let sql = mark!("$1::bigint[], $2::bigint[], $3::bigint[], $4::text[]");
+        let statement = sqlx::query(sql).bind(accounts).bind(devices);
+        let statement = statement.bind(times).bind(summaries);
+        self.write(statement).await.map(drop)
+    }
+
+    async fn push_due_clear(&self, markers: &[(AccountId, i64, Timestamp)]) -> Result<(), Error> {
+        // A locked row is being replaced by a newer marker. Waiting for it could deadlock with a commit of messages.
+        let sql = "DELETE FROM push_due WHERE (account, device) IN
+                   (SELECT d.account, d.device FROM push_due d
+                    JOIN unnest($1::bigint[], $2::bigint[], $3::bigint[]) u (account, device, at)
+                    ON d.account = u.account AND d.device = u.device AND d.at <= u.at FOR UPDATE OF d SKIP LOCKED)";
+        let rows = markers.iter();
+        let (accounts, devices, times): (Vec<i64>, Vec<i64>, Vec<i64>) = rows
+            .map(|(account, device, at)| (account.0, *device, at.0))
+            .collect();
+        let statement = sqlx::query(sql).bind(accounts).bind(devices).bind(times);
+        self.write(statement).await.map(drop)
+    }
+
+    async fn push_due_list(
+        &self,
+        after: Option<&PushDue>,
+        limit: u32,
+    ) -> Result<Vec<(PushDue, Option<String>)>, Error> {
+        let (account, device) = PushDue::key(after);
+        let sql = "SELECT d.account, d.device, d.at, d.summary, a.localpart || '@' || a.host
+                   FROM push_due d LEFT JOIN account a ON a.id = d.account
+                   WHERE (d.account, d.device) > ($1, $2) ORDER BY d.account, d.device LIMIT $3";
+        let statement = sqlx::query(sql).bind(account).bind(device);
+        let rows = self.all(statement.bind(i64::from(limit))).await?;
+        let read = |row| {
+            let due = PushDue {
+                account: AccountId(get(row, 0)?),
+                device: get(row, 1)?,
+                at: Timestamp(get(row, 2)?),
+                summary: get(row, 3)?,
+            };
+            Ok((due, get(row, 4)?))
+        };
+        rows.iter().map(read).collect()
+    }
+}

@@ -1,0 +1,77 @@
+//! XEP-0357: the devices that accounts have registered for push notifications, and markers for notifications that are due.
+
+use async_trait::async_trait;
+
+use crate::{AccountId, Error, Timestamp};
+
+/// One device's registration.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PushRegistration {
+    /// Identifies the app server and its node within the account.
+    pub device: i64,
+    /// The resource that enabled push.
+    pub resource: String,
+    /// The client's `<enable/>` element.
+    pub request: String,
+    pub enabled_at: Timestamp,
+    /// How many notifications in a row the app server has refused.
+    pub refusals: u32,
+}
+
+/// Marks a device that may still have to be woken. A device has one marker, that of its newest event.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PushDue {
+    pub account: AccountId,
+    pub device: i64,
+    /// The time of the event.
+    pub at: Timestamp,
+    /// The server's own description of the event.
+    pub summary: String,
+}
+
+impl PushDue {
+    /// The key after which a page starts.
+    pub(crate) fn key(after: Option<&PushDue>) -> (i64, i64) {
+        after.map_or((i64::MIN, i64::MIN), |due| (due.account.0, due.device))
+    }
+}
+
+/// Storage of push registrations and markers.
+#[async_trait]
+pub trait Push {
+    /// Adds a registration, or replaces that of the same device. If the account then has more than `max`, others are removed:
+    /// first those with the most refusals, then the oldest. Does nothing if the account does not exist.
+    async fn push_register(
+        &self,
+        account: AccountId,
+        registration: &PushRegistration,
+        max: u32,
+    ) -> Result<(), Error>;
+
+    /// An account's registrations, oldest first.
+    async fn push_registrations(&self, account: AccountId) -> Result<Vec<PushRegistration>, Error>;
+
+    /// Removes these registrations.
+    async fn push_unregister(&self, account: AccountId, devices: &[i64]) -> Result<(), Error>;
+
+    /// Sets a registration's count of refusals.
+    async fn push_set_refusals(
+        &self,
+        account: AccountId,
+        device: i64,
+        refusals: u32,
+    ) -> Result<(), Error>;
+
+    /// Writes markers, as [`Commit::push_due`](crate::Commit::push_due) does. An older marker never replaces a newer one.
+    async fn push_due_set(&self, markers: &[PushDue]) -> Result<(), Error>;
+
+    /// Removes the markers of these accounts and devices, unless they are newer than the given time.
+    async fn push_due_clear(&self, markers: &[(AccountId, i64, Timestamp)]) -> Result<(), Error>;
+
+    /// At most `limit` markers after this one, each with its account's bare JID, or `None` if the account has been removed.
+    async fn push_due_list(
+        &self,
+        after: Option<&PushDue>,
+        limit: u32,
+    ) -> Result<Vec<(PushDue, Option<String>)>, Error>;
+}

@@ -1,0 +1,93 @@
+//! Push registrations and markers on either engine.
+
+use eider_storage::{PushDue, PushRegistration};
+
+use super::*;
+
+pub fn registration(device: i64) -> PushRegistration {
+    PushRegistration {
+        device,
+        resource: "phone".into(),
+        request: "<enable/>".into(),
+        enabled_at: at(device),
+        refusals: 0,
+    }
+}
+
+pub fn due(account: AccountId, device: i64, seconds: i64) -> PushDue {
+    PushDue {
+        account,
+        device,
+        at: at(seconds),
+        summary: format!("event {seconds}"),
+    }
+}
+
+pub async fn push_registrations_are_replaced_and_limited(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let has_push = async || s.account_by_id(alice).await.unwrap().unwrap().has_push;
+    let devices = async || {
+        let all = s.push_registrations(alice).await.unwrap();
+        all.iter().map(|one| one.device).collect::<Vec<_>>()
+    };
+    assert!(!has_push().await);
+    s.push_register(alice, &registration(1), 3).await.unwrap();
+    let moved = PushRegistration {
+        resource: "tablet".into(),
+        ..registration(1)
+    };
+    s.push_register(alice, &moved, 3).await.unwrap();
+    assert_eq!(s.push_registrations(alice).await.unwrap(), [moved]);
+    assert!(has_push().await);
+    for device in 2..=4 {
+        let new = registration(device);
+        s.push_register(alice, &new, 3).await.unwrap();
+    }
+    assert_eq!(devices().await, [2, 3, 4]);
+    s.push_set_refusals(alice, 4, 2).await.unwrap();
+    assert_eq!(s.push_registrations(alice).await.unwrap()[2].refusals, 2);
+    // The new one stays although its time is the oldest.
+    s.push_register(alice, &registration(-5), 3).await.unwrap();
+    assert_eq!(devices().await, [-5, 2, 3]);
+    s.push_unregister(alice, &[-5, 3, 9]).await.unwrap();
+    assert_eq!(devices().await, [2]);
+    s.account_remove(alice).await.unwrap();
+    s.push_register(alice, &registration(1), 3).await.unwrap();
+    assert!(devices().await.is_empty());
+}
+
+pub async fn the_newest_push_marker_stays(bench: &mut Bench) {
+    let alice = account(&bench.storage, "alice").await;
+    let bob = account(&bench.storage, "bob").await;
+    let mut commit = single("hi", vec![row(alice, 0, "bob@example.org", OWED, NOW)]);
+    commit.push_due = vec![due(alice, -1, 2), due(alice, -1, 3), due(bob, 1, 1)];
+    bench.storage.archive_commit(commit).await.unwrap();
+    bench.reopen().await;
+    let s = &bench.storage;
+    let late = [due(alice, -1, 1), due(alice, 2, 4)];
+    s.push_due_set(&late).await.unwrap();
+    s.account_remove(bob).await.unwrap();
+    let of_alice = |due| (due, Some("alice@example.org".to_owned()));
+    let first = [due(alice, -1, 3), due(alice, 2, 4)].map(of_alice);
+    assert_eq!(s.push_due_list(None, 2).await.unwrap(), first);
+    let rest = s.push_due_list(Some(&first[1].0), 2).await.unwrap();
+    assert_eq!(rest, [(due(bob, 1, 1), None)]);
+    let done = [(alice, -1, at(2)), (alice, 2, at(4)), (bob, 1, at(9))];
+    s.push_due_clear(&done).await.unwrap();
+    assert_eq!(s.push_due_list(None, 9).await.unwrap(), first[..1]);
+}
+
+/// Makes each call for an account without registrations, while another account has device 1.
+pub async fn as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> [(&'static str, bool); 4] {
+    let found = s.push_registrations(eve).await.unwrap();
+    let refused = s.push_set_refusals(eve, 1, 9).await;
+    let removed = s.push_unregister(eve, &[1]).await;
+    let added = s.push_register(eve, &registration(2), 1).await;
+    [
+        ("push_registrations", found.is_empty()),
+        ("push_set_refusals", refused.is_ok()),
+        ("push_unregister", removed.is_ok()),
+        ("push_register", added.is_ok()),
+    ]
+}
