@@ -6,6 +6,7 @@ mod domains;
 mod homes;
 mod partitions;
 mod presence;
+mod push;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
