@@ -1,10 +1,9 @@
 // Converse.js in two windows: login, chat, a picture, files that would steal, a page that is loaded again, a room.
 import { writeFileSync } from "node:fs";
-import puppeteer from "puppeteer-core";
+import {
+  ORIGIN, TIMEOUT_MS, chatWith, checkWindows, click, env, finish, login, say, screenshot, shows, step,
+} from "./browser.js";
 
-const env = process.env;
-const PATIENCE_MS = 30_000;
-const PAGE = `https://${env.EIDER_HOST}:${env.EIDER_WEB_PORT}/chat`;
 // Red, 2 by 2.
 const PICTURE =
   "iVBORw0KGgoAAAANSUhEUgAAAAIAAAACCAIAAAD91JpzAAAAEElEQVR4nGP8z8AARAwQCgAf7gP9i18U1AAAAABJRU5ErkJggg==";
@@ -17,64 +16,6 @@ const THIEVES = {
   "thief.html": `<!DOCTYPE html><html><body><script>${THIEF}</script></body></html>`,
   "thief.svg": `<svg xmlns="http://www.w3.org/2000/svg"><script><![CDATA[${THIEF}]]></script></svg>`,
 };
-let passed = 0;
-let failed = 0;
-
-async function step(name, work) {
-  try {
-    await work();
-    passed++;
-    console.log(`ok      ${name}`);
-  } catch (error) {
-    failed++;
-    console.log(`FAILED  ${name}: ${error.message}`);
-  }
-}
-
-/** Waits until an element that `selector` finds holds `text`. */
-const shows = (page, selector, text) =>
-  page.waitForFunction(
-    (selector, text) => [...document.querySelectorAll(selector)].some((one) => one.textContent.includes(text)),
-    { timeout: PATIENCE_MS },
-    selector,
-    text,
-  );
-
-const click = async (page, selector) => (await page.waitForSelector(selector)).evaluate((one) => one.click());
-
-async function login(browser, account) {
-  const page = await (await browser.createBrowserContext()).newPage();
-  page.setDefaultTimeout(PATIENCE_MS);
-  page.on("request", (request) => {
-    const { protocol, hostname } = new URL(request.url());
-    if (/^(http|ws)/.test(protocol) && hostname !== env.EIDER_HOST) elsewhere.add(hostname);
-  });
-  page.on("response", (response) => {
-    if (response.status() >= 400) complaints.add(`${response.status()} ${response.url()}`);
-  });
-  page.on("console", (message) => {
-    if (message.type() === "error") complaints.add(message.text());
-  });
-  await page.goto(PAGE);
-  await (await page.waitForSelector("#converse-login-jid")).type(account);
-  await page.type("#converse-login-password", env.EIDER_PASSWORD);
-  await page.keyboard.press("Enter");
-  await page.waitForSelector("converse-user-profile");
-  return page;
-}
-
-async function chatWith(page, account) {
-  await click(page, "#converse-roster .new-chat");
-  const address = await page.waitForSelector(".modal.show input[name=jid]", { visible: true });
-  await address.type(account);
-  await page.keyboard.press("Enter");
-  await page.waitForSelector(".chat-textarea", { visible: true });
-}
-
-async function say(page, text) {
-  await page.type(".chat-textarea", text);
-  await page.keyboard.press("Enter");
-}
 
 async function upload(page, name, content) {
   const file = `${env.HOME}/${name}`;
@@ -117,17 +58,10 @@ async function stolen(beside, address, without, patience) {
   }
 }
 
-const elsewhere = new Set();
-const complaints = new Set();
-const browser = await puppeteer.launch({
-  executablePath: "/usr/bin/chromium",
-  // The sandbox does not start for root, nor in a namespace without users.
-  args: ["--no-sandbox", "--host-resolver-rules=MAP localhost 127.0.0.1"],
-});
 let romeo;
 let juliet;
 await step("two windows log in", async () => {
-  [romeo, juliet] = [await login(browser, env.EIDER_ROMEO), await login(browser, env.EIDER_JULIET)];
+  [romeo, juliet] = [await login(env.EIDER_ROMEO), await login(env.EIDER_JULIET)];
 });
 await step("chat", async () => {
   await chatWith(romeo, env.EIDER_JULIET);
@@ -151,10 +85,10 @@ for (const [name, content] of Object.entries(THIEVES)) {
       await stolen(juliet, address, [], 1_000),
       await stolen(juliet, address, [disposition], 1_000),
       // Where it is neither a download nor in a sandbox it reads: else the lines above show nothing.
-      await stolen(juliet, address, [disposition, "content-security-policy"], PATIENCE_MS),
+      await stolen(juliet, address, [disposition, "content-security-policy"], TIMEOUT_MS),
     ];
     // Members name their own port in addresses, where there is nothing to read.
-    const could = new URL(address).origin === new URL(PAGE).origin
+    const could = new URL(address).origin === new URL(ORIGIN).origin
       ? /^a download,nothing,[1-9]\d* names$/
       : /^a download,nothing,0 names$/;
     if (!could.test(got.join())) throw new Error(got.join());
@@ -167,7 +101,7 @@ await step("a page that is loaded again resumes its session", async () => {
     devtools.on("Network.webSocketFrameReceived", ({ response }) => {
       if (response.payloadData.startsWith("<resumed ")) resolve(true);
     });
-    setTimeout(resolve, PATIENCE_MS, false);
+    setTimeout(resolve, TIMEOUT_MS, false);
   });
   await juliet.reload();
   await juliet.waitForSelector("converse-user-profile");
@@ -175,12 +109,7 @@ await step("a page that is loaded again resumes its session", async () => {
   await say(romeo, "three");
   await shows(juliet, ".chat-msg__text", "three");
 });
-await step("nothing is asked of another site", async () => {
-  if (elsewhere.size) throw new Error([...elsewhere].join());
-});
-await step("the browser complains of nothing", async () => {
-  if (complaints.size) throw new Error([...complaints].join("; "));
-});
+await checkWindows();
 // After the check for complaints: the client logs the error answers to its search for room names.
 await step("a room is created, listed and joined", async () => {
   const name = `cave${Date.now()}`;
@@ -197,10 +126,6 @@ await step("a room is created, listed and joined", async () => {
   await (await juliet.waitForSelector("converse-muc input[name=nick]", { visible: true })).type("juliet\n");
   await shows(juliet, "converse-muc .chat-msg__text", "four");
 });
-if (env.EIDER_PICTURES) {
-  await romeo?.screenshot({ path: `${env.EIDER_PICTURES}/romeo.png` });
-  await juliet?.screenshot({ path: `${env.EIDER_PICTURES}/juliet.png` });
-}
-await browser.close();
-console.log(`${passed} passed, ${failed} failed`);
-process.exit(failed === 0 ? 0 : 1);
+await screenshot(romeo, "romeo");
+await screenshot(juliet, "juliet");
+await finish();

@@ -1,0 +1,145 @@
+// What the browser scenarios share: Chromium, the reporting of steps, and the controls of Converse.js.
+import puppeteer from "puppeteer-core";
+
+/** @typedef {import("puppeteer-core").Page} Page */
+
+export const env = process.env;
+export const TIMEOUT_MS = 30_000;
+export const ORIGIN = `https://${env.EIDER_HOST}:${env.EIDER_WEB_PORT}`;
+const otherSites = new Set();
+const complaints = new Set();
+let passed = 0;
+let failed = 0;
+
+const browser = await puppeteer.launch({
+  executablePath: "/usr/bin/chromium",
+  // The sandbox does not start for root, nor in a namespace without users.
+  args: ["--no-sandbox", "--host-resolver-rules=MAP localhost 127.0.0.1"],
+});
+
+/**
+ * @param {string} name
+ * @param {() => Promise<void>} work
+ */
+export async function step(name, work) {
+  try {
+    await work();
+    passed++;
+    console.log(`ok      ${name}`);
+  } catch (error) {
+    failed++;
+    console.log(`FAILED  ${name}: ${error.message}`);
+  }
+}
+
+/** Checks the requests and the console output of all windows so far. */
+export async function checkWindows() {
+  await step("nothing is asked of another site", async () => {
+    if (otherSites.size) throw new Error([...otherSites].join());
+  });
+  await step("the browser complains of nothing", async () => {
+    if (complaints.size) throw new Error([...complaints].join("; "));
+  });
+}
+
+/** Prints the result and exits. */
+export async function finish() {
+  await browser.close();
+  console.log(`${passed} passed, ${failed} failed`);
+  process.exit(failed === 0 ? 0 : 1);
+}
+
+/**
+ * Opens a window that shares no storage with the others.
+ * @returns {Promise<Page>}
+ */
+export async function freshWindow() {
+  const page = await (await browser.createBrowserContext()).newPage();
+  page.setDefaultTimeout(TIMEOUT_MS);
+  page.on("request", (request) => {
+    const { protocol, hostname } = new URL(request.url());
+    if (/^(http|ws)/.test(protocol) && hostname !== env.EIDER_HOST) otherSites.add(hostname);
+  });
+  page.on("response", (response) => {
+    if (response.status() >= 400) complaints.add(`${response.status()} ${response.url()}`);
+  });
+  page.on("console", (message) => {
+    if (message.type() === "error") complaints.add(message.text());
+  });
+  return page;
+}
+
+/**
+ * Saves a screenshot, if `EIDER_TESTS_SCREENSHOTS` names a directory.
+ * @param {Page | undefined} page
+ * @param {string} name
+ */
+export async function screenshot(page, name) {
+  const directory = env.EIDER_TESTS_SCREENSHOTS;
+  if (directory) await page?.screenshot({ path: `${directory}/${name}.png`, fullPage: true });
+}
+
+/**
+ * Waits until an element that `selector` finds contains `text`.
+ * @param {Page} page
+ * @param {string} selector
+ * @param {string} text
+ */
+export const shows = (page, selector, text) =>
+  page.waitForFunction(
+    (selector, text) => [...document.querySelectorAll(selector)].some((one) => one.textContent.includes(text)),
+    {},
+    selector,
+    text,
+  );
+
+/**
+ * @param {Page} page
+ * @param {string} selector
+ */
+export const click = async (page, selector) => (await page.waitForSelector(selector)).evaluate((one) => one.click());
+
+/**
+ * Fills in the login form of Converse.
+ * @param {Page} page
+ * @param {string} account
+ */
+export async function enterChat(page, account) {
+  await (await page.waitForSelector("#converse-login-jid")).type(account);
+  await page.type("#converse-login-password", env.EIDER_PASSWORD);
+  await page.keyboard.press("Enter");
+  await page.waitForSelector("converse-user-profile");
+}
+
+/**
+ * Logs in to Converse in a fresh window.
+ * @param {string} account
+ * @returns {Promise<Page>}
+ */
+export async function login(account) {
+  const page = await freshWindow();
+  await page.goto(`${ORIGIN}/chat`);
+  await enterChat(page, account);
+  return page;
+}
+
+/**
+ * @param {Page} page
+ * @param {string} account
+ */
+export async function chatWith(page, account) {
+  await click(page, "#converse-roster .new-chat");
+  const address = await page.waitForSelector(".modal.show input[name=jid]", { visible: true });
+  await address.type(account);
+  await page.keyboard.press("Enter");
+  await page.waitForSelector(".chat-textarea", { visible: true });
+}
+
+/**
+ * @param {Page} page
+ * @param {string} text
+ */
+export async function say(page, text) {
+  await (await page.waitForSelector(".chat-textarea", { visible: true })).type(text);
+  await page.keyboard.press("Enter");
+}

@@ -1,0 +1,69 @@
+// Two windows of the built-in web client exchange messages that the server cannot read.
+import { setTimeout } from "node:timers/promises";
+import {
+  ORIGIN, TIMEOUT_MS, chatWith, checkWindows, click, enterChat, env, finish, freshWindow, say, screenshot, shows, step,
+} from "./browser.js";
+
+/** @typedef {import("puppeteer-core").Page} Page */
+
+// Converse publishes a device list and a bundle of keys for each of the two versions of OMEMO.
+const NODES = ["axolotl.devicelist", "axolotl.bundles", "omemo:2:devices", "omemo:2:bundles"];
+
+/**
+ * Logs in, and waits until the server has stored the keys that a new browser generates. Nobody can write to it before that.
+ * @param {string} account
+ * @param {string[]} sent collects the stanzas that the window sends
+ * @returns {Promise<Page>}
+ */
+async function loginWithKeys(account, sent) {
+  const page = await freshWindow();
+  const devtools = await page.createCDPSession();
+  await devtools.send("Network.enable");
+  devtools.on("Network.webSocketFrameSent", ({ response }) => sent.push(response.payloadData));
+  let missing = NODES;
+  const published = new Promise((resolve) => {
+    devtools.on("Network.webSocketFrameReceived", ({ response }) => {
+      const confirmed = response.payloadData.match(/<publish node='([^']*)'/)?.[1] ?? "";
+      missing = missing.filter((node) => !confirmed.includes(node));
+      if (!missing.length) resolve();
+    });
+  });
+  await page.goto(`${ORIGIN}/chat`);
+  await enterChat(page, account);
+  await Promise.race([published, setTimeout(TIMEOUT_MS)]);
+  if (missing.length) throw new Error(`${account} has not published ${missing}`);
+  return page;
+}
+
+/**
+ * Turns on encryption in the open chat, once Converse has found the other side's devices.
+ * @param {Page} page
+ */
+async function lock(page) {
+  await page.waitForSelector('.toggle-omemo[data-disabled="false"]');
+  await click(page, ".toggle-omemo");
+  await page.waitForSelector(".toggle-omemo .fa-lock");
+}
+
+let romeo;
+let juliet;
+const sent = [[], []];
+await step("two windows log in and publish their keys", async () => {
+  [romeo, juliet] = await Promise.all([loginWithKeys(env.EIDER_ROMEO, sent[0]), loginWithKeys(env.EIDER_JULIET, sent[1])]);
+});
+await step("an encrypted chat", async () => {
+  await chatWith(romeo, env.EIDER_JULIET);
+  await chatWith(juliet, env.EIDER_ROMEO);
+  await lock(romeo);
+  await say(romeo, "a secret question");
+  await shows(juliet, ".chat-msg__text", "a secret question");
+  await lock(juliet);
+  await say(juliet, "a secret answer");
+  await shows(romeo, ".chat-msg__text", "a secret answer");
+  for (const stanzas of sent.map((frames) => frames.join("\n"))) {
+    if (stanzas.includes("a secret") || !stanzas.includes("<payload>")) throw new Error(`not encrypted: ${stanzas}`);
+  }
+});
+await screenshot(romeo, "omemo");
+await checkWindows();
+await finish();
