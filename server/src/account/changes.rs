@@ -425,7 +425,7 @@ impl AccountChanges {
     }
 }
 
-fn no_answer() -> eider_storage::Error {
+pub(super) fn no_answer() -> eider_storage::Error {
     eider_storage::Error::Unknown("the account's home member did not answer".into())
 }
 

@@ -49,7 +49,7 @@ impl Clients {
             .ask(slot, &messages::Clients { account, revoke })
             .get()
             .await;
-        reply.ok_or_else(|| Error::Unknown("the account's home member did not answer".into()))
+        reply.ok_or_else(changes::no_answer)
     }
 
     /// Lists the clients of an account whose home is this member, or revokes one and lists only that.
