@@ -29,7 +29,7 @@ const RETRY_BATCH: u32 = 500;
 pub struct Invitation {
     /// The hash of the token, by which operators list and revoke the invitation.
     pub id: String,
-    /// What the token allows.
+    /// The kind of invitation.
     pub kind: Kind,
     /// The host of the account that it creates or resets.
     pub host: String,
@@ -49,7 +49,7 @@ pub struct Invitation {
 
 /// The description of an invitation to create.
 pub struct NewInvitation<'a> {
-    /// What the token allows.
+    /// The kind of invitation.
     pub kind: Kind,
     /// The host of the account that it creates or resets.
     pub host: &'a str,

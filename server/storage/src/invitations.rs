@@ -31,7 +31,7 @@ impl InvitationKind {
 pub struct InvitationRecord {
     /// A hash of the token.
     pub id: String,
-    /// What the token allows.
+    /// The kind of invitation.
     pub kind: InvitationKind,
     /// The host of the account that it creates or resets.
     pub host: String,

@@ -21,7 +21,7 @@ use crate::clock;
 /// How long an app server may take to answer, including the time to connect to it.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What became of a notification.
+/// The result of sending a notification.
 #[derive(Debug)]
 pub enum Outcome {
     /// The app server accepted it.

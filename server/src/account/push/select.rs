@@ -28,7 +28,7 @@ pub struct Wake {
     pub(super) summary: Arc<Summary>,
 }
 
-/// What is known about an account's place in the room that a message comes from.
+/// The room's settings and the account's nickname, for a group chat message.
 #[derive(Debug)]
 pub struct InRoom {
     /// Whether every message notifies by default, or only a mention (XEP-0492 §3).

@@ -27,7 +27,7 @@ const RETRY_MAX: Duration = Duration::from_secs(600);
 /// A notification that could not be sent for this long is dropped.
 const GIVE_UP_SECONDS: u64 = 24 * 3_600;
 
-/// What follows from a look at a device.
+/// The next action for a device.
 enum Step {
     /// The device needs no notification for this event.
     Settled,

@@ -29,7 +29,7 @@ pub struct Summary {
     pub(super) proposal: Option<Proposal>,
 }
 
-/// What a phone needs to ring for a call (XEP-0353 §3.1).
+/// The details of a call that a phone needs in order to ring (XEP-0353 §3.1).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Proposal {
     pub id: String,
