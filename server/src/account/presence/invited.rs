@@ -14,7 +14,7 @@ use super::subscriptions::subscription_stanza;
 use super::{Presence, roster_limits};
 use crate::account::invitations::{is_enabled, token};
 use crate::account::roster::Error;
-use crate::account::subscription::{Request, State};
+use crate::account::subscription::Request;
 use crate::clock;
 use crate::cluster::peers::messages;
 use crate::config::Config;
@@ -135,62 +135,65 @@ impl Presence {
             return Some(false);
         }
         let pair = (account, contact);
-        match is_mutual {
-            true => self.set_both(&config, facts.id, pair).await.ok()?,
-            false => self.approve_and_ask(&config, facts.id, pair).await?,
+        let is_new = self.grant(&config, facts.id, pair, is_mutual).await.ok()?;
+        if !is_mutual {
+            self.approve_and_ask(&config, facts.id, pair, is_new)
+                .await?;
         }
         Some(true)
     }
 
-    async fn set_both(
+    /// Subscribes the contact to the account, and with `is_mutual` also the reverse. Returns false if that was already so.
+    ///
+    /// It writes the roster item directly. A pre-approval (RFC 6121 §3.4) would also let the contact subscribe again later.
+    async fn grant(
         &self,
         config: &Config,
         id: AccountId,
         (account, contact): (&BareJid, &BareJid),
-    ) -> Result<(), Error> {
+        is_mutual: bool,
+    ) -> Result<bool, Error> {
         let _lock = self.rosters.lock(id).await;
-        if self.rosters.entry(id, contact).await?.state == State::Both {
-            return Ok(());
+        let state = self.rosters.entry(id, contact).await?.state;
+        if state.from() && (state.to() || !is_mutual) {
+            return Ok(false);
         }
+        let subscription = match is_mutual || state.to() {
+            true => Subscription::Both,
+            false => Subscription::From,
+        };
         self.storage.pending_remove(id, contact.as_str()).await?;
         self.facts.forget(account.as_str());
         let item = self.storage.roster_item(id, contact.as_str()).await?;
         let (item, jid) = (item.unwrap_or_default(), contact.to_jid());
-        let (labels, both) = (
-            (item.name.as_deref(), &*item.groups),
-            Some(Subscription::Both),
-        );
+        let (labels, limits) = ((item.name.as_deref(), &*item.groups), roster_limits(config));
         let push = self
             .rosters
-            .put(id, &jid, labels, both, roster_limits(config));
+            .put(id, &jid, labels, Some(subscription), limits);
         self.push_roster(account, &push.await?);
-        Ok(())
+        Ok(true)
     }
 
-    /// XEP-0379 §3.5: approves the contact's request, and sends one in return.
+    /// XEP-0379 §3.5: tells the contact that its request is approved, and sends one in return. A new subscriber also gets the
+    /// account's presence.
     async fn approve_and_ask(
         self: &Arc<Self>,
         config: &Arc<Config>,
         id: AccountId,
         (account, contact): (&BareJid, &BareJid),
+        is_new: bool,
     ) -> Option<()> {
-        let send = |request| {
-            let stanza = subscription_stanza(account, contact, request);
-            self.send(
-                config,
-                id,
-                account.clone(),
-                contact.clone(),
-                request,
-                stanza,
-            )
-        };
-        // The request was not stored, so that no client shows it. Approve it in advance, and then handle it again.
-        send(Request::Subscribed).await.ok()?;
-        let request = subscription_stanza(contact, account, Request::Subscribe);
-        let handled =
-            self.arrived_request(config, (contact, account), Request::Subscribe, &request);
-        handled.await.ok()?;
-        send(Request::Subscribe).await.ok().map(drop)
+        let approval = self.told(account, contact, Request::Subscribed);
+        let is_told = self.carry_out(config, approval).await;
+        if is_new {
+            self.shown_to(account, contact, false, true).await;
+        }
+        if !is_told {
+            return None;
+        }
+        let request = subscription_stanza(account, contact, Request::Subscribe);
+        let (from, to) = (account.clone(), contact.clone());
+        let sent = self.send(config, id, from, to, Request::Subscribe, request);
+        sent.await.ok().map(drop)
     }
 }
