@@ -89,6 +89,8 @@ impl Clients {
             self.0.sessions.of(account.as_str()),
             crate::clock::timestamp(),
         );
+        let config = self.0.presence.config.borrow().clone();
+        let accepts_tokens = config.login.sasl2 && config.login.tokens;
         let mut clients = Vec::new();
         for record in records {
             let place = sessions
@@ -96,7 +98,7 @@ impl Clients {
                 .position(|session| session.full.resource() == Some(&record.resource));
             let session = place.map(|place| sessions.remove(place));
             clients.push(recorded(
-                has_token(&record, &login.credentials, now),
+                accepts_tokens && has_token(&record, &login.credentials, now),
                 record,
                 session,
                 now,

@@ -111,7 +111,7 @@ pub trait RoomPresence: Send + Sync {
 pub struct Presence {
     /// Wakes devices, for subscription requests and for all other events.
     pub push: Arc<Push>,
-    config: ConfigWatch,
+    pub(super) config: ConfigWatch,
     sessions: Arc<Sessions>,
     facts: Arc<AccountCache>,
     rosters: Arc<Rosters>,
