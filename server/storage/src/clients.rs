@@ -34,7 +34,8 @@ pub trait Clients {
     /// All clients of an account, the most recently seen first.
     async fn client_list(&self, account: AccountId) -> Result<Vec<ClientRecord>, Error>;
 
-    /// Adds or replaces a client, and keeps only the account's `clients_max` most recently seen ones.
+    /// Adds a client, or replaces all its fields except the resource. Keeps only the account's `clients_max` most recently seen
+    /// clients.
     async fn client_add(
         &self,
         account: AccountId,
@@ -46,13 +47,13 @@ pub trait Clients {
     async fn client_update(&self, account: AccountId, client: &ClientRecord)
     -> Result<bool, Error>;
 
-    /// Records the resource that a client has bound. Returns false if there is no such client.
+    /// Records the resource that a client has bound, and returns the one that this replaces. `None` if there is no such client.
     async fn client_set_resource(
         &self,
         account: AccountId,
         id: &str,
         resource: &str,
-    ) -> Result<bool, Error>;
+    ) -> Result<Option<String>, Error>;
 
     /// Deletes a client, and returns its resource.
     async fn client_remove(&self, account: AccountId, id: &str) -> Result<Option<String>, Error>;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aws_lc_rs::rand::SystemRandom;
+use eider_storage::AccountId;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
 use eider_xmpp::jid::prepare_resource;
@@ -122,7 +123,8 @@ impl Binding {
 
     /// Like `record_resource`, after a resumption: the session may have been bound by a classic login.
     pub(super) async fn record_resumed(&self) {
-        if let Some(handle) = &self.resumed
+        if let Some((handle, client)) = self.resumed.as_ref().zip(self.grounds.client.as_ref())
+            && handle.full.resource() != Some(client.resource.as_str())
             && let Some(kick) = self.record_resource(handle).await
         {
             let _ = handle.mailbox.control(Control::Kick(kick));
@@ -133,36 +135,46 @@ impl Binding {
     /// session. Returns why the new session must end, if the client was revoked meanwhile.
     pub(super) async fn record_resource(&self, handle: &Arc<SessionHandle>) -> Option<Kick> {
         let (account, client) = self.account.zip(self.grounds.client.as_ref())?;
-        let resource = handle
-            .full
-            .resource()
-            .filter(|new| *new != client.resource)?;
-        let sessions = self.parts.sessions.of(handle.bare.as_str());
-        if let Some(old) = sessions
-            .iter()
-            .find(|old| old.full.resource() == Some(&client.resource))
-        {
-            let _ = old.mailbox.control(Control::Replaced);
-        }
-        if !client.resource.is_empty() {
-            let (push, new) = (self.parts.presence.push.clone(), handle.clone());
-            let old = client.resource.clone();
-            let moved = to_its_end(async move { push.change_resource(&new, &old).await });
-            if let Err(error) = moved.await {
-                tracing::warn!(jid = %handle.full, %error, "cannot move a client's push registration to its new resource");
-            }
-        }
-        match self
-            .parts
-            .storage
-            .client_set_resource(account, &client.id, resource)
-            .await
-        {
-            Ok(is_known) => (!is_known).then_some(Kick::ClientRevoked),
+        let resource = handle.full.resource()?;
+        let old = match self.replace_resource(account, &client.id, resource).await {
+            Ok(Some(old)) => old,
+            Ok(None) => return Some(Kick::ClientRevoked),
             Err(error) => {
                 tracing::warn!(jid = %handle.full, %error, "cannot store a client's resource");
-                None
+                client.resource.clone()
             }
+        };
+        if old.is_empty() || old == resource {
+            return None;
+        }
+        for session in self.parts.sessions.of(handle.bare.as_str()) {
+            if session.full.resource() == Some(old.as_str()) {
+                let _ = session.mailbox.control(Control::Replaced);
+            }
+        }
+        let (push, new) = (self.parts.presence.push.clone(), handle.clone());
+        let moved = to_its_end(async move { push.change_resource(&new, &old).await });
+        if let Err(error) = moved.await {
+            tracing::warn!(jid = %handle.full, %error, "cannot move a client's push registration to its new resource");
+        }
+        None
+    }
+
+    /// Stores a client's resource if it is new, and returns the one before. The record is read again, because another login of
+    /// the same client may have bound a resource since this one was authenticated.
+    async fn replace_resource(
+        &self,
+        account: AccountId,
+        id: &str,
+        resource: &str,
+    ) -> Result<Option<String>, eider_storage::Error> {
+        let storage = &self.parts.storage;
+        let stored = storage.client_get(account, id).await?;
+        match stored.map(|client| client.resource) {
+            Some(old) if old != resource => {
+                storage.client_set_resource(account, id, resource).await
+            }
+            unchanged => Ok(unchanged),
         }
     }
 }

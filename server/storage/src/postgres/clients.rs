@@ -41,7 +41,7 @@ async fn add(
     let sql = "INSERT INTO client
                (account, id, software, device, resource, first_seen, last_seen, keys_fingerprint, token_expiry, previous_expiry)
                VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
-               ON CONFLICT (account, id) DO UPDATE SET software = $3, device = $4, resource = $5, first_seen = $6, last_seen = $7,
+               ON CONFLICT (account, id) DO UPDATE SET software = $3, device = $4, first_seen = $6, last_seen = $7,
                keys_fingerprint = $8, token_expiry = $9, previous_expiry = $10";
     let statement = sqlx::query(sql)
         .bind(account.0)
@@ -119,10 +119,14 @@ impl Clients for Postgres {
         account: AccountId,
         id: &str,
         resource: &str,
-    ) -> Result<bool, Error> {
-        let sql = "UPDATE client SET resource = $3 WHERE account = $1 AND id = $2 RETURNING id";
+    ) -> Result<Option<String>, Error> {
+        // The lock makes the subquery see the result of a concurrent call.
+        let sql = "UPDATE client SET resource = $3
+                   FROM (SELECT resource FROM client WHERE account = $1 AND id = $2 FOR UPDATE) AS earlier
+                   WHERE client.account = $1 AND client.id = $2 RETURNING earlier.resource";
         let statement = sqlx::query(sql).bind(account.0).bind(id).bind(resource);
-        Ok(!self.write(statement).await?.is_empty())
+        let rows = self.write(statement).await?;
+        rows.first().map(|row| get(row, 0)).transpose()
     }
 
     async fn client_remove(&self, account: AccountId, id: &str) -> Result<Option<String>, Error> {

@@ -79,9 +79,11 @@ impl Clients for Sqlite {
     ) -> Result<(), Error> {
         let client = client.clone();
         self.write(move |connection| {
-            let sql = "INSERT OR REPLACE INTO client
+            let sql = "INSERT INTO client
                        (account, id, software, device, resource, first_seen, last_seen, keys_fingerprint, token_expiry, previous_expiry)
-                       VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)";
+                       VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)
+                       ON CONFLICT (account, id) DO UPDATE SET software = ?3, device = ?4, first_seen = ?6, last_seen = ?7,
+                       keys_fingerprint = ?8, token_expiry = ?9, previous_expiry = ?10";
             execute_for(connection, sql, account, &client)?;
             let sql = "DELETE FROM client WHERE account = ?1 AND id IN
                        (SELECT id FROM client WHERE account = ?1 ORDER BY last_seen DESC LIMIT -1 OFFSET ?2)";
@@ -107,11 +109,16 @@ impl Clients for Sqlite {
         account: AccountId,
         id: &str,
         resource: &str,
-    ) -> Result<bool, Error> {
+    ) -> Result<Option<String>, Error> {
         let (id, resource) = (id.to_owned(), resource.to_owned());
-        let sql = "UPDATE client SET resource = ?3 WHERE account = ?1 AND id = ?2";
-        self.write(move |c| Ok(execute(c, sql, params![account.0, id, resource])? > 0))
-            .await
+        self.write(move |connection| {
+            let sql = select!("AND id = ?2");
+            let earlier = optional(connection, sql, params![account.0, id], client)?;
+            let sql = "UPDATE client SET resource = ?3 WHERE account = ?1 AND id = ?2";
+            execute(connection, sql, params![account.0, id, resource])?;
+            Ok(earlier.map(|earlier| earlier.resource))
+        })
+        .await
     }
 
     async fn client_remove(&self, account: AccountId, id: &str) -> Result<Option<String>, Error> {

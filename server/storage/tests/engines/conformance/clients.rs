@@ -31,7 +31,9 @@ pub async fn clients_are_kept_updated_and_forgotten(bench: &mut Bench) {
 
     let mut rotated = client("a", 5);
     (rotated.token_expiry, rotated.previous_expiry) = (Some(at(100)), Some(at(99)));
-    assert!(s.client_set_resource(alice, "a", "new").await.unwrap());
+    let replaced = s.client_set_resource(alice, "a", "new").await.unwrap();
+    assert_eq!(replaced.as_deref(), Some("Conversations/a"));
+    s.client_add(alice, &client("a", 3), 2).await.unwrap();
     assert!(s.client_update(alice, &rotated).await.unwrap());
     let of_a_revoked_one = ClientRecord {
         first_seen: at(1),

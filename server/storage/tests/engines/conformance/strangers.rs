@@ -268,10 +268,8 @@ async fn client_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) {
         "client_update",
         !s.client_update(eve, &client).await.unwrap(),
     );
-    table.cell(
-        "client_set_resource",
-        !s.client_set_resource(eve, "a", "r").await.unwrap(),
-    );
+    let replaced = s.client_set_resource(eve, "a", "r").await;
+    table.cell("client_set_resource", replaced.unwrap().is_none());
     table.cell(
         "client_remove",
         s.client_remove(eve, "a").await.unwrap().is_none(),
