@@ -11,7 +11,8 @@ use eider_xmpp::{datetime, ns};
 use serde::{Deserialize, Serialize};
 
 use super::authenticate::{Proven, unavailable};
-use super::fast::{UsedToken, Wishes, expired, fingerprints, is_current};
+use super::fast::{UsedToken, Wishes, expired, is_current};
+use super::fingerprint::password_fingerprint;
 use super::negotiation::Negotiation;
 use super::sasl::Failed;
 
@@ -137,11 +138,11 @@ impl Negotiation<'_> {
             .as_ref()
             .filter(|client| is_current(client, &login.credentials));
         let fingerprint = current.map(|client| client.keys_fingerprint);
-        let fingerprint = fingerprint.or_else(|| fingerprints(&login.credentials).next());
         let visit = Visit {
             now: crate::clock::timestamp(),
             lifetime_micros: i64::from(self.config.login.client_days) * DAY_MICROS,
-            keys_fingerprint: fingerprint.unwrap_or_default(),
+            keys_fingerprint: fingerprint
+                .unwrap_or_else(|| password_fingerprint(&login.credentials)),
             used: used
                 .as_ref()
                 .map(|used| (proven.identity.mechanism, used.expiry)),

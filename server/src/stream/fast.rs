@@ -3,7 +3,7 @@
 //! Tokens are not stored. Each is an HMAC, under a key outside the database, of its client, its mechanism, its expiry and a
 //! fingerprint of the account's password keys. A stolen backup therefore contains no token, and a password change ends all of them.
 
-use aws_lc_rs::{digest, hmac};
+use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eider_storage::{AccountId, ClientRecord, Credentials, LoginRecord, Timestamp};
@@ -15,6 +15,7 @@ use eider_xmpp::sasl::{BindingKind, Failure, Mechanism, TokenProof};
 use super::authenticate::{Proven, unavailable};
 use super::client_record::UserAgent;
 use super::features::Offer;
+use super::fingerprint::is_same_password;
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Refusal};
 use crate::config::Host;
@@ -56,18 +57,9 @@ impl TokenKey {
     }
 }
 
-/// A short value for each SCRAM key of an account. A password change replaces all of them; a SCRAM upgrade only adds one.
-pub(super) fn fingerprints(credentials: &Credentials) -> impl Iterator<Item = i64> {
-    let all = [&credentials.sha1, &credentials.sha256, &credentials.sha512];
-    all.into_iter().flatten().map(|keys| {
-        let digest = digest::digest(&digest::SHA256, &keys.stored_key);
-        i64::from_be_bytes(*digest.as_ref().first_chunk().expect("32 bytes"))
-    })
-}
-
 /// Whether a client's tokens were issued under the account's current password.
 pub(super) fn is_current(client: &ClientRecord, credentials: &Credentials) -> bool {
-    fingerprints(credentials).any(|fingerprint| fingerprint == client.keys_fingerprint)
+    is_same_password(credentials, client.keys_fingerprint)
 }
 
 /// What a login asks for that concerns tokens.

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use super::wire::poll_read_into;
 use super::{
     Authenticated, Identity, Inline, KnownClient, LoginBasis, Revocations, Transport,
-    limits_after_login,
+    is_same_password, limits_after_login, password_fingerprint,
 };
 use crate::access::{Meter, Policy};
 use crate::config::Config;
@@ -35,7 +35,10 @@ pub struct HandedOn {
     account: String,
     mechanism: String,
     anonymous: bool,
-    /// Which password it was: of one that has changed meanwhile the login does not hold.
+    /// The fingerprint of the password. The login is not valid if that has changed meanwhile.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    fingerprint: Option<i64>,
+    /// What members of release 5b4d526 send and check instead of `fingerprint`.
     credentials: Vec<u8>,
     peer: SocketAddr,
     /// Until the client has to have bound or resumed.
@@ -97,15 +100,13 @@ impl Authenticated {
     pub fn hand_on(self) -> (Bytes, Transport) {
         let left = self.deadline.saturating_duration_since(Instant::now());
         let prefixes = self.context.prefixes.iter();
+        let keys = self.login.as_ref().map(|login| &login.credentials);
         let said = HandedOn {
             account: self.identity.account.as_str().to_owned(),
             mechanism: self.identity.mechanism.as_str().to_owned(),
             anonymous: self.identity.anonymous,
-            credentials: self
-                .login
-                .as_ref()
-                .map(|login| digest(&login.credentials))
-                .unwrap_or_default(),
+            fingerprint: keys.map(password_fingerprint),
+            credentials: keys.map(digest).unwrap_or_default(),
             peer: self.peer,
             left_ms: left.as_millis() as u64,
             stream_id: self.stream_id,
@@ -192,7 +193,11 @@ impl HandedOn {
                 return None;
             }
         };
-        (!login.disabled && digest(&login.credentials) == self.credentials).then_some(Some(login))
+        let is_same = match self.fingerprint {
+            Some(fingerprint) => is_same_password(&login.credentials, fingerprint),
+            None => digest(&login.credentials) == self.credentials,
+        };
+        (!login.disabled && is_same).then_some(Some(login))
     }
 
     fn context(&self) -> StreamContext {
@@ -236,7 +241,7 @@ impl TlsFacts {
     }
 }
 
-/// What tells one password's keys from another's.
+/// The released form of a password's fingerprint. It also changes with a SCRAM upgrade.
 fn digest(credentials: &Credentials) -> Vec<u8> {
     let mut digest = Context::new(&SHA256);
     for keys in [&credentials.sha1, &credentials.sha256, &credentials.sha512]

@@ -9,6 +9,7 @@ mod client_record;
 mod connection;
 mod fast;
 mod features;
+mod fingerprint;
 mod handover;
 mod inline;
 mod negotiation;
@@ -50,6 +51,7 @@ use crate::tls::{TlsContext, TlsFacts};
 
 pub use client_record::{KnownClient, has_token};
 pub use fast::TokenKey;
+pub use fingerprint::{is_same_password, password_fingerprint};
 pub use handover::{GoesOn, Home};
 pub use inline::{BindRequest, Inline, SmRequest};
 pub use negotiation::{handshake, negotiate};

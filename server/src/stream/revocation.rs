@@ -4,10 +4,10 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use eider_storage::{AccountId, Credentials, LoginRecord, Storage};
+use eider_storage::{AccountId, LoginRecord, Storage};
 use eider_xmpp::jid::BareJid;
 
-use super::KnownClient;
+use super::{KnownClient, is_same_password, password_fingerprint};
 
 /// Why a session is ended from outside.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,8 +42,8 @@ impl Revocations {
 pub struct LoginBasis {
     /// Changes before its account was read.
     revocations: u64,
-    /// `None` for anonymous users.
-    account: Option<(AccountId, Credentials)>,
+    /// The account and the fingerprint of its password; `None` for anonymous users.
+    account: Option<(AccountId, i64)>,
     /// The record of a SASL2 client.
     pub client: Option<KnownClient>,
 }
@@ -61,7 +61,7 @@ impl LoginBasis {
     /// On what was read then.
     pub fn on(mut self, login: Option<&LoginRecord>, client: Option<KnownClient>) -> LoginBasis {
         self.client = client;
-        self.account = login.map(|login| (login.id, login.credentials.clone()));
+        self.account = login.map(|login| (login.id, password_fingerprint(&login.credentials)));
         self
     }
 
@@ -73,14 +73,14 @@ impl LoginBasis {
         revocations: &Revocations,
         storage: &dyn Storage,
     ) -> Option<Kick> {
-        let (id, credentials) = self.account.as_ref()?;
+        let (id, fingerprint) = self.account.as_ref()?;
         if self.revocations == revocations.count() {
             return None;
         }
         let localpart = account.localpart().unwrap_or_default();
         match storage.account_login(account.domain(), localpart).await {
             Ok(Some(now)) if now.id == *id && !now.disabled => {
-                match now.credentials == *credentials {
+                match is_same_password(&now.credentials, *fingerprint) {
                     true => self.client_revoked(storage).await,
                     false => Some(Kick::CredentialsChanged),
                 }

@@ -9,7 +9,7 @@ use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use crate::config::Config;
-use crate::stream::random;
+use crate::stream::{is_same_password, password_fingerprint, random};
 use crate::tls::Seal;
 
 const LIFETIME_SECONDS: u64 = 15 * 60;
@@ -21,21 +21,15 @@ pub struct Ticket {
     pub account: BareJid,
     /// The time of the login, in microseconds.
     issued: i64,
-    /// The salts of the account's keys at the login.
-    salts: String,
+    /// The fingerprint of the password at the login.
+    fingerprint: i64,
 }
 
 impl Ticket {
-    /// Whether the password is still the one of the login. A new password, or a new account of that name, has other salts.
+    /// Whether the password is still the one of the login. A new password, or a new account of that name, has other keys.
     pub fn fits(&self, credentials: &Credentials) -> bool {
-        self.salts == salts(credentials)
+        is_same_password(credentials, self.fingerprint)
     }
-}
-
-fn salts(credentials: &Credentials) -> String {
-    let keys = [&credentials.sha1, &credentials.sha256, &credentials.sha512];
-    let salts = keys.into_iter().flatten().flat_map(|keys| &keys.salt);
-    BASE64_URL_SAFE_NO_PAD.encode(salts.copied().collect::<Vec<u8>>())
 }
 
 /// Encrypts and decrypts tickets. The key is not in the database, so a backup logs nobody in.
@@ -55,7 +49,7 @@ impl Tickets {
         let ticket = Ticket {
             account: account.clone(),
             issued: now.0,
-            salts: salts(credentials),
+            fingerprint: password_fingerprint(credentials),
         };
         let json = serde_json::to_string(&ticket).expect("a ticket is valid JSON");
         BASE64_URL_SAFE_NO_PAD.encode(self.0.seal(&json))
