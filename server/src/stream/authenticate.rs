@@ -1,33 +1,25 @@
 //! RFC 6120 §6.3: verifies the credentials for each SASL mechanism, then decides whether the account may log in.
 
-use std::num::NonZeroU32;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use eider_storage::LoginRecord;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::sasl::scram::downgrade_hash;
-use eider_xmpp::sasl::{
-    self, ClientFirst, Failure, Mechanism, Password, Plain, ScramError, ScramHash, ScramKeys,
-};
+use eider_xmpp::sasl::{self, ClientFirst, Failure, Mechanism, Plain, ScramError, ScramHash};
 
-use super::attempts::{Exchange, WrongProof, made_with};
+use super::attempts::{Exchange, WrongProof};
+use super::check::{LoginCheck, stored_keys};
 use super::features::Offer;
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Profile, Refusal};
 use super::{Identity, Inline, KnownClient, random};
-use crate::access::{Attempt, AttemptLimits, Mark, SessionPermit, Subject};
-use crate::config::{Action, Host};
+use crate::access::SessionPermit;
+use crate::config::Host;
 use crate::metrics::LoginOutcome;
 use crate::tls::xmpp_addresses;
 
 /// The number of random bytes in the server's half of a SCRAM nonce.
 const NONCE_BYTES: usize = 18;
-/// A PLAIN password is checked with the first of these hashes that has keys: cheapest first, but SHA-1 last.
-pub const PLAIN_HASHES: [ScramHash; 3] = [ScramHash::Sha256, ScramHash::Sha512, ScramHash::Sha1];
-/// The longest time that an attempt waits for its turn. Some clients time out after ten seconds.
-pub const TURN_TIMEOUT: Duration = Duration::from_secs(8);
-/// How often a waiting attempt checks whether its turn has come.
-pub const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A login that is authenticated and allowed.
 #[derive(Debug)]
@@ -84,12 +76,13 @@ impl Negotiation<'_> {
         let account = BareJid::new(Some(first.username()), &host.name)
             .map_err(|_| scram_refusal(ScramError::InvalidUsernameEncoding, None))?;
         self.check_authzid(first.authzid(), &account)?;
-        self.begin_attempt(&account)?;
-        self.wait_for_turn(&account).await?;
-        let login = self.look_up(&account).await?;
+        let mut check = self.check(&account);
+        check.begin()?;
+        check.wait_for_turn().await?;
+        let login = check.look_up().await?;
         let keys = login.as_ref().and_then(|login| stored_keys(login, hash));
         // An account without keys for this hash fails like an account that does not exist.
-        let keys = keys.unwrap_or_else(|| self.decoy(hash, &account));
+        let keys = keys.unwrap_or_else(|| check.decoy(hash));
         let exchange = Exchange {
             hash,
             plus,
@@ -115,7 +108,7 @@ impl Negotiation<'_> {
             }
             _ => {
                 let at = Instant::now();
-                let pause = self.count_wrong(&account, None, at)?;
+                let pause = self.check(&account).count_wrong(None, at)?;
                 self.walk.remember(WrongProof {
                     account: account.clone(),
                     exchange,
@@ -133,65 +126,8 @@ impl Negotiation<'_> {
         let account = BareJid::new(Some(&plain.username), &host.name)
             .map_err(|_| Refusal::malformed(Failure::NotAuthorized))?;
         self.check_authzid(plain.authzid.as_deref(), &account)?;
-        self.begin_attempt(&account)?;
-        let login = self.look_up(&account).await?;
-        let found = login.as_ref().and_then(|login| {
-            PLAIN_HASHES
-                .into_iter()
-                .find_map(|hash| stored_keys(login, hash))
-        });
-        // An unknown account takes as long as a real one, so timing does not reveal which exist.
-        let keys = found.unwrap_or_else(|| self.decoy(PLAIN_HASHES[0], &account));
-        let password = plain.password;
-        let forms: Vec<&str> = password.forms().collect();
-        let mark = self.parts.attempts.mark(&keys.salt, &forms);
-        let again = self
-            .attempt
-            .as_mut()
-            .and_then(|a| a.again(mark, Instant::now()));
-        match again {
-            // Pause before deriving keys: the SCRAM proofs still count meanwhile, which limits the work a client can cause.
-            Some(pause) => self.connection.pause(pause).await?,
-            None => self.wait_for_turn(&account).await?,
-        }
-        let (fits, counted) = self
-            .verify(&account, keys, password, again.is_some())
-            .await?;
-        if let Some(login) = login.filter(|_| fits) {
-            return self.admit(account, Mechanism::Plain, Some(login));
-        }
-        if let Some(attempt) = &self.attempt {
-            // One password counts as one attempt, however many mechanisms tried it.
-            counted.into_iter().for_each(|at| attempt.give_back(at));
-        }
-        if again.is_none() {
-            let pause = self.count_wrong(&account, Some(mark), Instant::now())?;
-            self.connection.pause(pause).await?;
-        }
-        let refusal = Refusal::malformed(Failure::NotAuthorized);
-        Err(refusal.account(&account).into())
-    }
-
-    /// Checks a password, unless it `is_wrong` already. Returns whether it matches, and the times at which failed SCRAM proofs of
-    /// the same password were counted in this round of mechanisms.
-    async fn verify(
-        &mut self,
-        account: &BareJid,
-        keys: ScramKeys,
-        password: Password,
-        is_wrong: bool,
-    ) -> Result<(bool, Vec<Instant>), Refusal> {
-        let proofs = self.walk.take_proofs(account);
-        // A right password costs the same work. Otherwise timing would reveal a result that is withheld.
-        let checked = self.parts.passwords.run(move || {
-            let fits = !is_wrong && keys.verify(&password);
-            (fits, made_with(&proofs, &password))
-        });
-        checked.await.map_err(|overloaded| {
-            Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable)
-                .text(overloaded.to_string())
-                .account(account)
-        })
+        let login = self.check(&account).password(plain.password).await?;
+        self.admit(account, Mechanism::Plain, Some(login))
     }
 
     fn anonymous(&mut self, host: &Host, message: &[u8]) -> Result<Proven, Failed> {
@@ -221,8 +157,9 @@ impl Negotiation<'_> {
             (None, [only]) => only.clone(),
             (None, _) => return Err(invalid().into()),
         };
-        self.begin_attempt(&account)?;
-        match self.look_up(&account).await? {
+        self.check(&account).begin()?;
+        let login = self.check(&account).look_up().await?;
+        match login {
             Some(login) => self.admit(account, Mechanism::External, Some(login)),
             None => Err(Refusal::malformed(Failure::NotAuthorized)
                 .account(&account)
@@ -252,60 +189,30 @@ impl Negotiation<'_> {
         !self.certified(host).is_empty()
     }
 
-    /// Decides whether an authenticated user may log in now, from this address.
+    /// Admits an authenticated user, if the access rules and the limits allow it.
     pub fn admit(
         &mut self,
         account: BareJid,
         mechanism: Mechanism,
         login: Option<LoginRecord>,
     ) -> Result<Proven, Failed> {
-        let refused = |failure, text: &str| {
-            Refusal::new(failure, LoginOutcome::Forbidden)
-                .text(text)
-                .account(&account)
-        };
-        // Certificates and tokens cannot be guessed, so the limit on wrong passwords does not apply to them.
-        if !matches!(mechanism, Mechanism::External | Mechanism::Token(_))
-            && let Some(attempt) = &self.attempt
-        {
-            let told = attempt.may_tell(Instant::now());
-            told.map_err(|wait| throttled(wait).account(&account))?;
-        }
-        if login.as_ref().is_some_and(|login| login.disabled) {
-            return Err(refused(Failure::AccountDisabled, "the account is disabled").into());
-        }
-        let anonymous = mechanism == Mechanism::Anonymous;
-        let subject = Subject {
-            account: (!anonymous).then(|| account.as_str()),
-            host: Some(account.domain()),
-            address: Some(self.peer.ip()),
-        };
-        if !self.parts.policy.allows(Action::Login, &subject) {
-            return Err(refused(
-                Failure::NotAuthorized,
-                "login is not allowed by the access rules",
-            )
-            .into());
-        }
+        self.check(&account).allow(mechanism, login.as_ref())?;
         let session = self
             .parts
             .admission
             .log_in(self.peer.ip(), &self.config.limits);
         let session = session.map_err(|refusal| {
             self.parts.metrics.refused(refusal.as_str());
-            refused(
-                Failure::TemporaryAuthFailure,
-                "too many sessions from this address",
-            )
+            Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Forbidden)
+                .text("too many sessions from this address")
+                .account(&account)
         })?;
-        if let Some(attempt) = self.attempt.take() {
-            attempt.succeeded(Instant::now());
-        }
+        self.check(&account).succeeded();
         Ok(Proven {
             identity: Identity {
                 account,
                 mechanism,
-                anonymous,
+                anonymous: mechanism == Mechanism::Anonymous,
             },
             login,
             session,
@@ -314,61 +221,16 @@ impl Negotiation<'_> {
         })
     }
 
-    /// Continues the current attempt if it is for this account, or starts a new one.
-    pub fn begin_attempt(&mut self, account: &BareJid) -> Result<(), Refusal> {
-        let goes_on = |attempt: &Attempt| attempt.account() == account.as_str();
-        if self.attempt.as_ref().is_some_and(goes_on) {
-            return Ok(());
+    /// The checks for a login to this account on this stream.
+    pub fn check<'s>(&'s mut self, account: &'s BareJid) -> LoginCheck<'s> {
+        LoginCheck {
+            parts: self.parts,
+            config: &self.config,
+            account,
+            peer: self.peer,
+            attempt: &mut self.attempt,
+            stream: Some((&mut self.connection, &mut self.walk)),
         }
-        let limits = AttemptLimits::new(&self.config.login, &self.config.limits);
-        let now = Instant::now();
-        // A stream has one attempt at a time, and the result of the previous one is known.
-        self.attempt = None;
-        let attempts = &self.parts.attempts;
-        let begun = attempts.begin(account.as_str(), self.peer.ip(), &limits, now);
-        self.attempt = Some(begun.map_err(|wait| throttled(wait).account(account))?);
-        Ok(())
-    }
-
-    /// Waits until the password may be checked. If that would take too long, the attempt is refused with the time to wait.
-    async fn wait_for_turn(&mut self, account: &BareJid) -> Result<(), Failed> {
-        let deadline = Instant::now() + TURN_TIMEOUT;
-        while let Some(attempt) = &mut self.attempt {
-            let now = Instant::now();
-            let Err(wait) = attempt.turn(now) else {
-                break;
-            };
-            if now + wait > deadline {
-                self.attempt = None;
-                return Err(throttled(wait).account(account).into());
-            }
-            self.connection.pause(wait.min(POLL_INTERVAL)).await?;
-        }
-        Ok(())
-    }
-
-    /// Counts a wrong password, and returns how long to delay the failure.
-    fn count_wrong(
-        &mut self,
-        account: &BareJid,
-        password: Option<Mark>,
-        now: Instant,
-    ) -> Result<Duration, Refusal> {
-        let Some(attempt) = &mut self.attempt else {
-            return Ok(Duration::ZERO);
-        };
-        let counted = attempt.failed(password, now);
-        counted.map_err(|wait| throttled(wait).account(account))
-    }
-
-    pub async fn look_up(&self, account: &BareJid) -> Result<Option<LoginRecord>, Refusal> {
-        let localpart = account.localpart().unwrap_or_default();
-        let found = self
-            .parts
-            .storage
-            .account_login(account.domain(), localpart)
-            .await;
-        found.map_err(|error| unavailable(&error, account))
     }
 
     /// RFC 6120 §6.3.8: the authorization identity must be the account itself. With SASL2, it must also match the `from` of the
@@ -387,44 +249,6 @@ impl Negotiation<'_> {
             _ => Err(Refusal::malformed(Failure::InvalidAuthzid).account(account)),
         }
     }
-
-    fn decoy(&self, hash: ScramHash, account: &BareJid) -> ScramKeys {
-        let iterations = NonZeroU32::new(self.config.login.iterations).unwrap_or(NonZeroU32::MIN);
-        self.parts
-            .keys
-            .decoys
-            .keys(hash, account.as_str(), iterations)
-    }
-}
-
-/// The refusal after too many attempts. It does not reveal whether the password was right.
-pub fn throttled(wait: Duration) -> Refusal {
-    let seconds = wait.as_secs() + 1;
-    Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Throttled)
-        .text(format!("too many login attempts, wait {seconds} seconds"))
-}
-
-/// The refusal of a login that failed because of the database.
-pub fn unavailable(error: &eider_storage::Error, account: &BareJid) -> Refusal {
-    tracing::warn!(%error, "login refused: cannot read the account from the database");
-    Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable).account(account)
-}
-
-pub fn stored_keys(login: &LoginRecord, hash: ScramHash) -> Option<ScramKeys> {
-    let credentials = &login.credentials;
-    let keys = match hash {
-        ScramHash::Sha1 => &credentials.sha1,
-        ScramHash::Sha256 => &credentials.sha256,
-        ScramHash::Sha512 => &credentials.sha512,
-    };
-    let keys = keys.as_ref()?;
-    Some(ScramKeys {
-        hash,
-        salt: keys.salt.clone(),
-        iterations: NonZeroU32::new(keys.iterations)?,
-        stored_key: keys.stored_key.clone(),
-        server_key: keys.server_key.clone(),
-    })
 }
 
 /// RFC 6120 allows no additional data in a failure, so the error value of RFC 5802 is sent as its text.

@@ -10,7 +10,8 @@ use eider_xmpp::sasl::Mechanism;
 use eider_xmpp::{datetime, ns};
 use serde::{Deserialize, Serialize};
 
-use super::authenticate::{Proven, unavailable};
+use super::authenticate::Proven;
+use super::check::unavailable;
 use super::fast::{UsedToken, Wishes, expired, is_current};
 use super::fingerprint::password_fingerprint;
 use super::negotiation::Negotiation;

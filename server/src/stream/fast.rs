@@ -12,7 +12,8 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::sasl::{BindingKind, Failure, Mechanism, TokenProof};
 
-use super::authenticate::{Proven, unavailable};
+use super::authenticate::Proven;
+use super::check::unavailable;
 use super::client_record::UserAgent;
 use super::features::Offer;
 use super::fingerprint::is_same_password;
@@ -117,7 +118,7 @@ impl Negotiation<'_> {
             Refusal::malformed(Failure::MalformedRequest)
                 .text("a login with a token needs a <user-agent/> with an id")
         })?;
-        let login = self.look_up(&account).await?;
+        let login = self.check(&account).look_up().await?;
         // An unknown account costs the same two queries.
         let owner = login.as_ref().map_or(AccountId(0), |login| login.id);
         let client = self
@@ -147,7 +148,7 @@ impl Negotiation<'_> {
             Some((expiry, answer))
         });
         let (expiry, answer) = verified.ok_or_else(|| expired(&account))?;
-        self.begin_attempt(&account)?;
+        self.check(&account).begin()?;
         let proven = self.admit(account, mechanism, Some(login))?;
         Ok((proven, UsedToken { client, expiry }, answer))
     }

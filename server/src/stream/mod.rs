@@ -5,6 +5,7 @@
 
 mod attempts;
 mod authenticate;
+mod check;
 mod client_record;
 mod connection;
 mod fast;

@@ -45,6 +45,8 @@ pub struct Refusal {
     pub account: Option<BareJid>,
     /// Whether it counts against `login.attempts_per_stream`.
     pub is_try: bool,
+    /// The time until the next attempt is allowed, if a limit on attempts was reached.
+    pub wait_seconds: u64,
 }
 
 impl Refusal {
@@ -65,6 +67,7 @@ impl Refusal {
             outcome,
             account: None,
             is_try: true,
+            wait_seconds: 0,
         }
     }
 

@@ -8,7 +8,8 @@ use eider_xmpp::ns;
 use eider_xmpp::sasl::scram::SALT_BYTES;
 use eider_xmpp::sasl::{self, Failure, Mechanism, ScramHash, ScramKeys};
 
-use super::authenticate::{Proven, stored_keys};
+use super::authenticate::Proven;
+use super::check::stored_keys;
 use super::features::Offer;
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Refusal};
