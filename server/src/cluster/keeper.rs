@@ -92,11 +92,6 @@ pub(super) fn spawn_essential(
 }
 
 impl KeeperElection {
-    /// The Raft store of this member.
-    pub fn store(&self) -> &Store {
-        &self.store
-    }
-
     /// Starts the election for this run. Must be called on the store's runtime.
     pub fn start(
         store: Store,

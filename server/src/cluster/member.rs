@@ -184,6 +184,7 @@ async fn compose(
     let revocations = Arc::<Revocations>::default();
     let election = Arc::new(OnceCell::new());
     let peers = duties::peers(&begun, joined.run, &election);
+    peers.set_version_check(record::older_member_check(joined.store.clone()));
     let files = open_files(&begun, &storage).await;
     let (shown, ended) = ((&tls, &policy), revocations.clone());
     let built = server::build(
@@ -211,7 +212,8 @@ async fn compose(
     let held = cluster::Held::new(joined.store.lease());
     let (shown, signup) = ((tls, policy), (registrations as _, invitations));
     let mut streams = begun.streams(shown, storage.clone(), revocations, keys, signup);
-    streams.all_have_sasl2 = Some(record::all_have_sasl2(joined.store.clone()));
+    let versions = peers.clone();
+    streams.all_have_sasl2 = Some(Arc::new(move || !versions.has_older_member()));
     streams.may_speak = Some(Arc::new(move || held.is_held()));
     let streams = Arc::new(streams);
     let member = Arc::new(Member {

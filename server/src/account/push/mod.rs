@@ -16,7 +16,6 @@ mod summary;
 mod visible;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use eider_storage::{PushDue, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
@@ -44,8 +43,6 @@ use summary::Summary;
 
 /// The most events whose accounts are being loaded in the background.
 const LOADING_MAX: usize = 256;
-/// How long it is trusted that all members know [`messages::Wake`].
-const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Push registrations, and the notifications that are due on this member.
 pub struct Push {
@@ -59,8 +56,6 @@ pub struct Push {
     /// Keeps the writes of markers in order.
     flushing: tokio::sync::Mutex<()>,
     loading: Arc<Semaphore>,
-    /// When it was last confirmed that the cluster has no older member.
-    upgraded_at: Mutex<Option<Instant>>,
     /// Cancelled when the server shuts down. The markers of waiting devices then stay in the database.
     stop: CancellationToken,
 }
@@ -85,7 +80,6 @@ impl Push {
             queue: Mutex::default(),
             flushing: tokio::sync::Mutex::default(),
             loading: Arc::new(Semaphore::new(LOADING_MAX)),
-            upgraded_at: Mutex::default(),
             stop: CancellationToken::new(),
         })
     }
@@ -189,7 +183,7 @@ impl Push {
     ) -> bool {
         let (peers, slot) = (&self.sessions.peers, self.slot(account));
         // An older member does not know the message. Without the sessions, connected devices are woken too.
-        if peers.serves(slot) || self.has_older_member() {
+        if peers.serves(slot) || peers.has_older_member() {
             return false;
         }
         let message = messages::Wake {
@@ -200,15 +194,6 @@ impl Push {
         };
         peers.send(slot, &message, drop);
         true
-    }
-
-    /// The check reads every member's record, which is too slow for each member of a group.
-    fn has_older_member(&self) -> bool {
-        let mut upgraded_at = self.upgraded_at.lock();
-        if upgraded_at.is_none_or(|at| at.elapsed() >= VERSION_CHECK_INTERVAL) {
-            *upgraded_at = (!self.sessions.peers.has_older_member()).then(Instant::now);
-        }
-        upgraded_at.is_none()
     }
 
     fn slot(&self, account: &BareJid) -> Slot {

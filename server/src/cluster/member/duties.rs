@@ -39,13 +39,6 @@ pub(super) fn peers(
     run: eider_storage::Run,
     election: &Arc<OnceCell<Arc<KeeperElection>>>,
 ) -> Peers {
-    let started = election.clone();
-    // The version that added this flag also added the features that older members would damage.
-    let has_older = move || {
-        started
-            .get()
-            .is_some_and(|election| !record::all_avoid_gaps(election.store()))
-    };
     let (election, own) = (election.clone(), run.incarnation);
     let connect = move |to: Run| {
         let (election, from) = (election.get()?, own.to_be_bytes());
@@ -63,15 +56,13 @@ pub(super) fn peers(
         Some(Box::new(wire) as Box<dyn Pipe>)
     };
     let (config, metrics) = (begun.reloader.watch(), begun.metrics.clone());
-    let peers = Peers::new(
+    Peers::new(
         own,
         slots::key(run.cluster),
         config,
         metrics,
         Box::new(connect),
-    );
-    peers.set_version_check(has_older);
-    peers
+    )
 }
 
 impl Member {

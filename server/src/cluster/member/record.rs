@@ -97,18 +97,18 @@ pub fn all_avoid_gaps(store: &Store) -> bool {
     all(store).all(|about| about.part.is_some_and(|part| part.avoids_gaps))
 }
 
-/// Returns a function that tells whether every member that has published its record supports SASL2. It runs for each connection,
-/// so a positive answer is reused for a moment.
-pub fn all_have_sasl2(store: Store) -> Arc<dyn Fn() -> bool + Send + Sync> {
-    let confirmed = parking_lot::Mutex::new(None::<Instant>);
-    Arc::new(move || {
-        let mut confirmed = confirmed.lock();
-        if confirmed.is_none_or(|at| at.elapsed() >= LINK_POLL_INTERVAL) {
-            let is_true = all(&store).all(|about| about.part.is_some_and(|part| part.sasl2));
-            *confirmed = is_true.then(Instant::now);
+/// Returns the function behind `Peers::has_older_member`: whether a member has published a record without [`Part::sasl2`], the
+/// newest flag. It runs for each connection and each push event, so the answer "no" is reused for a moment.
+pub fn older_member_check(store: Store) -> impl Fn() -> bool + Send + Sync + 'static {
+    let upgraded_at = parking_lot::Mutex::new(None::<Instant>);
+    move || {
+        let mut upgraded_at = upgraded_at.lock();
+        if upgraded_at.is_none_or(|at| at.elapsed() >= LINK_POLL_INTERVAL) {
+            let is_upgraded = all(&store).all(|about| about.part.is_some_and(|part| part.sasl2));
+            *upgraded_at = is_upgraded.then(Instant::now);
         }
-        confirmed.is_some()
-    })
+        upgraded_at.is_none()
+    }
 }
 
 /// Ids of the members to which this one has had no link for a while. Members that are still starting have no record.
