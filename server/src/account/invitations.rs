@@ -396,3 +396,47 @@ fn with_token(config: &Config, record: InvitationRecord, token: &str) -> Invitat
         expires: record.expires_at,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use super::*;
+    use crate::cluster::peers::Peers;
+    use crate::sessions::Sessions;
+    use crate::stream::tests::client::{PASSWORD, Server};
+
+    #[tokio::test]
+    async fn links_are_neither_created_nor_used_up_while_an_older_member_runs() {
+        let server = Server::start(|_| {}).await;
+        let (parts, has_older) = (&server.parts, Arc::new(AtomicBool::new(false)));
+        let (config, storage) = (parts.config.clone(), parts.storage.clone());
+        let peers = Peers::new(
+            1,
+            0,
+            config.clone(),
+            parts.metrics.clone(),
+            Box::new(|_| None),
+        );
+        let flag = has_older.clone();
+        peers.set_version_check(move || flag.load(Ordering::Relaxed));
+        let mut changes = AccountChanges::of_no_server(storage.clone(), config.borrow().clone());
+        changes.sessions = Arc::new(Sessions::new(Arc::default(), peers));
+        let invitations = Invitations::new(config, storage, changes, parts.policy.clone());
+        let new = || NewInvitation {
+            kind: Kind::Account,
+            host: "localhost",
+            name: None,
+            inviter: None,
+            valid_for: None,
+        };
+        let token = invitations.create(new()).await.expect("created").token;
+
+        has_older.store(true, Ordering::Relaxed);
+        let created = invitations.create(new()).await;
+        assert!(matches!(created, Err(Error::Upgrading)));
+        let redeemed = invitations.redeem(&token, "romeo", PASSWORD).await;
+        assert!(matches!(redeemed, Err(Error::Upgrading)));
+        assert!(invitations.find(&token).await.is_ok());
+    }
+}

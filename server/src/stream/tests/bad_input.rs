@@ -324,6 +324,40 @@ async fn tries_are_limited() {
     );
 }
 
+/// Logs in by SASL2 with the right password, and returns all that the server sends until it closes the connection.
+async fn closed_sasl2_login(server: &Server) -> String {
+    let mut client = server.connect_tls().await;
+    let response = STANDARD.encode(plain("juliet", PASSWORD));
+    let request = format!(
+        "<authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>{response}</initial-response></authenticate>"
+    );
+    client.send(&request).await;
+    let came = client.rest().await;
+    assert!(!came.contains("<failure"), "{came}");
+    came
+}
+
+#[tokio::test]
+async fn a_temporary_sasl2_failure_is_a_stream_error() {
+    let server = Server::start(|config| config.login.attempts_per_account = 2).await;
+    for password in ["one", "two"] {
+        let mut client = server.connect_tls().await;
+        let came = client.auth("PLAIN", &plain("juliet", password)).await;
+        assert!(came.contains("<not-authorized/>"), "{came}");
+    }
+    let came = closed_sasl2_login(&server).await;
+    assert!(came.contains(&stream_error("policy-violation")), "{came}");
+    assert!(came.contains("too many login attempts"), "{came}");
+
+    let server = Server::start(|_| {}).await;
+    server.parts.storage.close().await;
+    let came = closed_sasl2_login(&server).await;
+    assert!(
+        came.contains(&stream_error("internal-server-error")),
+        "{came}"
+    );
+}
+
 /// Who guesses may log in as nobody in between.
 #[tokio::test]
 async fn an_anonymous_login_forgives_no_wrong_password() {
