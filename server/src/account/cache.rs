@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 use tokio::time::Instant;
 
-use crate::account::push::Devices;
+use crate::account::push::{Devices, Registered};
 use crate::cluster::peers::{Peers, messages};
 use crate::config::ConfigWatch;
 
@@ -226,6 +226,8 @@ pub struct AccountCache {
     config: ConfigWatch,
     cache: Cache<BareJid, Known>,
     peers: Peers,
+    /// The accounts that may have push registrations, whether they are cached or not.
+    pub registered: Registered,
 }
 
 impl AccountCache {
@@ -237,6 +239,7 @@ impl AccountCache {
             config,
             cache: Cache::new(entries),
             peers,
+            registered: Registered::default(),
         }
     }
 
@@ -320,11 +323,13 @@ impl AccountCache {
     /// Invalidates an account on this member only, for example because another member reported a change.
     pub fn forget_locally(&self, account: &str) {
         self.cache.remove(account);
+        self.registered.add(account);
     }
 
     /// Invalidates all accounts on this member for which `is_stale` returns true.
     pub fn forget_where(&self, is_stale: impl Fn(&str) -> bool) {
         self.cache.retain(|account, _| !is_stale(account.as_str()));
+        self.registered.invalidate();
     }
 }
 

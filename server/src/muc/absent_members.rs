@@ -51,16 +51,22 @@ impl<'a> Missed<'a> {
 
 impl Task {
     /// Says who was away when this was said; what is to be posted for it, to those who would have heard it inside.
-    pub(super) async fn report(&self, message: &Stanza, position: i64, at: Timestamp) -> Effects {
+    pub(super) async fn report(
+        &mut self,
+        message: &Stanza,
+        position: i64,
+        at: Timestamp,
+    ) -> Effects {
+        // The devices for a stored message were selected for its commit.
+        if position == 0 {
+            let wakes = self.wakes(message).await;
+            if let Some(push) = self.shared.post.delivery.push() {
+                wakes.iter().for_each(|wake| push.wake(wake, false));
+            }
+        }
         let Known::Room(room) = &self.known else {
             return Effects::default();
         };
-        // The devices for a stored message were selected for its commit.
-        if let Some(push) = self.shared.post.delivery.push().filter(|_| position == 0) {
-            for wake in super::push::select(&self.shared, room, message) {
-                push.wake(&wake, false);
-            }
-        }
         let missed = Missed { room, message, at };
         let who = self.shared.who_was_away.iter();
         let notifications: Vec<Notification> = who.flat_map(|one| one.said(&missed)).collect();

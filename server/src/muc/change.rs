@@ -16,6 +16,7 @@ use super::config::RoomConfig;
 use super::hats::Fitting;
 use super::occupant::{Forms, Occupant, Remark};
 use super::presence::NOT_AN_OCCUPANT;
+use super::push::Wakeable;
 use super::role;
 use super::room::{Ask, Effect, Effects, Room};
 
@@ -186,6 +187,7 @@ impl Room {
         if changes.is_empty() {
             return Vec::new();
         }
+        self.wakeable = Wakeable::default();
         let occupants = self.occupants.iter().map(|(_, occupant)| occupant);
         let visible = occupants.filter(|occupant| self.config.broadcast.has(occupant.role));
         let visible: HashSet<&str> = visible.map(|occupant| occupant.account.as_str()).collect();

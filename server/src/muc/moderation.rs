@@ -177,7 +177,7 @@ impl Task {
             tokio::spawn(answer_moderator(retraction.ask, answer, handled));
         }
         let (said, is_kept) = (retraction.said, retraction.is_kept);
-        self.commit(said, from, is_kept, burial, done.take());
+        self.commit(said, from, is_kept, burial, done.take()).await;
         out
     }
 

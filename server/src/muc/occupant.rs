@@ -193,9 +193,15 @@ pub struct Occupants {
     by_nick: BTreeMap<String, Box<Occupant>>,
     /// The keys of their sessions.
     by_session: HashMap<u64, String, RandomState>,
+    version: u64,
 }
 
 impl Occupants {
+    /// A number that changes whenever an occupant joins or leaves.
+    pub fn version(&self) -> u64 {
+        self.version
+    }
+
     /// How many nicks.
     pub fn len(&self) -> usize {
         self.by_nick.len()
@@ -276,6 +282,7 @@ impl Occupants {
             occupant.renew();
             return false;
         }
+        self.version += 1;
         self.by_nick.insert(key.to_owned(), Box::new(new(client)));
         true
     }
@@ -299,6 +306,7 @@ impl Occupants {
         let client = occupant.clients.remove(at);
         if occupant.clients.is_empty() {
             let occupant = self.by_nick.remove(&key)?;
+            self.version += 1;
             return Some(Left::Occupant(occupant, client));
         }
         occupant.renew();
@@ -313,6 +321,7 @@ impl Occupants {
     /// An occupant leaves with all its clients.
     pub fn remove(&mut self, key: &str) -> Option<Occupant> {
         let occupant = self.by_nick.remove(key)?;
+        self.version += 1;
         for client in &occupant.clients {
             self.by_session.remove(&client.handle.key);
         }
@@ -321,6 +330,7 @@ impl Occupants {
 
     /// Everybody leaves.
     pub fn take(&mut self) -> impl Iterator<Item = Occupant> {
+        self.version += 1;
         self.by_session.clear();
         std::mem::take(&mut self.by_nick)
             .into_values()

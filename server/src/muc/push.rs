@@ -1,102 +1,155 @@
 //! Selects the devices of a room's members and occupants that want to be woken for a message (XEP-0357). The account's home
 //! decides which of them have no live stream.
+//!
+//! A room keeps a list of its accounts with push, so that a message costs nothing for the others.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
 
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::Stanza;
+use futures_util::{StreamExt, stream};
+use tokio::time::{Instant, timeout_at};
 
 use super::absent_members::Missed;
 use super::nick;
 use super::room::Room;
 use super::service::Shared;
-use crate::account::push::{InRoom, Wake, visible};
+use super::task::{Known, Task};
+use crate::account::push::{InRoom, Mentions, Push, Wake, visible};
 use crate::config::Feature;
 
-/// The number of a public room's members that are checked for a setting that asks for every message. The others are notified
-/// only of mentions.
-const PUBLIC_MEMBERS_MAX: usize = 1_000;
+/// How long a message waits for accounts that are not cached. The rest are then loaded and woken in the background.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
+const LOADS_AT_ONCE: usize = 4;
 
-/// An account that may have to be woken, and its nickname in the room.
-type Candidate<'a> = (&'a str, Option<&'a str>);
+/// A room's members and occupants that may have push.
+#[derive(Default)]
+pub(super) struct Wakeable {
+    /// Each with its current or reserved nickname.
+    accounts: Vec<(BareJid, Option<String>)>,
+    /// The [`versions`] for which the list is valid. A change of affiliations resets the whole list.
+    built_for: Option<(u64, u64)>,
+}
 
-/// Returns the devices of cached accounts. Other accounts are loaded and woken in the background, so that the room does not wait.
-pub(super) fn select(shared: &Shared, room: &Room, message: &Stanza) -> Vec<Wake> {
-    let is_new = visible(message).is_some() && !message.has("retract", ns::RETRACTION);
-    let Some(push) = shared.post.delivery.push().filter(|_| is_new) else {
-        return Vec::new();
+fn versions(shared: &Shared, room: &Room) -> Option<(u64, u64)> {
+    let occupants = room.occupants.version();
+    Some((shared.facts.registered.version(), occupants))
+}
+
+impl Task {
+    /// The devices that want to be notified of a message.
+    pub(super) async fn wakes(&mut self, message: &Stanza) -> Vec<Wake> {
+        let shared = &*self.shared;
+        let (Known::Room(room), Some(push)) = (&mut self.known, shared.post.delivery.push()) else {
+            return Vec::new();
+        };
+        let is_current = room.wakeable.built_for == versions(shared, room);
+        if (is_current && room.wakeable.accounts.is_empty())
+            || visible(message).is_none()
+            || message.has("retract", ns::RETRACTION)
+        {
+            return Vec::new();
+        }
+        // Boxed, so that the task of every room stays small.
+        Box::pin(prepare(shared, room)).await;
+        select(shared, push, room, message)
+    }
+}
+
+/// Brings the room's list up to date, and loads its accounts into the cache.
+async fn prepare(shared: &Shared, room: &mut Room) {
+    let (facts, deadline) = (&*shared.facts, Instant::now() + LOAD_TIMEOUT);
+    if room.wakeable.built_for != versions(shared, room) {
+        let _ = timeout_at(deadline, facts.registered.complete()).await;
+        room.wakeable = list(shared, room);
+    }
+    let mut uncached = Vec::new();
+    for (account, _) in &room.wakeable.accounts {
+        if facts.cached(account.as_str()).is_none() {
+            uncached.push(account.clone());
+        }
+    }
+    let load = |account: BareJid| async move {
+        let _ = facts.load(&account).await;
     };
+    let loading = stream::iter(uncached).for_each_concurrent(LOADS_AT_ONCE, load);
+    let _ = timeout_at(deadline, loading).await;
+    room.wakeable.accounts.retain(|(account, _)| {
+        let cached = facts.cached(account.as_str());
+        cached.is_none_or(|known| known.is_some_and(|known| known.push.is_some()))
+    });
+}
+
+fn list(shared: &Shared, room: &Room) -> Wakeable {
+    // Read first, so that a concurrent registration makes the list outdated.
+    let built_for = versions(shared, room);
+    let may_have_push = |account: &str| shared.facts.registered.may_contain(account);
+    let mut nicks = BTreeMap::new();
+    for account in room.affiliations.members() {
+        if may_have_push(account) {
+            let entry = room.affiliations.get(account);
+            nicks.insert(account, entry.and_then(|entry| entry.nick.as_deref()));
+        }
+    }
+    for (_, occupant) in room.occupants.iter() {
+        if may_have_push(occupant.account.as_str()) {
+            nicks.insert(occupant.account.as_str(), Some(occupant.nick()));
+        }
+    }
+    let config = shared.config.borrow().clone();
+    let local = nicks.into_iter().filter_map(|(account, nick)| {
+        let account = BareJid::parse(account).ok()?;
+        let is_local = config.host(account.domain()).is_some();
+        is_local.then_some((account, nick.map(str::to_owned)))
+    });
+    let accounts = local.collect();
+    Wakeable {
+        accounts,
+        built_for,
+    }
+}
+
+/// Returns the devices of cached accounts. Other accounts are loaded and woken in the background.
+fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza) -> Vec<Wake> {
+    if room.wakeable.accounts.is_empty() {
+        return Vec::new();
+    }
     let (config, at) = (shared.config.borrow().clone(), crate::clock::timestamp());
-    let mentioned = room.mentioned(message);
-    let mut done = BTreeSet::new();
+    let (mentioned, mentions) = (room.mentioned(message), Mentions::of(message));
+    let mut skipped = BTreeSet::new();
     if room.config.forwards_mentions && !mentioned.is_empty() {
         // These get a mention notification (XEP-0452), which wakes their devices like any other message.
-        done = Missed { room, message, at }.mentioned();
+        skipped = Missed { room, message, at }.mentioned();
     }
     let speaker = message.from().and_then(Jid::resource).and_then(nick::key);
     let speaker = speaker.and_then(|key| room.occupants.get(&key));
-    done.extend(speaker.map(|speaker| speaker.account.as_str()));
-    let (mut wakes, mut unknown) = (Vec::new(), Vec::new());
-    for (account, nick) in candidates(room, message, &mentioned) {
-        let host = account
-            .split_once('@')
-            .and_then(|(_, host)| config.host(host));
-        if !host.is_some_and(|host| host.has(Feature::Push)) {
-            continue;
-        }
-        let known = match shared.facts.cached(account) {
-            Some(Some(known)) if known.push.is_some() => Some(known),
-            Some(_) => continue,
-            None => None,
-        };
-        let Ok(jid) = BareJid::parse(account) else {
-            continue;
-        };
-        if !done.insert(account) || shared.banned(&jid, room.jid.domain()).is_some() {
+    skipped.extend(speaker.map(|speaker| speaker.account.as_str()));
+    let (mut wakes, mut uncached) = (Vec::new(), Vec::new());
+    for (account, nick) in &room.wakeable.accounts {
+        let host = config.host(account.domain());
+        if !host.is_some_and(|host| host.has(Feature::Push))
+            || skipped.contains(account.as_str())
+            || shared.banned(account, room.jid.domain()).is_some()
+        {
             continue;
         }
         let place = InRoom {
             is_private: room.config.members_only,
-            nick: nick.map(str::to_owned),
-            is_mentioned: mentioned.contains(account),
+            nick: nick.clone(),
+            is_mentioned: mentioned.contains(account.as_str()),
+            mentions: mentions.clone(),
         };
-        match known {
-            Some(known) => wakes.extend(Wake::for_room(&known, message, &place, at)),
-            None => unknown.push((jid, place)),
+        match shared.facts.cached(account.as_str()) {
+            Some(Some(known)) => wakes.extend(Wake::for_room(&known, message, &place, at)),
+            Some(None) => {}
+            None => uncached.push((account.clone(), place)),
         }
     }
-    if !unknown.is_empty() {
-        push.wake_after_loading(unknown, message.clone(), at);
+    if !uncached.is_empty() {
+        push.wake_after_loading(uncached, message.clone(), at);
     }
     wakes
-}
-
-/// The occupants whose stream may not be live, and then the members. An account can be listed twice.
-fn candidates<'a>(
-    room: &'a Room,
-    message: &Stanza,
-    mentioned: &BTreeSet<&'a str>,
-) -> Vec<Candidate<'a>> {
-    let is_private = room.config.members_only;
-    let text = hints::body_text(message).unwrap_or_default();
-    let mut all = Vec::new();
-    for (_, occupant) in room.occupants.iter() {
-        // Most occupants of a large public room are active and not mentioned. They cost no lookup.
-        let sleeps = occupant.clients.iter().any(|one| !one.handle.is_awake());
-        if is_private || sleeps || text.contains(occupant.nick()) {
-            all.push((occupant.account.as_str(), Some(occupant.nick())));
-        }
-    }
-    let max = match is_private {
-        true => usize::MAX,
-        false => PUBLIC_MEMBERS_MAX,
-    };
-    let members = room.affiliations.members().take(max);
-    for account in members.chain(mentioned.iter().copied()) {
-        let entry = room.affiliations.get(account);
-        all.push((account, entry.and_then(|entry| entry.nick.as_deref())));
-    }
-    all
 }

@@ -28,6 +28,7 @@ use super::iq::Passed;
 use super::message::Whispered;
 use super::moderation::Retraction;
 use super::occupant::{Client, Forms, Occupant, Occupants};
+use super::push::Wakeable;
 use super::rate_limit::Pace;
 use super::read_position::{Notes, ReadPosition};
 use crate::account::message::Message;
@@ -217,6 +218,7 @@ pub struct Room {
     pub(super) config: RoomConfig,
     pub(super) affiliations: Affiliations,
     pub(super) occupants: Occupants,
+    pub(super) wakeable: Wakeable,
     pub(super) granted: Granted,
     pub(super) history: History,
     pub(super) notes: Notes,
@@ -258,6 +260,7 @@ impl Room {
             config,
             affiliations: Affiliations::new(affiliations),
             occupants: Occupants::default(),
+            wakeable: Wakeable::default(),
             granted: Granted::default(),
             history: History::default(),
             notes: Notes::from(last.0),

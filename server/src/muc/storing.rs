@@ -54,7 +54,7 @@ pub(super) fn check_upgraded(
 impl Task {
     /// Submits a message, with the tombstones of what it retracts, to the archive writer. The writer commits the messages of all
     /// rooms and accounts in batches.
-    pub(super) fn commit(
+    pub(super) async fn commit(
         &mut self,
         stanza: Stanza,
         from: Jid,
@@ -62,6 +62,10 @@ impl Task {
         mut burial: Burial,
         done: Option<oneshot::Sender<Stored>>,
     ) {
+        let wakes = match is_kept {
+            true => self.wakes(&stanza).await,
+            false => Vec::new(),
+        };
         let Known::Room(room) = &self.known else {
             return;
         };
@@ -72,9 +76,8 @@ impl Task {
             debt: false,
         };
         let full_text = self.shared.config.borrow().archive.full_text && is_kept;
-        let wakes = is_kept.then(|| super::push::select(&self.shared, room, &stanza));
         let message = Message {
-            wakes: wakes.unwrap_or_default(),
+            wakes,
             rows: is_kept.then_some(row).into_iter().collect(),
             text: full_text.then(|| hints::body_text(&stanza)).flatten(),
             tombstones: std::mem::take(&mut burial.tombstones),

@@ -472,7 +472,8 @@ impl Task {
                 return self.apply(Event::Committed(stanza, 0));
             }
             Effect::Commit(stanza, from, is_kept) => {
-                self.commit(stanza, from, is_kept, Burial::default(), done.take());
+                self.commit(stanza, from, is_kept, Burial::default(), done.take())
+                    .await;
             }
             Effect::Store(change, lasting) => return self.store(&change, lasting).await,
             Effect::Post(notification) => self.post_all(*notification, queue, done.take()),

@@ -51,6 +51,13 @@ pub trait Push {
     /// An account's registrations, oldest first.
     async fn push_registrations(&self, account: AccountId) -> Result<Vec<PushRegistration>, Error>;
 
+    /// At most `limit` accounts after this one that have a registration, with their bare JIDs, in the order of their ids.
+    async fn push_accounts(
+        &self,
+        after: AccountId,
+        limit: u32,
+    ) -> Result<Vec<(AccountId, String)>, Error>;
+
     /// Removes these registrations.
     async fn push_unregister(&self, account: AccountId, devices: &[i64]) -> Result<(), Error>;
 

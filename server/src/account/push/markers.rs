@@ -22,8 +22,11 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const PAGE: usize = 1_000;
 
 impl Push {
-    /// Writes changes to markers until the server starts to shut down, and then stops sending notifications.
+    /// Reads the accounts with push and writes changes to markers. When the server starts to shut down, it stops all sending.
     pub async fn run(self: Arc<Self>, draining: CancellationToken) {
+        let (accounts, storage) = (self.accounts.clone(), self.storage.clone());
+        let reading = async move { accounts.registered.keep_complete(&*storage).await };
+        tokio::spawn(self.stop.clone().run_until_cancelled_owned(reading));
         while draining
             .run_until_cancelled(sleep(INTERVAL))
             .await

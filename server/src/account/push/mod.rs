@@ -9,6 +9,7 @@ mod devices;
 mod markers;
 mod notification;
 mod queue;
+mod registered;
 mod registrations;
 mod select;
 mod sender;
@@ -27,7 +28,8 @@ use tokio_util::sync::CancellationToken;
 
 pub use app_server::{Outcome, Tested};
 pub use devices::Devices;
-pub use select::{InRoom, Wake};
+pub use registered::Registered;
+pub use select::{InRoom, Mentions, Wake};
 pub use visible::visible;
 
 use crate::account::cache::{AccountCache, CachedAccount};

@@ -18,6 +18,8 @@ use crate::sessions::Sessions;
 
 /// The most references of one message that are compared with an account.
 const REFERENCES_MAX: usize = 50;
+/// The most characters of one message that are searched for nicknames.
+const SEARCHED_MAX: usize = 4_000;
 
 /// An event, and the devices of one account that want to be notified of it.
 #[derive(Debug)]
@@ -37,16 +39,49 @@ pub struct InRoom {
     pub nick: Option<String>,
     /// Whether the room has found a mention of the account.
     pub is_mentioned: bool,
+    /// The message's references and text.
+    pub mentions: Arc<Mentions>,
 }
 
 impl InRoom {
     /// The settings of a remote room are unknown, and a missed message is worse than a needless notification.
-    fn remote() -> InRoom {
+    fn remote(stanza: &Stanza) -> InRoom {
         InRoom {
             is_private: true,
             nick: None,
             is_mentioned: false,
+            mentions: Mentions::of(stanza),
         }
+    }
+}
+
+/// The parts of a message that can mention somebody. They are extracted once for all recipients.
+#[derive(Debug)]
+pub struct Mentions {
+    references: Vec<Jid>,
+    /// In lower case.
+    text: String,
+}
+
+impl Mentions {
+    /// Reads a message's references (XEP-0372) and the start of its text.
+    pub fn of(stanza: &Stanza) -> Arc<Mentions> {
+        let text = hints::body_text(stanza).unwrap_or_default();
+        let text: String = text.chars().take(SEARCHED_MAX).collect();
+        Arc::new(Mentions {
+            references: references::mentioned(stanza).take(REFERENCES_MAX).collect(),
+            text: text.to_lowercase(),
+        })
+    }
+
+    /// Whether the message refers to the account or one of its nicknames, or has such a nickname in its text.
+    fn include(&self, account: &BareJid, room: &str, nicks: &[&str]) -> bool {
+        let is_meant = |jid: &Jid| match jid.resource() {
+            Some(nick) if jid.bare_str() == room => nicks.contains(&nick),
+            _ => jid.bare_str() == account.as_str(),
+        };
+        let mut words = nicks.iter().map(|nick| nick.to_lowercase());
+        self.references.iter().any(is_meant) || words.any(|nick| has_word(&self.text, &nick))
     }
 }
 
@@ -79,8 +114,8 @@ impl Wake {
             (is_for_all || to.resource() == resource)
                 && (is_stored || bound.iter().any(|one| one.full.resource() == resource))
         };
-        let mut room = InRoom::remote();
         if let Some(message) = mention_in(stanza) {
+            let mut room = InRoom::remote(&message);
             room.is_mentioned = true;
             return select(account, &message, Some(&room), now, gets_it);
         }
@@ -94,6 +129,7 @@ impl Wake {
             return None;
         }
         let own = joined.iter().find(|own| own.bare_str() == from.bare_str());
+        let mut room = InRoom::remote(stanza);
         room.nick = own.and_then(Jid::resource).map(str::to_owned);
         select(account, stanza, Some(&room), now, gets_it)
     }
@@ -108,7 +144,7 @@ impl Wake {
     /// concerns only the devices that have named this room.
     pub fn for_absent_member(account: &CachedAccount, stanza: &Stanza) -> Option<Wake> {
         let from = stanza.from()?.bare_str();
-        let room = InRoom::remote();
+        let room = InRoom::remote(stanza);
         let has_named = |device: &Device| device.settings.rooms.contains_key(from);
         let now = crate::clock::timestamp();
         select(account, stanza, Some(&room), now, has_named)
@@ -198,25 +234,9 @@ fn follows(
         Some(Notify::OnMention) | None => {
             let nicks = settings.filter_map(|setting| setting.nick.as_deref());
             let nicks: Vec<&str> = nicks.chain(room.nick.as_deref()).collect();
-            room.is_mentioned || mentions(stanza, account, address, &nicks)
+            room.is_mentioned || room.mentions.include(account, address, &nicks)
         }
     }
-}
-
-/// Whether a message refers to the account or one of its nicknames (XEP-0372), or has such a nickname in its text.
-fn mentions(stanza: &Stanza, account: &BareJid, room: &str, nicks: &[&str]) -> bool {
-    let is_meant = |jid: Jid| match jid.resource() {
-        Some(nick) if jid.bare_str() == room => nicks.contains(&nick),
-        _ => jid.bare_str() == account.as_str(),
-    };
-    let mut references = references::mentioned(stanza).take(REFERENCES_MAX);
-    if references.any(is_meant) {
-        return true;
-    }
-    let text = (!nicks.is_empty()).then(|| hints::body_text(stanza));
-    let text = text.flatten().unwrap_or_default().to_lowercase();
-    let mut nicks = nicks.iter().map(|nick| nick.to_lowercase());
-    nicks.any(|nick| has_word(&text, &nick))
 }
 
 fn has_word(text: &str, word: &str) -> bool {

@@ -100,6 +100,20 @@ impl Push for Postgres {
         rows.iter().map(read).collect()
     }
 
+    async fn push_accounts(
+        &self,
+        after: AccountId,
+        limit: u32,
+    ) -> Result<Vec<(AccountId, String)>, Error> {
+        let sql = "SELECT id, localpart || '@' || host FROM account WHERE id IN
+                   (SELECT DISTINCT r.account FROM push_registration r WHERE r.account > $1 ORDER BY r.account LIMIT $2)
+                   ORDER BY id";
+        let statement = sqlx::query(sql).bind(after.0).bind(i64::from(limit));
+        let rows = self.all(statement).await?;
+        let read = |row| Ok((AccountId(get(row, 0)?), get(row, 1)?));
+        rows.iter().map(read).collect()
+    }
+
     async fn push_unregister(&self, account: AccountId, devices: &[i64]) -> Result<(), Error> {
         let sql = "DELETE FROM push_registration WHERE account = $1 AND device = ANY($2)";
         let statement = sqlx::query(sql).bind(account.0).bind(devices);

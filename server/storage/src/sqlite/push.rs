@@ -57,6 +57,22 @@ impl Push for Sqlite {
         .await
     }
 
+    async fn push_accounts(
+        &self,
+        after: AccountId,
+        limit: u32,
+    ) -> Result<Vec<(AccountId, String)>, Error> {
+        let sql = "SELECT id, localpart || '@' || host FROM account WHERE id IN
+                   (SELECT DISTINCT r.account FROM push_registration r WHERE r.account > ?1 ORDER BY r.account LIMIT ?2)
+                   ORDER BY id";
+        self.read(move |connection| {
+            all(connection, sql, params![after.0, limit], |row| {
+                Ok((AccountId(row.get(0)?), row.get(1)?))
+            })
+        })
+        .await
+    }
+
     async fn push_unregister(&self, account: AccountId, devices: &[i64]) -> Result<(), Error> {
         let devices = devices.to_vec();
         let sql = "DELETE FROM push_registration WHERE account = ?1 AND device = ?2";

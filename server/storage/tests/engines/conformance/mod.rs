@@ -192,6 +192,7 @@ macro_rules! conformance {
             pubsub_events::events_wait_in_the_order_of_changes, pubsub_events::a_name_is_told_of_one_node_after_the_other, pubsub_events::a_large_node_goes_by_and_by,
             pubsub_events::events_are_bounded_and_told_in_turn, pubsub_events::subscribers_are_told_in_pages,
             push::push_registrations_are_replaced_and_limited, push::the_newest_push_marker_stays,
+            push::accounts_with_push_are_listed_once,
             reports::the_newest_reports_stay,
             clients::clients_are_kept_updated_and_forgotten,
             clients::keys_are_upgraded_only_if_unchanged,

@@ -1,7 +1,7 @@
 //! Lists the storage calls that need no check of which account owns the data.
 
 /// Calls that take nobody's key, and why that is right.
-pub const NOBODYS: [(&str, &str); 67] = [
+pub const NOBODYS: [(&str, &str); 68] = [
     ("account_create", "makes one"),
     ("account_login", "by name: the login itself"),
     ("account_id", "by name: whom to deliver to"),
@@ -52,6 +52,7 @@ pub const NOBODYS: [(&str, &str); 67] = [
     ("pubsub_subscribers", "the server's own, by its number"),
     ("pubsub_told", "the server's own, by its number"),
     ("clients_forget", "the server's own"),
+    ("push_accounts", "the server's own"),
     ("push_due_set", "the server's own"),
     ("push_due_clear", "the server's own"),
     ("push_due_list", "the server's own"),

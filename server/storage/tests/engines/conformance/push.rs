@@ -57,6 +57,24 @@ pub async fn push_registrations_are_replaced_and_limited(bench: &mut Bench) {
     assert!(devices().await.is_empty());
 }
 
+pub async fn accounts_with_push_are_listed_once(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    account(s, "bob").await;
+    let carol = account(s, "carol").await;
+    for (account, device) in [(alice, 1), (alice, 2), (carol, 1)] {
+        let new = registration(device);
+        s.push_register(account, &new, 3).await.unwrap();
+    }
+    let all = [
+        (alice, "alice@example.org".to_owned()),
+        (carol, "carol@example.org".to_owned()),
+    ];
+    assert_eq!(s.push_accounts(AccountId(0), 2).await.unwrap(), all);
+    assert_eq!(s.push_accounts(AccountId(0), 1).await.unwrap(), all[..1]);
+    assert_eq!(s.push_accounts(alice, 2).await.unwrap(), all[1..]);
+}
+
 pub async fn the_newest_push_marker_stays(bench: &mut Bench) {
     let alice = account(&bench.storage, "alice").await;
     let bob = account(&bench.storage, "bob").await;
