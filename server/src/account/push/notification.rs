@@ -15,6 +15,8 @@ use super::visible::Visible;
 
 /// Stands in for the text. App servers treat a notification without a body as unimportant, and phones may then delay it.
 const PLACEHOLDER: &str = "New message";
+/// The encrypted text for a subscription request.
+const CONTACT_REQUEST: &str = "Contact request";
 
 /// The JSON object of `tigase:push:encrypt:0`.
 #[derive(Serialize)]
@@ -66,7 +68,8 @@ fn payload(summary: &Summary, rings: bool) -> Payload<'_> {
     if summary.is_group {
         (payload.kind, payload.nickname) = ("groupchat", summary.sender.resource());
     } else if summary.kind == Visible::ContactRequest {
-        (payload.kind, payload.message) = ("subscribe", None);
+        // Prosody sends the type "subscribe", but Siskin's notification extension crashes on a type that it does not know.
+        payload.message = Some(CONTACT_REQUEST);
     } else if let Some(proposal) = summary.proposal.as_ref().filter(|_| rings) {
         (payload.kind, payload.message) = ("call", None);
         // The phone answers the resource that calls.
@@ -150,6 +153,14 @@ mod tests {
         assert!(size <= 200, "{size}");
         assert_eq!(payload["sender"], "a@b");
         assert!(payload["message"].as_str().unwrap().starts_with('\u{e4}'));
+    }
+
+    #[test]
+    fn a_contact_request_has_a_type_that_siskin_knows() {
+        let expected =
+            json!({"unread": 1, "sender": "a@b", "type": "chat", "message": "Contact request"});
+        let request = summary(Visible::ContactRequest);
+        assert_eq!(read(&request, Timestamp(0)).1, expected);
     }
 
     #[test]
