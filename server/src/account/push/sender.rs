@@ -17,7 +17,7 @@ use crate::sessions::SessionHandle;
 
 /// How often a connected device is checked for its acknowledgement.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// The time within which a connected session has taken a stanza from its mailbox.
+/// The time within which a connected session has usually taken a stanza from its mailbox.
 const TAKEN_WITHIN: Duration = Duration::from_secs(1);
 /// The minimum time between two notifications for a device. Calls do not wait for it.
 const SPACING: Duration = Duration::from_secs(1);
@@ -115,11 +115,11 @@ impl Sender {
             return Step::Send(device);
         };
         let seconds = self.push.config.borrow().push.acknowledgement_seconds;
+        let delivery_timeout = TAKEN_WITHIN.max(Duration::from_secs(seconds.into()));
         match session.push.unacknowledged_since() {
             Some(since) if since <= now.minus_seconds(seconds.into()) => Step::Send(device),
-            _ if due.since.elapsed() >= TAKEN_WITHIN && !may_be_queued(session, due) => {
-                Step::Settled
-            }
+            // The stanza is not for this session. That is not assumed earlier, because a busy room delivers late.
+            None if due.since.elapsed() >= delivery_timeout => Step::Settled,
             _ => Step::Watch,
         }
     }
