@@ -53,6 +53,8 @@ pub enum Point {
     CertificateKept,
     /// An invitation has created an account, which is not a contact of the inviter yet.
     InvitationRedeemed,
+    /// An event that wakes a device has been committed, and the account's home has not queued the notification yet.
+    PushDue,
 }
 
 impl Point {
@@ -84,6 +86,7 @@ impl Point {
             Point::Fetched => "fetched",
             Point::CertificateKept => "certificate-kept",
             Point::InvitationRedeemed => "invitation-redeemed",
+            Point::PushDue => "push-due",
         }
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! A room keeps a list of its accounts with push, so that a message costs nothing for the others.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +13,6 @@ use eider_xmpp::stanza::Stanza;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 
-use super::absent_members::Missed;
 use super::nick;
 use super::room::Room;
 use super::service::Shared;
@@ -23,6 +22,8 @@ use crate::config::Feature;
 
 /// How long a message waits for accounts that are not cached. The rest are then loaded and woken in the background.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
+/// After such a timeout, no message waits for this long. Otherwise a stalled database would delay each queued message in turn.
+const TIMEOUT_PAUSE: Duration = Duration::from_secs(10);
 const LOADS_AT_ONCE: usize = 4;
 
 /// A room's members and occupants that may have push.
@@ -32,6 +33,8 @@ pub(super) struct Wakeable {
     accounts: Vec<(BareJid, Option<String>)>,
     /// The [`versions`] for which the list is valid. A change of affiliations resets the whole list.
     built_for: Option<(u64, u64)>,
+    /// When a message last waited for the whole [`LOAD_TIMEOUT`].
+    timed_out_at: Option<Instant>,
 }
 
 fn versions(shared: &Shared, room: &Room) -> Option<(u64, u64)> {
@@ -62,9 +65,16 @@ impl Task {
 /// Brings the room's list up to date, and loads its accounts into the cache.
 async fn prepare(shared: &Shared, room: &mut Room) {
     let (facts, deadline) = (&*shared.facts, Instant::now() + LOAD_TIMEOUT);
+    let timed_out_at = room.wakeable.timed_out_at;
+    let may_wait = timed_out_at.is_none_or(|at| at.elapsed() >= TIMEOUT_PAUSE);
     if room.wakeable.built_for != versions(shared, room) {
-        let _ = timeout_at(deadline, facts.registered.complete()).await;
+        if may_wait {
+            let _ = timeout_at(deadline, facts.registered.complete()).await;
+        }
         room.wakeable = list(shared, room);
+    }
+    if !may_wait {
+        return;
     }
     let mut uncached = Vec::new();
     for (account, _) in &room.wakeable.accounts {
@@ -77,6 +87,7 @@ async fn prepare(shared: &Shared, room: &mut Room) {
     };
     let loading = stream::iter(uncached).for_each_concurrent(LOADS_AT_ONCE, load);
     let _ = timeout_at(deadline, loading).await;
+    room.wakeable.timed_out_at = (Instant::now() >= deadline).then(Instant::now);
     room.wakeable.accounts.retain(|(account, _)| {
         let cached = facts.cached(account.as_str());
         cached.is_none_or(|known| known.is_some_and(|known| known.push.is_some()))
@@ -109,6 +120,7 @@ fn list(shared: &Shared, room: &Room) -> Wakeable {
     Wakeable {
         accounts,
         built_for,
+        timed_out_at: room.wakeable.timed_out_at,
     }
 }
 
@@ -119,19 +131,13 @@ fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza) -> V
     }
     let (config, at) = (shared.config.borrow().clone(), crate::clock::timestamp());
     let (mentioned, mentions) = (room.mentioned(message), Mentions::of(message));
-    let mut skipped = BTreeSet::new();
-    if room.config.forwards_mentions && !mentioned.is_empty() {
-        // These get a mention notification (XEP-0452), which wakes their devices like any other message.
-        skipped = Missed { room, message, at }.mentioned();
-    }
     let speaker = message.from().and_then(Jid::resource).and_then(nick::key);
     let speaker = speaker.and_then(|key| room.occupants.get(&key));
-    skipped.extend(speaker.map(|speaker| speaker.account.as_str()));
     let (mut wakes, mut uncached) = (Vec::new(), Vec::new());
     for (account, nick) in &room.wakeable.accounts {
         let host = config.host(account.domain());
         if !host.is_some_and(|host| host.has(Feature::Push))
-            || skipped.contains(account.as_str())
+            || speaker.is_some_and(|speaker| speaker.account == *account)
             || shared.banned(account, room.jid.domain()).is_some()
         {
             continue;

@@ -1,10 +1,11 @@
-//! Push notifications (XEP-0357) in a cluster: `eider push test`, and notifications that are due when their home fails.
+//! Push notifications (XEP-0357) that are due when a single server or an account's home crashes, and `eider push test`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use eider_tests::harness::{Cluster, Server};
+use eider_tests::harness::postgres::Postgres;
+use eider_tests::harness::{Cluster, Kind, Server};
 use eider_tests::scripts::client::{Client, Received};
 use eider_tests::scripts::run::{Exchange, PASSWORD, Run};
 use eider_tests::scripts::{parse, steps};
@@ -17,27 +18,37 @@ const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
 /// The time for a failover and the notification after it.
 const FAILOVER: Duration = Duration::from_secs(60);
 /// Each account is named after the event that it gets, and so is its node.
-const ACCOUNTS: [&str; 4] = ["call", "group", "message", "request"];
+const ACCOUNTS: [&str; 6] = [
+    "call",
+    "group",
+    "invitation",
+    "mention",
+    "request",
+    "message",
+];
 
 const REGISTER: &str = "
-push.localhost/a connects as component
 romeo/x logs in
-romeo/x sends
-    <presence to='family@conference.{host}/Romeo'><x xmlns='http://jabber.org/protocol/muc'/></presence>
-romeo/x finds
-    <message type='groupchat'>...<subject/></message>
-romeo/x sends
-    <iq type='set' id='c' to='family@conference.{host}'><query xmlns='http://jabber.org/protocol/muc#owner'>
-        <x xmlns='jabber:x:data' type='submit'>
-            <field var='FORM_TYPE'><value>http://jabber.org/protocol/muc#roomconfig</value></field>
-            <field var='muc#roomconfig_membersonly'><value>1</value></field>
-        </x>
-    </query></iq>
-    <iq type='set' id='a' to='family@conference.{host}'>
-        <query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='member' jid='{group}'/></query>
-    </iq>
-romeo/x finds
-    <iq type='result' id='a'>...</iq>
+define creates $name $private
+    romeo/x sends
+        <presence to='$name@conference.{host}/Romeo'><x xmlns='http://jabber.org/protocol/muc'/></presence>
+    romeo/x finds
+        <message type='groupchat'>...<subject/></message>
+    romeo/x sends
+        <iq type='set' id='c' to='$name@conference.{host}'><query xmlns='http://jabber.org/protocol/muc#owner'>
+            <x xmlns='jabber:x:data' type='submit'>
+                <field var='FORM_TYPE'><value>http://jabber.org/protocol/muc#roomconfig</value></field>
+                <field var='muc#roomconfig_membersonly'><value>$private</value></field>
+                <field var='muc#roomconfig_persistentroom'><value>1</value></field>
+            </x>
+        </query></iq>
+        <iq type='set' id='a' to='$name@conference.{host}'>
+            <query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='member' jid='{$name}' nick='Juliet'/></query>
+        </iq>
+    romeo/x finds
+        <iq type='result' id='a'>...</iq>
+creates group 1
+creates mention 0
 define registers $name
     $name/phone logs in with sm
     $name/phone sends
@@ -47,22 +58,83 @@ define registers $name
     $name/phone drops
 registers call
 registers group
-registers message
+registers invitation
+registers mention
 registers request
+registers message
+everyone settles
 ";
 
-const EVENTS: &str = "
-romeo/x sends
-    <message type='chat' to='{call}'><propose xmlns='urn:xmpp:jingle-message:0' id='c'/></message>
-    <message type='groupchat' to='family@conference.{host}'><body>Dinner is ready</body></message>
-    <message type='chat' to='{message}'><body>Good night</body></message>
-    <presence type='subscribe' to='{request}'/>
+/// After a crash, Romeo needs a new session in both rooms.
+const RETURN: &str = "
+romeo/x drops
+romeo/x logs in
+define enters $name
+    romeo/x sends
+        <presence to='$name@conference.{host}/Romeo'><x xmlns='http://jabber.org/protocol/muc'/></presence>
+    romeo/x finds
+        <message type='groupchat'>...<subject/></message>
+enters group
+enters mention
 ";
+
+/// In the order of [`ACCOUNTS`].
+const EVENTS: [&str; 6] = [
+    "<message type='chat' to='{call}'><propose xmlns='urn:xmpp:jingle-message:0' id='c'/></message>",
+    "<message type='groupchat' to='group@conference.{host}'><body>Dinner is ready</body></message>",
+    "<message to='{invitation}'><x xmlns='jabber:x:conference' jid='ball@conference.{host}'/></message>",
+    "<message type='groupchat' to='mention@conference.{host}'><body>Juliet, look</body></message>",
+    "<presence type='subscribe' to='{request}'/>",
+    "<message type='chat' to='{message}'><body>Good night</body></message>",
+];
 
 async fn play(run: &mut Run<'_>, text: &str) -> Result<()> {
     for step in &parse::parse("push", text)?[0].steps {
         let done = steps::step(run, step).await;
         done.with_context(|| step.words.join(" "))?;
+    }
+    Ok(())
+}
+
+async fn send(run: &mut Run<'_>, event: &str) -> Result<()> {
+    play(run, &format!("romeo/x sends\n    {event}\n")).await
+}
+
+/// Creates these users for [`ACCOUNTS`], with their devices and rooms.
+async fn register<'a>(servers: &'a [&'a Server], mut users: Vec<String>) -> Result<Run<'a>> {
+    users.push("romeo".to_owned());
+    servers[0].add_accounts(&users, PASSWORD).await?;
+    let known = [("host", "localhost"), ("push.localhost", "push.localhost")];
+    let mut run = Run {
+        servers,
+        way: Default::default(),
+        turns: 0,
+        values: known
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .into(),
+        clients: BTreeMap::new(),
+        exchange: Exchange::default(),
+    };
+    for (name, user) in ACCOUNTS.into_iter().chain(["romeo"]).zip(users) {
+        run.values
+            .insert(name.to_owned(), format!("{user}@localhost"));
+        run.values.insert(format!("{name}.user"), user);
+    }
+    play(&mut run, REGISTER).await?;
+    Ok(run)
+}
+
+async fn connect_app_server(run: &mut Run<'_>) -> Result<Client> {
+    play(run, "push.localhost/a connects as component\n").await?;
+    let app_server = run.clients.remove("push.localhost/a");
+    app_server.context("no app server")
+}
+
+async fn until_killed(server: &Server) -> Result<()> {
+    let began = Instant::now();
+    while !server.is_killed()? {
+        ensure!(began.elapsed() < FAILOVER, "the kill point was not reached");
+        tokio::time::sleep(Duration::from_millis(20)).await;
     }
     Ok(())
 }
@@ -80,16 +152,16 @@ async fn notification(app_server: &mut Client) -> Result<(String, String)> {
     Ok((node.to_owned(), id.to_owned()))
 }
 
-/// Waits for one notification for each account, and answers none of them.
-async fn all_are_woken(app_server: &mut Client) -> Result<()> {
-    let mut nodes = BTreeSet::new();
-    for _ in ACCOUNTS {
-        nodes.insert(notification(app_server).await?.0);
+/// Waits for a notification for each of these accounts, and answers none of them.
+async fn all_are_woken(app_server: &mut Client, accounts: &[&str]) -> Result<()> {
+    let mut missing: BTreeSet<&str> = accounts.iter().copied().collect();
+    let began = Instant::now();
+    while !missing.is_empty() {
+        ensure!(began.elapsed() < FAILOVER, "not woken: {missing:?}");
+        let next = notification(app_server).await;
+        let (node, _) = next.with_context(|| format!("not woken: {missing:?}"))?;
+        missing.remove(node.as_str());
     }
-    ensure!(
-        Vec::from_iter(nodes.clone()) == ACCOUNTS,
-        "woken: {nodes:?}"
-    );
     Ok(())
 }
 
@@ -113,42 +185,46 @@ async fn the_command_shows_the_answer(
     Ok(())
 }
 
+/// The server dies at each event in turn. Its cache is therefore empty for all but the first.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_crash_right_after_the_commit_loses_no_notification() -> Result<()> {
+    let server = Server::plan(Kind::Eider, CONFIG)?;
+    server.kill_at("push-due:1");
+    block_in_place(|| server.run())?;
+    let servers = [&server];
+    let mut run = register(&servers, ACCOUNTS.map(str::to_owned).into()).await?;
+    for event in EVENTS {
+        send(&mut run, event).await?;
+        until_killed(&server).await.context(event)?;
+        server.kill();
+        block_in_place(|| server.run())?;
+        play(&mut run, RETURN).await?;
+    }
+    all_are_woken(&mut connect_app_server(&mut run).await?, &ACCOUNTS).await
+}
+
+/// The home dies right after the commit of the last event. The notifications for the others have not been answered.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_next_home_sends_the_notifications_that_were_due() -> Result<()> {
-    let cluster = Cluster::start(3, CONFIG)?;
-    block_in_place(|| cluster.stands_a_death())?;
+    let database = Postgres::start(&["fsync=off", "max_connections=300"])?;
+    let cluster = Cluster::plan(database.into(), 3, CONFIG)?;
+    for member in &cluster.members {
+        member.kill_at(&format!("push-due:{}", EVENTS.len()));
+    }
+    block_in_place(|| cluster.run(&[0, 1, 2]).and_then(|()| cluster.agreed()))?;
+    block_in_place(|| cluster.spread().and_then(|_| cluster.stands_a_death()))?;
     let keeper = cluster.agreed()?;
     let home = cluster.other_than(keeper);
-    let mut users = at_home(&cluster, home, ACCOUNTS.len()).await?;
-    users.push("romeo".to_owned());
     let servers = [&*cluster.members[keeper]];
-    servers[0].add_accounts(&users, PASSWORD).await?;
-    let known = [("host", "localhost"), ("push.localhost", "push.localhost")];
-    let mut run = Run {
-        servers: &servers,
-        way: Default::default(),
-        turns: 0,
-        values: known
-            .map(|(name, value)| (name.to_owned(), value.to_owned()))
-            .into(),
-        clients: BTreeMap::new(),
-        exchange: Exchange::default(),
-    };
-    for (name, user) in ACCOUNTS.into_iter().chain(["romeo"]).zip(users) {
-        run.values
-            .insert(name.to_owned(), format!("{user}@localhost"));
-        run.values.insert(format!("{name}.user"), user);
-    }
-    play(&mut run, REGISTER).await?;
-    let mut app_server = run
-        .clients
-        .remove("push.localhost/a")
-        .context("no app server")?;
+    let mut run = register(&servers, at_home(&cluster, home, ACCOUNTS.len()).await?).await?;
+    let mut app_server = connect_app_server(&mut run).await?;
     the_command_shows_the_answer(servers[0], &run.values["message"], &mut app_server).await?;
-    play(&mut run, EVENTS).await?;
-    all_are_woken(&mut app_server).await?;
-    // The marker of a room's message is written in the background if the room's home had not cached the account.
-    tokio::time::sleep(Duration::from_secs(2)).await;
-    cluster.members[home].kill();
-    all_are_woken(&mut app_server).await
+    let last = EVENTS.len() - 1;
+    for event in &EVENTS[..last] {
+        send(&mut run, event).await?;
+    }
+    all_are_woken(&mut app_server, &ACCOUNTS[..last]).await?;
+    send(&mut run, EVENTS[last]).await?;
+    until_killed(&cluster.members[home]).await?;
+    all_are_woken(&mut app_server, &ACCOUNTS).await
 }

@@ -363,10 +363,15 @@ impl Presence {
         let kept = kept_bytes(stanza, limits.pending_bytes);
         let now = clock::timestamp();
         let _lock = self.rosters.lock(facts.id).await;
+        let waking = self.push.begin_request(&facts, stanza, now).await;
         let done = self
             .rosters
             .inbound(facts.id, from, request, kept, now, limits);
-        let (decision, pushed) = match done.await {
+        let done = done.await;
+        let is_new =
+            matches!(&done, Ok((decision, _)) if matches!(decision.deliver, Deliver::Available));
+        self.push.end_request(waking, is_new);
+        let (decision, pushed) = match done {
             Ok(done) => done,
             // In silence: an answer would tell a stranger that there is such an account.
             Err(crate::account::roster::Error::TooManyRequests) => {
@@ -391,9 +396,6 @@ impl Presence {
         });
         if let Some(pushed) = pushed {
             self.push_roster(to, &pushed);
-        }
-        if matches!(decision.deliver, Deliver::Available) {
-            self.push.wake_for_request(&facts, stanza, now).await;
         }
         Ok(Some((decision.reply, decision.presence)))
     }

@@ -37,6 +37,7 @@ use crate::account::federation::RemoteDomains;
 use crate::cluster::peers::messages;
 use crate::cluster::slots::Slot;
 use crate::config::{ConfigWatch, Feature};
+use crate::fault::{self, Point};
 use crate::metrics::Metrics;
 use crate::sessions::{SessionHandle, Sessions};
 use queue::{Added, Due, Queue};
@@ -90,24 +91,40 @@ impl Push {
     /// [`Wake::markers`] have been committed.
     pub fn wake(self: &Arc<Self>, wake: &Wake, is_marked: bool) {
         if !self.forward(&wake.account, &wake.devices, &wake.summary, is_marked) {
+            fault::reached(Point::PushDue);
             self.enqueue(wake, is_marked);
         }
     }
 
-    /// Wakes an account's devices for a subscription request that was stored at the time `at`. It waits only for the markers.
-    pub async fn wake_for_request(
-        self: &Arc<Self>,
+    /// Writes the markers for a subscription request before it is stored at the time `at`, so that no crash comes between the
+    /// two. The result must be passed to [`Push::end_request`].
+    pub async fn begin_request(
+        &self,
         account: &CachedAccount,
         stanza: &Stanza,
         at: Timestamp,
-    ) {
-        let wake = Wake::for_request(account, stanza, at);
-        let Some(wake) = wake.filter(|_| self.is_on(account.bare())) else {
-            return;
-        };
+    ) -> Option<(Wake, bool)> {
+        let wake = Wake::for_request(account, stanza, at)?;
+        if !self.is_on(account.bare()) {
+            return None;
+        }
         let markers: Vec<PushDue> = wake.markers().collect();
         let is_marked = self.storage.push_due_set(&markers).await.is_ok();
-        self.wake(&wake, is_marked);
+        Some((wake, is_marked))
+    }
+
+    /// Wakes the devices if the request is new to the user, and otherwise removes its markers.
+    pub fn end_request(self: &Arc<Self>, begun: Option<(Wake, bool)>, is_new: bool) {
+        match begun {
+            Some((wake, is_marked)) if is_new => self.wake(&wake, is_marked),
+            Some((wake, _)) => {
+                let mut queue = self.queue.lock();
+                for device in &wake.devices {
+                    queue.withdraw((wake.id, *device), Timestamp(wake.summary.at));
+                }
+            }
+            None => {}
+        }
     }
 
     /// Loads accounts that are not cached in the background, and wakes their devices for a room's message.
@@ -171,6 +188,7 @@ impl Push {
             account: message.account,
             devices: message.devices,
         };
+        fault::reached(Point::PushDue);
         self.enqueue(&wake, message.is_marked);
         Some(())
     }

@@ -145,6 +145,14 @@ impl Queue {
         waiting.max(self.finished.get(&key)) >= Some(&marker.at)
     }
 
+    /// Gives up the marker of an event that has not happened. A waiting device keeps it until it is finished.
+    pub fn withdraw(&mut self, key: Key, at: Timestamp) {
+        match self.waiting.get_mut(&key) {
+            Some(waiting) => waiting.marked = waiting.marked.max(at),
+            None => self.clear_later(key, at),
+        }
+    }
+
     /// Schedules the removal of a marker.
     pub fn clear_later(&mut self, key: Key, at: Timestamp) {
         let known = self.finished.entry(key).or_insert(at);
@@ -226,6 +234,19 @@ mod tests {
         }
         assert!(queue.finish(KEY, false));
         assert_eq!(queue.take_finished(), [(KEY.0, KEY.1, Timestamp(1_000))]);
+    }
+
+    #[test]
+    fn a_withdrawn_marker_stays_while_its_device_waits() {
+        let (mut queue, due) = (Queue::default(), due(Visible::Message, 1));
+        queue.add(KEY, due.clone(), true);
+        queue.withdraw(KEY, Timestamp(2));
+        assert!(queue.take_finished().is_empty());
+        queue.settle(KEY, &due);
+        assert!(queue.finish(KEY, false));
+        assert_eq!(queue.take_finished(), [(KEY.0, KEY.1, Timestamp(2))]);
+        queue.withdraw(KEY, Timestamp(3));
+        assert_eq!(queue.take_finished(), [(KEY.0, KEY.1, Timestamp(3))]);
     }
 
     #[test]
