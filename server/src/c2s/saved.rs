@@ -63,6 +63,9 @@ pub struct Saved {
     /// Set if the session's device has push notifications.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     hibernation: Option<Hibernation>,
+    /// The remote rooms in which only mentions wake its device.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    public_rooms: Vec<String>,
 }
 
 /// The longer resumption time of a device with push notifications. A restore does not restart it.
@@ -190,6 +193,7 @@ impl Saved {
             is_unsure: false,
             has_missed: false,
             hibernation: Hibernation::of(handle),
+            public_rooms: handle.push.public_rooms(),
         }
     }
 
@@ -259,6 +263,7 @@ fn handle(
     if let Some(hibernation) = state.hibernation {
         handle.push.set_resume_seconds(hibernation.seconds);
     }
+    handle.push.set_public_rooms(state.public_rooms.clone());
     if state.interested {
         handle.set_interested();
     }

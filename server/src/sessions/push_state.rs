@@ -1,8 +1,10 @@
-//! What push notifications need to know about a session: whether its client keeps acknowledging, and how long it may hibernate.
+//! What push notifications need to know about a session: whether its client keeps acknowledging, how long it may hibernate, and
+//! which of its remote rooms are public.
 
 use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
 
 use eider_storage::Timestamp;
+use parking_lot::Mutex;
 
 /// Part of a session's handle. The times are those at which the session queued the stanzas.
 #[derive(Debug, Default)]
@@ -10,6 +12,7 @@ pub struct PushState {
     resume_seconds: AtomicU32,
     unacknowledged_since: AtomicI64,
     acknowledged_to: AtomicI64,
+    public_rooms: Mutex<Vec<String>>,
 }
 
 impl PushState {
@@ -21,6 +24,21 @@ impl PushState {
     /// Sets that time, and returns the previous one.
     pub fn set_resume_seconds(&self, seconds: u32) -> u32 {
         self.resume_seconds.swap(seconds, Ordering::Relaxed)
+    }
+
+    /// The remote rooms that the session has joined and that are known to be public.
+    pub fn public_rooms(&self) -> Vec<String> {
+        self.public_rooms.lock().clone()
+    }
+
+    /// Whether a room is one of them.
+    pub fn is_in_public(&self, room: &str) -> bool {
+        self.public_rooms.lock().iter().any(|one| one == room)
+    }
+
+    /// Replaces those rooms.
+    pub fn set_public_rooms(&self, rooms: Vec<String>) {
+        *self.public_rooms.lock() = rooms;
     }
 
     /// The time of the oldest unacknowledged stanza. Always `None` without stream management.

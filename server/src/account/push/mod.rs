@@ -11,6 +11,7 @@ mod notification;
 mod queue;
 mod registered;
 mod registrations;
+mod remote_rooms;
 mod select;
 mod sender;
 mod summary;

@@ -44,7 +44,8 @@ pub struct InRoom {
 }
 
 impl InRoom {
-    /// The settings of a remote room are unknown, and a missed message is worse than a needless notification.
+    /// A remote room counts as private unless it is known to be public, because a missed message is worse than a needless
+    /// notification.
     fn remote(stanza: &Stanza) -> InRoom {
         InRoom {
             is_private: true,
@@ -130,6 +131,7 @@ impl Wake {
         }
         let own = joined.iter().find(|own| own.bare_str() == from.bare_str());
         let mut room = InRoom::remote(stanza);
+        room.is_private = !session.push.is_in_public(from.bare_str());
         room.nick = own.and_then(Jid::resource).map(str::to_owned);
         select(account, stanza, Some(&room), now, gets_it)
     }

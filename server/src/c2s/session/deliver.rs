@@ -96,6 +96,10 @@ impl Session {
             .stanzas_out
             .fetch_add(1, Ordering::Relaxed);
         self.trace(Direction::Out, &delivery.stanza);
+        if delivery.stanza.kind() == Kind::Presence && self.handle.push.resume_seconds() > 0 {
+            let push = &self.parts.presence.push;
+            push.note_presence(&self.handle, &delivery.stanza);
+        }
         let counters = &self.parts.metrics.stanzas_out;
         match delivery.stanza.kind() {
             Kind::Message => counters.message.inc(),

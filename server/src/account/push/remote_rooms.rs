@@ -1,0 +1,38 @@
+//! Recognises public rooms on other servers, so that only their mentions wake a device.
+//!
+//! An occupant without an affiliation cannot be in a members-only room (XEP-0045 §7.2.6). The user's own presence therefore
+//! shows that a room is public, and the room sends another one if that changes.
+
+use eider_xmpp::element::Element;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{PresenceType, Stanza};
+
+use super::Push;
+use crate::sessions::SessionHandle;
+
+impl Push {
+    /// Examines a presence that is sent to the session of a device with push.
+    pub fn note_presence(&self, session: &SessionHandle, presence: &Stanza) {
+        let (Some(from), Some(x)) = (presence.from(), presence.child("x", ns::MUC_USER)) else {
+            return;
+        };
+        let is_own =
+            |child: &Element| child.name() == "status" && child.attr("code") == Some("110");
+        if !x.children().any(is_own) || !self.remote_domains.has(from) {
+            return;
+        }
+        let item = x.child("item", ns::MUC_USER);
+        let is_public = presence.presence_type() == Ok(PresenceType::Available)
+            && item.and_then(|item| item.attr("affiliation")) == Some("none");
+        let before = session.push.public_rooms();
+        let mut rooms = before.clone();
+        rooms.retain(|room| room != from.bare_str());
+        rooms.extend(is_public.then(|| from.bare_str().to_owned()));
+        // This limits the list to the rooms that the client has joined.
+        rooms.retain(|room| session.has_directed(room));
+        if rooms != before {
+            session.push.set_public_rooms(rooms);
+            session.changed();
+        }
+    }
+}
