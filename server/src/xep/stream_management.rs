@@ -53,11 +53,11 @@ impl Sent {
         self.bytes.len() + STANZA_OVERHEAD_BYTES
     }
 
-    /// The stanza as it is resent. A message gets a `<delay/>` from `host` unless it has one (XEP-0198 §4), so that a phone does
-    /// not ring for an old call.
+    /// The stanza as it is resent. A message or presence gets a `<delay/>` from `host` unless it has one (XEP-0198 §4), so that a
+    /// phone does not ring for an old call.
     pub fn delayed(&self, host: &str) -> Option<Stanza> {
         let stanza = Stanza::parse_stored(self.bytes.clone()).ok()?;
-        if stanza.kind() != Kind::Message || stanza.is_error() || stanza.has("delay", ns::DELAY) {
+        if stanza.kind() == Kind::Iq || stanza.is_error() || stanza.has("delay", ns::DELAY) {
             return Some(stanza);
         }
         let delay = Delay {
