@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 
 use super::ground::Ground;
+use super::push::REFUSALS;
 use super::{Dialback, PASSWORD, Place, USERS, Way};
 use crate::harness;
 
@@ -21,6 +22,7 @@ pub fn prepare(ground: &Ground, place: Place, directory: &Path) -> Result<Comman
     let mut config = format!(
         "data_directory = '{at}/data'\nworker_threads = 2\nhosts = [{}]\n\
          [tls]\ncertificate_directory = '{at}/certificates'\n[login]\niterations = 4096\n\
+         [push]\nrefusals = {REFUSALS}\n\
          [listeners]\nweb = []\n[listeners.http]\naddress = '{starttls}'\n\
          [[listeners.c2s]]\naddress = '{starttls}'\nconnections_per_second_per_address = 0\n\
          [[listeners.s2s]]\naddress = '{starttls}'\n\
@@ -52,12 +54,13 @@ pub fn prepare(ground: &Ground, place: Place, directory: &Path) -> Result<Comman
         }
     }
     std::fs::write(directory.join("eider.toml"), config)?;
-    let mut command = eider(directory)?;
+    let mut command = command(directory)?;
     command.arg("serve");
     Ok(command)
 }
 
-fn eider(directory: &Path) -> Result<Command> {
+/// The `eider` command, with the configuration in this directory.
+pub fn command(directory: &Path) -> Result<Command> {
     let mut command = harness::isolated(harness::eider()?);
     command.arg("--config").arg(directory.join("eider.toml"));
     Ok(command)
@@ -67,22 +70,23 @@ fn eider(directory: &Path) -> Result<Command> {
 pub fn add_accounts(ground: &Ground, place: Place, directory: &Path) -> Result<()> {
     for host in ground.hosts_of(place) {
         for user in USERS {
-            let mut command = eider(directory)?;
-            command.args(["user", "add", &format!("{user}@{}", host.name)]);
-            let mut child = command
-                .stdin(Stdio::piped())
-                .stdout(Stdio::null())
-                .spawn()?;
-            let mut input = child.stdin.take().context("piped")?;
-            std::io::Write::write_all(&mut input, format!("{PASSWORD}\n").as_bytes())?;
-            drop(input);
-            let status = child.wait()?;
-            ensure!(
-                status.success(),
-                "{user}@{} was not added: {status}",
-                host.name
-            );
+            add_account(directory, &format!("{user}@{}", host.name))?;
         }
     }
+    Ok(())
+}
+
+/// Creates one account on a running server.
+pub fn add_account(directory: &Path, account: &str) -> Result<()> {
+    let mut child = command(directory)?
+        .args(["user", "add", account])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .spawn()?;
+    let mut input = child.stdin.take().context("piped")?;
+    std::io::Write::write_all(&mut input, format!("{PASSWORD}\n").as_bytes())?;
+    drop(input);
+    let status = child.wait()?;
+    ensure!(status.success(), "{account} was not added: {status}");
     Ok(())
 }

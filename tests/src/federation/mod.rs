@@ -1,12 +1,14 @@
 //! Servers that federate on one machine: Eider, Debian's Prosody and Debian's ejabberd, each at addresses of its own in one
 //! network without a way out, with names, certificates and a DNS of the tests' own.
 
+mod app_server;
 pub mod certificates;
 mod eider;
 mod ejabberd;
 mod ground;
 mod people;
 mod prosody;
+mod push;
 mod service;
 mod table;
 
@@ -28,12 +30,15 @@ const USERS: [&str; 2] = ["romeo", "juliet"];
 #[derive(Debug, Default, Parser)]
 #[command(about = "Has servers federate with each other and shows how they get on")]
 pub struct Options {
-    /// Only people, without the table.
+    /// Only people.
     #[arg(long)]
     pub people: bool,
     /// Only the table.
     #[arg(long, conflicts_with = "people")]
     pub table: bool,
+    /// Only push notifications, from Eider to app servers behind Prosody.
+    #[arg(long, conflicts_with_all = ["people", "table"])]
+    pub push: bool,
     /// Only pairs that all of these servers belong to.
     pub servers: Vec<Place>,
 }
@@ -76,6 +81,9 @@ impl Place {
         Ipv4Addr::new(127, 0, number, 1 + u8::from(way == Way::Direct))
     }
 }
+
+/// The server that sends push notifications, and the one whose components are the app servers.
+const PUSH_PAIR: [Place; 2] = [Place::Eider, Place::Prosody];
 
 /// Servers that meet. The first one judges what the other shows.
 const PAIRS: [[Place; 2]; 4] = [
@@ -129,18 +137,25 @@ pub struct Host {
     pub name: String,
     /// Where its rooms are.
     pub rooms: Option<String>,
+    /// The domains of its push app servers, which are external components.
+    pub app_servers: Vec<String>,
 }
 
 impl Host {
     /// The host that a server has for itself, as servers are today.
     fn home(place: Place) -> Self {
         let name = format!("{}.example", place.name());
+        let app_servers = match place {
+            Place::Prosody => app_server::Kind::ALL.map(app_server::Kind::domain).to_vec(),
+            Place::Eider | Place::Second | Place::Ejabberd => Vec::new(),
+        };
         Self {
             place,
             certificate: Certificate::Server,
             dialback: Dialback::On,
             ways: vec![Way::Starttls, Way::Direct],
             rooms: Some(format!("conference.{name}")),
+            app_servers,
             name,
         }
     }
@@ -160,13 +175,17 @@ impl Host {
             ways: vec![way],
             name: format!("{proof}{dialback_name}.{way_name}.{}.example", place.name()),
             rooms: None,
+            app_servers: Vec::new(),
         }
     }
 
     /// All names that it stands for.
     pub fn names(&self) -> Vec<String> {
         let own = std::iter::once(&self.name);
-        own.chain(&self.rooms).cloned().collect()
+        own.chain(&self.rooms)
+            .chain(&self.app_servers)
+            .cloned()
+            .collect()
     }
 }
 
@@ -175,7 +194,11 @@ impl Host {
 /// # Errors
 /// It could not be tried.
 pub async fn run(options: &Options) -> Result<bool> {
-    let is_wanted = |pair: &[Place; 2]| options.servers.iter().all(|place| pair.contains(place));
+    let is_wanted = |pair: &[Place; 2]| {
+        let has_servers = options.servers.iter().all(|place| pair.contains(place));
+        has_servers && (!options.push || *pair == PUSH_PAIR)
+    };
+    let runs_all = !(options.table || options.people || options.push);
     let pairs: Vec<[Place; 2]> = PAIRS.into_iter().filter(is_wanted).collect();
     let has_people = pairs.iter().any(|pair| pair[0] == Place::Eider);
     anyhow::ensure!(
@@ -188,14 +211,14 @@ pub async fn run(options: &Options) -> Result<bool> {
         .collect();
     // The home of each comes first: see `ejabberd`.
     let mut hosts: Vec<Host> = places.iter().map(|place| Host::home(*place)).collect();
-    if !options.people {
+    if runs_all || options.table {
         hosts.extend(table::hosts(&pairs));
     }
     let ground = Ground::new(hosts)?;
     let services = places.iter().map(|place| Service::start(&ground, *place));
     let mut services = services.collect::<Result<Vec<_>>>()?;
     let mut wrong = Vec::new();
-    if !options.people {
+    if runs_all || options.table {
         println!("{}", table::heading());
         wrong.extend(table::round(&pairs, true).await);
         // The others begin without streams.
@@ -203,16 +226,19 @@ pub async fn run(options: &Options) -> Result<bool> {
         services.iter_mut().try_for_each(Service::run)?;
         wrong.extend(table::round(&pairs, false).await);
     }
-    if !options.table {
+    if runs_all || options.people {
         services.iter_mut().for_each(Service::stop);
         services.iter_mut().for_each(Service::be_patient);
         services.iter_mut().try_for_each(Service::run)?;
-        for pair in pairs.into_iter().filter(|pair| pair[0] == Place::Eider) {
+        for pair in pairs.iter().copied().filter(|pair| pair[0] == Place::Eider) {
             if !people::meet(&ground, &mut services, pair).await? {
                 let [one, other] = pair.map(Place::name);
                 wrong.push(format!("people of {one} and {other}: see above"));
             }
         }
+    }
+    if (runs_all || options.push) && pairs.contains(&PUSH_PAIR) {
+        wrong.extend(push::run(&ground).await);
     }
     wrong.iter().for_each(|why| println!("FAILED   {why}"));
     Ok(wrong.is_empty())

@@ -8,6 +8,7 @@ use anyhow::Result;
 
 use super::ground::Ground;
 use super::{Dialback, PASSWORD, Place, USERS, Way};
+use crate::scripts::run::PASSWORD as COMPONENT_SECRET;
 
 /// What Debian's package loads and these tests use.
 const MODULES: &str = "'disco';'roster';'saslauth';'tls';'blocklist';'carbons';'pep';'private';'smacks';'vcard4';'vcard_legacy';\
@@ -27,6 +28,7 @@ pub fn prepare(ground: &Ground, directory: &Path) -> Result<Command> {
          modules_enabled = {{ {MODULES} }}; modules_disabled = {{ 'dialback' }}\n\
          authentication = 'internal_plain'; storage = 'internal'; log = {{ debug = '*console' }}\n\
          interfaces = {{ '{starttls}' }}; s2s_direct_tls_interfaces = {{ '{direct}' }}; s2s_direct_tls_ports = {{ 5270 }}\n\
+         component_interfaces = {{ '{starttls}' }}\n\
          s2s_secure_auth = true; s2s_insecure_domains = {{ {} }}; ssl = {{ cafile = '{}' }}\n",
         insecure.join(";"),
         ground.authority.display()
@@ -58,6 +60,14 @@ pub fn prepare(ground: &Ground, directory: &Path) -> Result<Command> {
             writeln!(
                 config,
                 "certificate = '{at}/certificates/{}.crt'; muc_log_by_default = true",
+                host.name
+            )?;
+        }
+        for domain in &host.app_servers {
+            writeln!(
+                config,
+                "Component '{domain}'\ncomponent_secret = '{COMPONENT_SECRET}'; modules_enabled = {{ 'dialback' }}\n\
+                 certificate = '{at}/certificates/{}.crt'",
                 host.name
             )?;
         }

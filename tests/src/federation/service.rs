@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use rustls::ClientConfig;
 
 use super::ground::Ground;
-use super::{PASSWORD, Place, USERS, Way, eider, ejabberd, prosody};
+use super::{PASSWORD, Place, USERS, Way, app_server, eider, ejabberd, prosody};
 use crate::load::certs::client_config;
 use crate::load::process::{Guard, listens};
 use crate::scripts::client::{self, Client, Door};
@@ -73,7 +73,9 @@ impl Service {
         let mut process = Guard::spawn(self.place.name(), &mut self.command)?;
         let began = Instant::now();
         let is_marked = |marker: &Option<PathBuf>| marker.as_deref().is_none_or(Path::exists);
-        while !is_marked(&self.marker) || !PORTS.iter().all(|port| listens(process.pid(), *port)) {
+        let mut ports = PORTS.to_vec();
+        ports.extend((self.place == Place::Prosody).then_some(app_server::PORT));
+        while !is_marked(&self.marker) || !ports.iter().all(|port| listens(process.pid(), *port)) {
             process.check().with_context(|| self.log())?;
             ensure!(began.elapsed() < PATIENCE, "not ready: {}", self.log());
             std::thread::sleep(Duration::from_millis(50));
@@ -98,6 +100,13 @@ impl Service {
 
 /// A client at a host, with its resource.
 pub async fn log_in(place: Place, domain: &str, resource: &str) -> Result<Client> {
+    let mut client = authenticate(place, domain, USERS[0]).await?;
+    client.bind(resource).await?;
+    Ok(client)
+}
+
+/// A client that has authenticated, and can now bind a resource or resume a session.
+pub async fn authenticate(place: Place, domain: &str, user: &str) -> Result<Client> {
     let tls: ClientConfig = (*client_config()?).clone();
     let door = Door {
         address: place.address(Way::Starttls),
@@ -105,10 +114,9 @@ pub async fn log_in(place: Place, domain: &str, resource: &str) -> Result<Client
         domain: domain.to_owned(),
         tls,
     };
-    let mut client = Client::connect_to(client::Way::Starttls, &door, USERS[0]).await?;
+    let mut client = Client::connect_to(client::Way::Starttls, &door, user).await?;
     client.open().await?;
     client.start_tls().await?;
     client.authenticate(PASSWORD).await?;
-    client.bind(resource).await?;
     Ok(client)
 }

@@ -6,6 +6,7 @@ use super::run::{PASSWORD, Run};
 use super::xml::{self, Node};
 use anyhow::{Context, Result, bail, ensure};
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use std::net::Ipv4Addr;
 use tokio::net::TcpStream;
 
 const ACCEPT: &str = "jabber:component:accept";
@@ -35,6 +36,20 @@ pub async fn connects(run: &mut Run<'_>, who: &str, options: &[&str]) -> Result<
     let outcome = enter(&mut client, &domain, &secret, &until).await;
     run.clients.insert(who.to_owned(), client);
     outcome
+}
+
+/// Connects to any server as the component `domain`, whose secret is [`PASSWORD`].
+pub async fn connect(
+    address: (Ipv4Addr, u16),
+    domain: &str,
+    tls: rustls::ClientConfig,
+) -> Result<Client> {
+    let tcp = TcpStream::connect(address).await?;
+    tcp.set_nodelay(true)?;
+    let mut client = Client::new(tcp, tls, domain);
+    client.answers_pings = true;
+    enter(&mut client, domain, PASSWORD, "").await?;
+    Ok(client)
 }
 
 /// Takes the connection that the server under test makes to this component.
