@@ -67,6 +67,8 @@ pub enum Scenario {
     PresenceLarge,
     /// Memory of idle connections.
     Idle,
+    /// Memory of disconnected sessions whose devices have enabled push.
+    Hibernate,
     /// Deliveries in rooms, entering them, the memory of occupants.
     Room,
     /// Notices of a publish-subscribe service, and its memory with many subscribers.
@@ -147,6 +149,9 @@ pub struct RunOptions {
     /// Seconds of idleness before memory is read.
     #[arg(long, default_value_t = 60)]
     pub idle_seconds: u32,
+    /// Hibernating sessions.
+    #[arg(long, default_value_t = 2000)]
+    pub sessions: u32,
     /// Clients of a storm.
     #[arg(long, default_value_t = 15_000)]
     pub storm_clients: u32,

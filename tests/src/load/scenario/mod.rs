@@ -8,6 +8,7 @@ pub mod disturbed;
 pub mod fanout;
 pub mod federation;
 pub mod files;
+pub mod hibernate;
 pub mod homes;
 pub mod hop;
 pub mod idle;
@@ -57,6 +58,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::StormRestart => storm::measure(run, true).await,
         _ if !run.options.kinds().contains(&Kind::Eider) => Ok(()),
         Scenario::Reconnect => reconnect::measure(run).await,
+        Scenario::Hibernate => hibernate::measure(run).await,
         Scenario::Files => files::measure(run).await,
         Scenario::Hop => hop::measure(run).await,
         Scenario::Homes => homes::measure(run).await,
