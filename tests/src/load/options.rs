@@ -71,6 +71,8 @@ pub enum Scenario {
     Hibernate,
     /// Deliveries in rooms, entering them, the memory of occupants.
     Room,
+    /// Deliveries in a members-only room with many absent members, none of whom has push.
+    PrivateRoom,
     /// Notices of a publish-subscribe service, and its memory with many subscribers.
     Pubsub,
     /// Chat between two servers; many other servers that come back at once, and the memory of their streams.
@@ -167,6 +169,9 @@ pub struct RunOptions {
     /// Occupants of the large room.
     #[arg(long, default_value_t = 5_000)]
     pub occupants: u32,
+    /// Members of the members-only room.
+    #[arg(long, default_value_t = 1_000)]
+    pub members: u32,
     /// Subscribers of a pubsub node.
     #[arg(long, default_value_t = 10_000)]
     pub subscribers: u32,

@@ -59,7 +59,12 @@ async fn whole(options: &RunOptions) -> Result<()> {
     )?;
     let directory = Directory::make()?;
     let chosen = options.chosen();
-    let archives = [Scenario::Archive, Scenario::Room, Scenario::Federation];
+    let archives = [
+        Scenario::Archive,
+        Scenario::Room,
+        Scenario::PrivateRoom,
+        Scenario::Federation,
+    ];
     let on_postgres = options.engine.contains(&Engine::Postgres)
         && archives.iter().any(|archives| chosen.contains(archives));
     let eider = options.kinds().contains(&Kind::Eider);

@@ -15,6 +15,7 @@ pub mod idle;
 pub mod iq;
 pub mod login;
 pub mod presence;
+pub mod private_room;
 pub mod proxy;
 pub mod pubsub;
 pub mod ready;
@@ -59,6 +60,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         _ if !run.options.kinds().contains(&Kind::Eider) => Ok(()),
         Scenario::Reconnect => reconnect::measure(run).await,
         Scenario::Hibernate => hibernate::measure(run).await,
+        Scenario::PrivateRoom => private_room::measure(run).await,
         Scenario::Files => files::measure(run).await,
         Scenario::Hop => hop::measure(run).await,
         Scenario::Homes => homes::measure(run).await,

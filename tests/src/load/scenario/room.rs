@@ -211,9 +211,18 @@ pub async fn enter(
 ) -> Result<(Vec<Connection>, Duration)> {
     let room = format!("r{room}@{ROOMS}");
     make(connections.first_mut().context("nobody")?, &room, shown).await?;
+    gather(connections, &room, sees).await
+}
+
+/// All enter a room that the first of them has created. Also returns the time until each `sees` so many.
+pub async fn gather(
+    connections: Vec<Connection>,
+    room: &str,
+    sees: u32,
+) -> Result<(Vec<Connection>, Duration)> {
     let begun = Instant::now();
     let entering = (0..).zip(connections).map(|(nick, connection)| {
-        let inside = become_occupant(connection, room.clone(), nick, sees as usize);
+        let inside = become_occupant(connection, room.to_owned(), nick, sees as usize);
         async move { tokio::spawn(inside).await? }
     });
     let entering = tokio::time::timeout(PATIENCE, try_join_all(entering));
@@ -221,20 +230,27 @@ pub async fn enter(
     Ok((connections, begun.elapsed()))
 }
 
-async fn make(owner: &mut Connection, room: &str, shown: &[&str]) -> Result<()> {
+/// Creates a room that shows the presence of these roles, and leaves its owner inside.
+pub async fn make(owner: &mut Connection, room: &str, shown: &[&str]) -> Result<()> {
     owner.push_stanza(&join(room, 0));
     owner.wait_for(is_subject).await?;
     let shown: String = shown
         .iter()
         .map(|role| format!("<value>{role}</value>"))
         .collect();
-    let make = format!(
+    let field = format!("<field var='muc#roomconfig_presencebroadcast'>{shown}</field>");
+    configure(owner, room, &field).await
+}
+
+/// Submits these fields of a room's configuration form.
+pub async fn configure(owner: &mut Connection, room: &str, fields: &str) -> Result<()> {
+    let request = format!(
         "<iq type='set' id='make' to='{room}'><query xmlns='http://jabber.org/protocol/muc#owner'>\
          <x xmlns='jabber:x:data' type='submit'>\
          <field var='FORM_TYPE'><value>http://jabber.org/protocol/muc#roomconfig</value></field>\
-         <field var='muc#roomconfig_presencebroadcast'>{shown}</field></x></query></iq>"
+         {fields}</x></query></iq>"
     );
-    owner.ask(&make).await
+    owner.ask(&request).await
 }
 
 fn join(room: &str, nick: u32) -> String {
