@@ -62,6 +62,8 @@ pub struct Connection<T = Box<dyn Transport>> {
     output: BytesMut,
     scanner: Scanner,
     flushing: bool,
+    /// How often it has written all that was queued. Each request that waits for an earlier answer adds one.
+    pub flights: u64,
     /// `Some` once stream management is on.
     pub management: Option<Management>,
 }
@@ -75,6 +77,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Connection<T> {
             output,
             scanner,
             flushing: false,
+            flights: 0,
             management: None,
         }
     }
@@ -108,6 +111,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Connection<T> {
         if self.flushing {
             ready!(Pin::new(&mut self.io).poll_flush(context))?;
             self.flushing = false;
+            self.flights += 1;
         }
         Poll::Ready(Ok(()))
     }

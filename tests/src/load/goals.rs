@@ -140,6 +140,7 @@ pub fn goals(report: &Report) -> Vec<Goal> {
         cpu,
         0.7,
     );
+    found.at_most("number", reconnect::WRITES, value, 0.0);
     browsers(&mut found, cpu, value);
     between_homes(&mut found, value);
     archived(&mut found, cpu, p50);

@@ -2,11 +2,13 @@
 //! `login.rs` is measured beside them.
 
 use std::convert::Infallible;
+use std::path::Path;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use futures_util::future::try_join_all;
+use rusqlite::OpenFlags;
 
 use super::Run;
 use super::login::{self, ACCOUNTS};
@@ -22,6 +24,11 @@ use crate::load::transport::Way;
 pub const FAST: &str = "FAST with resumption, direct TLS";
 /// The row that it is compared with.
 pub const SCRAM: &str = "SCRAM login, direct TLS";
+/// The row of the database writes during the reconnects.
+pub const WRITES: &str = "database commits during reconnects";
+
+/// How often the database is checked for a commit.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A client whose session waits to be resumed.
 struct Phone {
@@ -30,7 +37,7 @@ struct Phone {
     management: Option<Management>,
 }
 
-/// Measures both rows, each with a server of its own.
+/// Measures both kinds of login, each with a server of its own.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     let mut scram = login::one(run, Kind::Eider, Way::DirectTls).await?;
     SCRAM.clone_into(&mut scram.scenario);
@@ -46,11 +53,36 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     for phones in groups {
         workers.spawn(reconnect(clients.clone(), phones, meter.recorder()));
     }
-    let row = Row::new(FAST, Kind::Eider.name()).note(format!("{at_once} at once"));
+    let row = Row::new(FAST, Kind::Eider.name())
+        .note(format!("{at_once} at once, one round trip after TLS"));
+    let (database, timing) = (
+        server.directory().join("eider.sqlite"),
+        run.options.timing(),
+    );
     let mut subject = Subject::Server(&mut server);
-    let row = window(&mut subject, run.options.timing(), &meter, workers, row).await?;
+    let reconnects = window(&mut subject, timing, &meter, workers, row);
+    let (row, commits) = tokio::try_join!(reconnects, count_commits(&database, timing))?;
     run.report.add(row);
+    let row = Row::new(WRITES, Kind::Eider.name()).value(commits.into(), "commits");
+    run.report
+        .add(row.note(format!("at most one is counted per {POLL_INTERVAL:?}")));
     Ok(())
+}
+
+/// Counts the commits to an SQLite database during the window that follows the warm-up.
+async fn count_commits(file: &Path, (warmup, time): (Duration, Duration)) -> Result<u32> {
+    let database = rusqlite::Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+    // It changes when another connection has committed.
+    let version = || database.query_row("PRAGMA data_version", [], |row| row.get::<_, i64>(0));
+    tokio::time::sleep(warmup).await;
+    let (begun, mut last, mut commits) = (Instant::now(), version()?, 0);
+    while begun.elapsed() < time {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let current = version()?;
+        commits += u32::from(current != last);
+        last = current;
+    }
+    Ok(commits)
 }
 
 /// Gives one worker's accounts a token and an available session each.
@@ -87,10 +119,15 @@ async fn reconnect(
         } in &mut phones
         {
             let begun = Instant::now();
-            let (_, resumed) = device
+            let (connection, resumed) = device
                 .log_in(&clients, *account, management.as_ref())
                 .await?;
             ensure!(resumed, "account {account} could not resume");
+            let flights = connection.flights;
+            ensure!(
+                flights == 1,
+                "account {account} needed {flights} round trips"
+            );
             recorder.done(u64::try_from(begun.elapsed().as_nanos())?);
         }
     }
