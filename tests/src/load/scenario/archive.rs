@@ -7,7 +7,7 @@ use super::chat::{Pace, one};
 use super::{Run, failed};
 use crate::load::baseline::{commit, insert};
 use crate::load::report::Row;
-use crate::load::server::{Archive, Engine, Kind, Plan};
+use crate::load::server::{Archive, Engine, Plan};
 use crate::load::transport::Way;
 
 /// Eider on its engines, rivals on PostgreSQL.
@@ -32,7 +32,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
 async fn both_engines(run: &mut Run<'_>, pace: Pace, rivals: bool) -> Result<()> {
     for engine in run.options.engine.clone() {
         for kind in run.options.kinds() {
-            if kind != Kind::Eider && (!rivals || engine != Engine::Postgres) {
+            if kind.is_rival() && (!rivals || engine != Engine::Postgres) {
                 continue;
             }
             let plan = Plan {
