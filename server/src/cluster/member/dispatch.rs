@@ -81,6 +81,8 @@ impl Taker for Dispatcher {
                 .forget_where(|name| !peers.serves(peers.slot(name)));
             self.rosters.forget_all();
             self.repeat_presence(&failed);
+            // A room's home may have died before it told the accounts' homes whom to wake.
+            self.parts.presence.push.recover(Slots::new());
             let (mirrors, dead) = (self.mirrors.clone(), dead.to_vec());
             tokio::spawn(async move {
                 tokio::time::sleep(MIRRORS_KEPT).await;
