@@ -16,6 +16,9 @@ pub fn run(global: &Global) -> Result<(), Failure> {
     for ignored in config.ignored() {
         tracing::warn!("{ignored}");
     }
+    if !global.sources().locate_data() && std::path::Path::new("eider.toml").is_file() {
+        tracing::warn!("ignoring ./eider.toml; to use that file, add: --config ./eider.toml");
+    }
     if config.storage.engine == Engine::Sqlite && !config.sqlite_file().exists() {
         tracing::info!(
             "creating a new database at {}",
