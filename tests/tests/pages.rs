@@ -362,7 +362,7 @@ async fn each_request_can_go_to_another_member() -> Result<()> {
 
         let new = format!("{NEW_PASSWORD}-{turn}");
         let page = act(next, ticket, &change("a-typo", &new)).await?;
-        page.expect(403, &["password is wrong"]);
+        page.expect(403, &["current password is wrong"]);
         let page = act(next, ticket, &change(&current, "short")).await?;
         page.expect(422, &["needs at least 8"]);
         let page = act(next, ticket, &change(&current, &new)).await?;

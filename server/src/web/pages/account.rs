@@ -180,7 +180,10 @@ impl<'a> Session<'a> {
         }
         let login = login(self.pages, self.visitor, &self.account);
         let checked = login.verify(form.get("password")).await;
-        checked.map_err(|refusal| explain(texts, refusal))?;
+        checked.map_err(|refusal| match refusal {
+            WebRefusal::Wrong => Problem::new(StatusCode::FORBIDDEN, &texts.wrong_current_password),
+            refusal => explain(texts, refusal),
+        })?;
         let account = Account::of(&self.account);
         let (changes, change) = (
             &self.pages.parts.changes,

@@ -103,6 +103,7 @@ pub struct Texts {
     pub bad_password: Text,
     pub passwords_differ: Text,
     pub wrong_password: Text,
+    pub wrong_current_password: Text,
     pub throttled: Text,
     pub login_forbidden: Text,
     pub login_expired: Text,
