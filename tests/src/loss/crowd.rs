@@ -158,8 +158,30 @@ impl Crowd {
         Ok(())
     }
 
+    /// Waits until every receiver that queries its archive has something to find there, which a short run may not have sent yet.
+    /// All of them fetch the messages of the first sender.
+    async fn fill_archives(&self) -> Result<()> {
+        let began = Instant::now();
+        for receiver in self.receivers.iter().filter(|one| one.habit.fetches()) {
+            let account = receiver.account;
+            let has_message = || {
+                let acknowledged = self.record.acknowledged().remove(&account);
+                acknowledged.is_some_and(|all| all.iter().any(|message| message.sender == 0))
+            };
+            while !has_message() {
+                ensure!(
+                    began.elapsed() < TALKS,
+                    "no message to account {account} is acknowledged"
+                );
+                tokio::time::sleep(LOOK).await;
+            }
+        }
+        Ok(())
+    }
+
     /// Senders stop first, then receivers take what they are owed. What all saw, and who they are.
     pub async fn end(self) -> Result<Seen> {
+        self.fill_archives().await?;
         self.stop_sending.store(true, Ordering::Relaxed);
         let presence = match self.contacts {
             Some(contacts) => contacts.end().await,
