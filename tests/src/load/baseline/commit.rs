@@ -39,7 +39,9 @@ pub fn sqlite(directory: &Path) -> Result<Row> {
     let connection = Sqlite::open(directory.join("lone.sqlite"))?;
     connection.pragma_update(None, "journal_mode", "wal")?;
     connection.pragma_update(None, "synchronous", "full")?;
-    connection.execute_batch("CREATE TABLE lone (id INTEGER PRIMARY KEY, bytes BLOB NOT NULL)")?;
+    connection.execute_batch(
+        "CREATE TABLE IF NOT EXISTS lone (id INTEGER PRIMARY KEY, bytes BLOB NOT NULL)",
+    )?;
     let mut insert = connection.prepare("INSERT INTO lone (bytes) VALUES (?1)")?;
     let mut latencies = Latencies::default();
     for _ in 0..COMMITS {
