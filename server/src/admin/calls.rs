@@ -23,7 +23,7 @@ pub struct CallsInfo {
     pub is_behind_nat: bool,
 }
 
-/// Answers [`Request::Calls`](super::protocol::Request::Calls).
+/// Describes the service, and issues short-lived credentials for it.
 pub fn info(calls: &Calls, config: &Config) -> CallsInfo {
     let issued = calls.credentials(config, "eider check", CREDENTIAL_SECONDS);
     let (host, public_addresses) = (config.hosts.first(), calls.public_addresses());

@@ -9,15 +9,6 @@ use super::commands::{Commands, Live};
 use super::protocol::{Failure, FailureKind};
 use crate::account::clients::{Client, Clients};
 
-/// A request whose result is a list of [`ClientInfo`]: all clients, or the revoked one.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct ClientRequest {
-    /// The account's bare JID.
-    pub account: String,
-    /// The id of the client to revoke.
-    pub revoke: Option<String>,
-}
-
 /// One client.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientInfo {
@@ -39,21 +30,22 @@ pub struct ClientInfo {
     pub token: bool,
 }
 
-/// Carries out the request.
+/// Lists the clients of an account, or revokes one and returns only that.
 ///
 /// # Errors
 /// If there is no such account or client, or the database or the account's home fails.
 pub async fn answer(
     commands: &Commands,
     live: &Live,
-    request: ClientRequest,
+    account: &str,
+    revoke: Option<String>,
 ) -> Result<Vec<ClientInfo>, Failure> {
-    let account = accounts::named(&request.account, &commands.config.get())?;
+    let account = accounts::named(account, &commands.config.get())?;
     accounts::show(&*commands.storage, &account).await?;
     let jid = BareJid::parse(&account.jid())
         .map_err(|error| Failure::new(FailureKind::Usage, error.to_string()))?;
     let clients = Clients::new(&live.accounts);
-    let Some(id) = request.revoke else {
+    let Some(id) = revoke else {
         return Ok(clients.list(&jid).await?.into_iter().map(info).collect());
     };
     let revoked = clients.revoke(&jid, &id).await?.ok_or_else(|| {

@@ -14,24 +14,6 @@ use crate::gateways::Components;
 
 pub use crate::gateways::ComponentInfo;
 
-/// What administrators want of external components.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "wanted", rename_all = "kebab-case")]
-pub enum ComponentRequest {
-    /// Lists them; answered with a list of [`ComponentInfo`].
-    List,
-    /// Lets one connect from now on; answered with its [`ComponentInfo`].
-    Add {
-        /// What it consists of.
-        component: Added,
-    },
-    /// Lets it connect no more; answered with what it was, a [`ComponentInfo`].
-    Remove {
-        /// Its name.
-        name: String,
-    },
-}
-
 /// A component that was added by command, as it is stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Added {
@@ -117,20 +99,10 @@ pub struct Registry<'a> {
 }
 
 impl Registry<'_> {
-    /// Does what is asked.
-    ///
-    /// # Errors
-    /// Why it is not done.
-    pub async fn run(&self, wanted: ComponentRequest) -> Result<Vec<ComponentInfo>, Failure> {
-        match wanted {
-            ComponentRequest::List => {
-                let config = self.reloader.current();
-                let all = config.components.iter();
-                Ok(all.map(|one| self.info(one)).collect())
-            }
-            ComponentRequest::Add { component } => Ok(vec![self.add(component).await?]),
-            ComponentRequest::Remove { name } => Ok(vec![self.remove(&name).await?]),
-        }
+    /// Lists all components.
+    pub(super) fn list(&self) -> Vec<ComponentInfo> {
+        let config = self.reloader.current();
+        config.components.iter().map(|one| self.info(one)).collect()
     }
 
     fn info(&self, component: &ExternalComponent) -> ComponentInfo {
@@ -138,7 +110,7 @@ impl Registry<'_> {
         self.components.info(component, !is_added)
     }
 
-    async fn add(&self, added: Added) -> Result<ComponentInfo, Failure> {
+    pub(super) async fn add(&self, added: Added) -> Result<ComponentInfo, Failure> {
         let _turn = self.components.in_turn().await;
         let config = self.reloader.current();
         let name = named(&config, &added.name)?;
@@ -159,7 +131,7 @@ impl Registry<'_> {
         Ok(self.info(&(&added).into()))
     }
 
-    async fn remove(&self, name: &str) -> Result<ComponentInfo, Failure> {
+    pub(super) async fn remove(&self, name: &str) -> Result<ComponentInfo, Failure> {
         let _turn = self.components.in_turn().await;
         let name = prepare_domain(name).map_or(name.into(), |name| name.into_owned());
         let mut all = self.reloader.added_components();

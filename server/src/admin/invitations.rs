@@ -6,53 +6,15 @@ use std::time::Duration;
 use eider_storage::InvitationRecord;
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use tokio::sync::watch;
 
 use super::accounts::{self, date};
-use super::commands::{Commands, json};
-use super::protocol::{Count, Failure, FailureKind};
+use super::commands::Commands;
+use super::protocol::{Failure, FailureKind};
 use crate::access::Policy;
 use crate::account::invitations::{Error, Invitations, Kind, NewInvitation};
-use crate::clock;
 use crate::config::Config;
 use crate::config::invitations::VALID_HOURS_MAX;
-
-/// An operator's request about invitations.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "wanted", rename_all = "kebab-case")]
-pub enum InvitationRequest {
-    /// Creates an invitation; answered with a [`Created`].
-    Create {
-        /// The host of the new account. The default is the inviter's host, or else the first host.
-        host: Option<String>,
-        /// The user name, unless the invitee may choose it.
-        name: Option<String>,
-        /// The account that becomes a contact of the invitee.
-        from: Option<String>,
-        /// Overrides the configured validity.
-        valid_seconds: Option<u64>,
-    },
-    /// Creates a password reset link; answered with a [`Created`].
-    Reset {
-        /// The account's bare JID.
-        account: String,
-        /// Overrides the configured validity.
-        valid_seconds: Option<u64>,
-    },
-    /// Lists unused invitations, newest first; answered with a list of [`InvitationInfo`].
-    List {
-        /// Lists only those of this host.
-        host: Option<String>,
-        /// The maximum number to list.
-        limit: u32,
-    },
-    /// Revokes an invitation; answered with [`Count`].
-    Revoke {
-        /// Its id.
-        id: String,
-    },
-}
 
 /// An invitation without its token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,72 +46,12 @@ pub struct Created {
 }
 
 impl Commands {
-    pub(super) async fn invitation(&self, request: InvitationRequest) -> Result<Value, Failure> {
-        let config = self.config.get();
-        match request {
-            InvitationRequest::Create {
-                host,
-                name,
-                from,
-                valid_seconds,
-            } => {
-                let inviter = match from {
-                    Some(from) => Some(self.enabled_account(&from, &config).await?),
-                    None => None,
-                };
-                let own_host = inviter.as_ref().map(BareJid::domain);
-                let host = served(host.as_deref().or(own_host), &config)?;
-                // A contact invitation's URI names only the inviter, so it cannot carry another host or a name.
-                let is_contact = name.is_none() && own_host == Some(&host);
-                let new = NewInvitation {
-                    kind: if is_contact {
-                        Kind::Contact
-                    } else {
-                        Kind::Account
-                    },
-                    host: &host,
-                    name: name.as_deref(),
-                    inviter: inviter.as_ref(),
-                    valid_for: validity(valid_seconds)?,
-                };
-                self.create_invitation(config, new).await
-            }
-            InvitationRequest::Reset {
-                account,
-                valid_seconds,
-            } => {
-                let account = self.enabled_account(&account, &config).await?;
-                let new = NewInvitation {
-                    kind: Kind::Reset,
-                    host: account.domain(),
-                    name: account.localpart(),
-                    inviter: None,
-                    valid_for: validity(valid_seconds)?,
-                };
-                self.create_invitation(config, new).await
-            }
-            InvitationRequest::List { host, limit } => {
-                let host = host.map(|host| served(Some(&host), &config)).transpose()?;
-                let now = clock::timestamp();
-                let found = self
-                    .storage
-                    .invitation_list(host.as_deref(), now, limit)
-                    .await?;
-                json(found.into_iter().map(info).collect::<Vec<_>>())
-            }
-            InvitationRequest::Revoke { id } => {
-                if !self.storage.invitation_revoke(&id).await? {
-                    let what = format!("there is no unused invitation with the id {id}");
-                    return Err(Failure::new(FailureKind::NotFound, what).hint("eider invite list"));
-                }
-                tracing::info!(id, "invitation revoked by command");
-                json(Count { count: 1 })
-            }
-        }
-    }
-
     /// Links of a disabled account do not work, so none is created.
-    async fn enabled_account(&self, text: &str, config: &Config) -> Result<BareJid, Failure> {
+    pub(super) async fn enabled_account(
+        &self,
+        text: &str,
+        config: &Config,
+    ) -> Result<BareJid, Failure> {
         let info = accounts::show(&*self.storage, &accounts::named(text, config)?).await?;
         if !info.enabled {
             let what = format!("{} is disabled", info.account);
@@ -159,16 +61,16 @@ impl Commands {
         BareJid::parse(&info.account).map_err(|e| Failure::new(FailureKind::Usage, e.to_string()))
     }
 
-    async fn create_invitation(
+    pub(super) async fn create_invitation(
         &self,
         config: Arc<Config>,
         new: NewInvitation<'_>,
-    ) -> Result<Value, Failure> {
+    ) -> Result<Created, Failure> {
         let policy = Arc::new(Policy::new(&config));
         let (_, config) = watch::channel(config);
         let invitations = Invitations::new(config, self.storage.clone(), self.accounts(), policy);
         let created = invitations.create(new).await.map_err(failure)?;
-        json(Created {
+        Ok(Created {
             info: InvitationInfo {
                 id: created.id,
                 kind: kind_name(created.kind),
@@ -184,7 +86,7 @@ impl Commands {
 }
 
 /// The prepared name of a configured host. The default is the first host.
-fn served(host: Option<&str>, config: &Config) -> Result<String, Failure> {
+pub(super) fn served(host: Option<&str>, config: &Config) -> Result<String, Failure> {
     let found = match host {
         Some(host) => BareJid::new(None, host)
             .ok()
@@ -199,7 +101,7 @@ fn served(host: Option<&str>, config: &Config) -> Result<String, Failure> {
     })
 }
 
-fn validity(seconds: Option<u64>) -> Result<Option<Duration>, Failure> {
+pub(super) fn validity(seconds: Option<u64>) -> Result<Option<Duration>, Failure> {
     let valid_for = seconds.map(Duration::from_secs);
     if valid_for > Some(Duration::from_hours(VALID_HOURS_MAX.into())) {
         let what = "a link can be valid for at most 365 days";
@@ -235,7 +137,7 @@ fn kind_name(kind: Kind) -> String {
     name.to_owned()
 }
 
-fn info(record: InvitationRecord) -> InvitationInfo {
+pub(super) fn info(record: InvitationRecord) -> InvitationInfo {
     InvitationInfo {
         id: record.id,
         kind: kind_name(record.kind),

@@ -16,6 +16,7 @@ pub mod http;
 pub mod invitations;
 pub mod log;
 pub mod maintenance;
+pub mod operations;
 pub mod protocol;
 pub mod pubsub;
 pub mod push;

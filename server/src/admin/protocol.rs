@@ -1,216 +1,17 @@
 //! The protocol of the control socket, between the command line and the server. Each line is one JSON object. A connection
-//! carries one request, followed by replies up to a final `done` or `failed`.
+//! carries one [`Request`](super::operations::Request), followed by replies up to a final `done` or `failed`.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::clients::ClientRequest;
 pub use super::cluster::{ClusterMember, ClusterStatus, NameHome, Talker};
-use super::components::ComponentRequest;
-use super::federation::FederationRequest;
-use super::pubsub::PubsubRequest;
-use super::push::PushRequest;
-use super::rooms::RoomRequest;
 use super::sessions::SessionInfo;
 use crate::account::changes;
-use crate::config::Level;
 use crate::trace::TraceEvent;
 
 /// The longest line either side reads.
 pub const LINE_BYTES: usize = 4 * 1024 * 1024;
-
-/// What is asked of the server, or of the database where no server runs.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(tag = "request", rename_all = "kebab-case")]
-pub enum Request {
-    /// How the server is; answered with [`Status`].
-    Status,
-    /// Makes an account.
-    UserAdd {
-        /// Bare JID.
-        account: String,
-        /// As typed.
-        password: Password,
-    },
-    /// Replaces the password.
-    UserPasswd {
-        /// Bare JID.
-        account: String,
-        /// As typed.
-        password: Password,
-    },
-    /// Removes the account and all that belongs to it.
-    UserRemove {
-        /// Bare JID.
-        account: String,
-    },
-    /// Shows one account; answered with [`AccountInfo`].
-    UserShow {
-        /// Bare JID.
-        account: String,
-    },
-    /// Lists accounts; answered with a list of [`AccountInfo`].
-    UserList {
-        /// Of this host alone.
-        host: Option<String>,
-        /// Those whose localpart contains this.
-        search: Option<String>,
-        /// At most so many per host.
-        limit: u32,
-    },
-    /// Lets an account log in, or not.
-    UserEnable {
-        /// Bare JID.
-        account: String,
-        /// Whether it may log in.
-        enabled: bool,
-    },
-    /// Lists sessions; answered with a list of [`SessionInfo`].
-    SessionList {
-        /// Of this account (bare JID) alone.
-        account: Option<String>,
-    },
-    /// Ends sessions; answered with [`Count`].
-    SessionKick {
-        /// A full JID, or a bare one for all sessions of the account.
-        jid: String,
-    },
-    /// Creates, lists or revokes invitations.
-    Invitation(super::invitations::InvitationRequest),
-    /// Something about group chats.
-    Room(RoomRequest),
-    /// Lists or revokes the clients of an account.
-    Client(ClientRequest),
-    /// Sends test notifications to the devices of an account.
-    Push(PushRequest),
-    /// Something about nodes of publish-subscribe services.
-    Pubsub(PubsubRequest),
-    /// Something about other servers.
-    Federation(FederationRequest),
-    /// Something about external components.
-    Component(ComponentRequest),
-    /// Lists reports of abuse, the newest first; answered with a list of [`ReportInfo`](super::reports::ReportInfo).
-    ReportList {
-        /// Of this host alone.
-        host: Option<String>,
-        /// At most so many.
-        limit: u32,
-    },
-    /// Describes the database; answered with [`DatabaseInfo`].
-    Database,
-    /// Reads the configuration and the certificates again; answered with [`Reloaded`].
-    Reload,
-    /// Writes a backup; progress, then [`Tables`].
-    Backup {
-        /// A file that does not exist, absolute.
-        target: std::path::PathBuf,
-    },
-    /// Changes the level of the log; answered with [`Levels`].
-    Log {
-        /// The new level; `None` only asks for the present ones.
-        level: Option<Level>,
-        /// Of this module alone.
-        module: Option<String>,
-        /// For so long; else until the restart.
-        for_seconds: Option<u64>,
-    },
-    /// Lists what clients are shown; answered with a list of [`CertificateInfo`](super::certificates::CertificateInfo).
-    CertificateList,
-    /// Has certificates ordered from the public authority now; answered with [`Count`], of hosts.
-    CertificateRenew {
-        /// Of this host alone.
-        host: Option<String>,
-    },
-    /// Gives an address for a small file; answered with a [`Slot`](super::uploads::Slot).
-    UploadSlot {
-        /// As to a user of this host.
-        host: String,
-    },
-    /// Describes the STUN and TURN service; answered with [`CallsInfo`](super::calls::CallsInfo).
-    Calls,
-    /// How the cluster is; answered with [`ClusterStatus`].
-    Cluster {
-        /// As this member sees it; else the leader is asked for what that alone knows.
-        #[serde(default)]
-        seen_here: bool,
-    },
-    /// Takes a member out of the cluster for ever; `None`: the one that is asked.
-    ClusterRemove {
-        /// Its id, as the status shows it.
-        member: Option<String>,
-    },
-    /// Has a member be the home of a name.
-    ClusterPin {
-        /// The bare JID of an account or a room.
-        name: String,
-        /// Its id; `None`: whichever should be.
-        member: Option<String>,
-    },
-    /// The homes of some names.
-    ClusterHomes {
-        /// Bare JIDs.
-        names: Vec<String>,
-    },
-    /// The names that make most traffic between homes; answered with a list of [`Talker`].
-    ClusterBusiest,
-    /// Begins a cluster in the place of one of which nobody is left, where this member waits for it; answered with its UUID.
-    ClusterRecover {
-        /// Only where the lost one is this.
-        replaces: Option<String>,
-    },
-    /// Saves what the members agree on into a file of the data directory; answered with its path.
-    ClusterSave,
-    /// Gives accounts, clients and leadership to other members, and ends this one.
-    ClusterDrain,
-    /// Follows the stanzas of an account: events until the asker goes away.
-    Trace {
-        /// Bare JID.
-        account: String,
-    },
-}
-
-impl Request {
-    /// Whether a cluster member forwards it: to the keeper or, for a trace, to the account's home.
-    pub fn is_forwarded(&self) -> bool {
-        match self {
-            Self::UserAdd { .. }
-            | Self::UserPasswd { .. }
-            | Self::UserRemove { .. }
-            | Self::UserShow { .. }
-            | Self::UserList { .. }
-            | Self::UserEnable { .. }
-            | Self::SessionList { .. }
-            | Self::SessionKick { .. }
-            | Self::Room(_)
-            | Self::Pubsub(_)
-            | Self::Federation(_)
-            | Self::Component(_)
-            | Self::Trace { .. } => true,
-            Self::Status
-            | Self::Client(_)
-            | Self::Push(_)
-            | Self::Invitation(_)
-            | Self::ReportList { .. }
-            | Self::Database
-            | Self::Reload
-            | Self::Backup { .. }
-            | Self::Log { .. }
-            | Self::CertificateList
-            | Self::CertificateRenew { .. }
-            | Self::UploadSlot { .. }
-            | Self::Calls
-            | Self::Cluster { .. }
-            | Self::ClusterRemove { .. }
-            | Self::ClusterPin { .. }
-            | Self::ClusterHomes { .. }
-            | Self::ClusterBusiest
-            | Self::ClusterRecover { .. }
-            | Self::ClusterSave
-            | Self::ClusterDrain => false,
-        }
-    }
-}
 
 /// A line of the server.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -270,13 +71,15 @@ pub enum FailureKind {
     Database,
     /// A check found problems.
     Findings,
+    /// The caller lacks a scope or a host. Members never send this to each other, so older ones need not know it.
+    Forbidden,
 }
 
 impl FailureKind {
     /// The exit code of the command.
     pub fn exit_code(self) -> u8 {
         match self {
-            Self::Failed => 1,
+            Self::Failed | Self::Forbidden => 1,
             Self::Usage => 2,
             Self::NotFound => 3,
             Self::Exists => 4,
@@ -562,21 +365,7 @@ mod tests {
     use crate::admin::about::About;
 
     #[test]
-    fn passwords_travel_but_are_not_shown() {
-        let account = "anna@localhost".to_owned();
-        let request = Request::UserAdd {
-            account,
-            password: Password("hunter2".to_owned()),
-        };
-        assert!(!format!("{request:?}").contains("hunter2"));
-        let line = serde_json::to_string(&request).unwrap();
-        assert_eq!(serde_json::from_str::<Request>(&line).unwrap(), request);
-    }
-
-    #[test]
     fn the_cluster_of_an_older_member_is_understood() {
-        let asked = serde_json::from_str::<Request>(r#"{"request":"cluster"}"#).unwrap();
-        assert_eq!(asked, Request::Cluster { seen_here: false });
         let older =
             r#"{"member":"1","address":"a:1","zone":"","role":"voter","up":true,"behind":0}"#;
         let older: ClusterMember = serde_json::from_str(older).unwrap();

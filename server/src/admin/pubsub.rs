@@ -9,31 +9,6 @@ use super::protocol::{Failure, FailureKind};
 use crate::config::Config;
 use crate::pubsub::service;
 
-/// What administrators want of pubsub nodes.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "wanted", rename_all = "kebab-case")]
-pub enum PubsubRequest {
-    /// Lists nodes; answered with a list of [`NodeInfo`], without who belongs to them.
-    List {
-        /// Of this host alone.
-        host: Option<String>,
-    },
-    /// Shows one node; answered with [`NodeInfo`].
-    Show {
-        /// The service's domain.
-        service: String,
-        /// The node's name.
-        node: String,
-    },
-    /// Deletes a node with its items; answered with the [`NodeInfo`] that it had.
-    Delete {
-        /// The service's domain.
-        service: String,
-        /// The node's name.
-        node: String,
-    },
-}
-
 /// One node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeInfo {

@@ -9,13 +9,6 @@ use super::protocol::{Failure, FailureKind};
 use crate::account::push::{Outcome, Tested};
 use crate::config::Feature;
 
-/// A request whose result is a list of [`PushTest`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct PushRequest {
-    /// The account's bare JID.
-    pub account: String,
-}
-
 /// A registered device, and what its app server answered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PushTest {
@@ -40,10 +33,10 @@ pub struct PushTest {
 pub async fn test(
     commands: &Commands,
     live: &Live,
-    request: PushRequest,
+    account: &str,
 ) -> Result<Vec<PushTest>, Failure> {
     let config = commands.config.get();
-    let account = accounts::named(&request.account, &config)?;
+    let account = accounts::named(account, &config)?;
     accounts::show(&*commands.storage, &account).await?;
     if !(config.host(&account.host)).is_some_and(|host| host.has(Feature::Push)) {
         let what = format!("push notifications are disabled for {}", account.host);

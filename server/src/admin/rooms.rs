@@ -12,47 +12,6 @@ use crate::clock;
 use crate::config::{Config, Host};
 use crate::muc;
 
-/// What administrators want of group chats.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "wanted", rename_all = "kebab-case")]
-pub enum RoomRequest {
-    /// Lists rooms; answered with a list of [`RoomInfo`], without who belongs to them.
-    List {
-        /// Of this host alone.
-        host: Option<String>,
-    },
-    /// Shows one room; answered with [`RoomInfo`].
-    Show {
-        /// Its address.
-        room: String,
-    },
-    /// Makes a room; answered with [`RoomInfo`].
-    Create {
-        /// Its address.
-        room: String,
-        /// Bare JID.
-        owner: String,
-    },
-    /// Changes a room; answered with [`RoomInfo`].
-    Set {
-        /// Its address.
-        room: String,
-        /// Fields of its form, with their values.
-        fields: Vec<(String, String)>,
-        /// Bare JIDs with their affiliations.
-        affiliations: Vec<(String, String)>,
-    },
-    /// Ends a room; answered with the [`RoomInfo`] that it had.
-    Destroy {
-        /// Its address.
-        room: String,
-        /// The address of another room.
-        to: Option<String>,
-        /// What its occupants are told.
-        reason: Option<String>,
-    },
-}
-
 /// One group chat.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoomInfo {

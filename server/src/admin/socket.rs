@@ -11,7 +11,8 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::commands::Answers;
-use super::protocol::{Failure, FailureKind, LINE_BYTES, Reply, Request};
+use super::operations::{Caller, Request};
+use super::protocol::{Failure, FailureKind, LINE_BYTES, Reply};
 use crate::lifecycle::Lifecycle;
 
 /// Commands that run at once; further ones wait.
@@ -81,7 +82,7 @@ impl ControlSocket {
             let (answers, lifecycle) = (answers.clone(), lifecycle.clone());
             tokio::spawn(async move {
                 tokio::select! {
-                    () = connection(stream, answers, &lifecycle) => {}
+                    () = connection(stream, Caller::CONTROL_SOCKET, answers, &lifecycle) => {}
                     () = lifecycle.hard_stop().cancelled() => {}
                 }
                 drop(slot);
@@ -111,6 +112,7 @@ async fn started(
 /// Answers the one request of a connection.
 pub async fn connection<S: AsyncRead + AsyncWrite>(
     stream: S,
+    caller: Caller,
     answers: Starting,
     lifecycle: &Lifecycle,
 ) {
@@ -125,7 +127,7 @@ pub async fn connection<S: AsyncRead + AsyncWrite>(
     let work = async move {
         match serde_json::from_str::<Request>(&line) {
             Ok(request) => match started(answers, &request, lifecycle).await {
-                Ok(answers) => answers.run(request, &sender).await,
+                Ok(answers) => answers.run(caller, request, &sender).await,
                 // The asker may be gone.
                 Err(failure) => drop(sender.send(Reply::Failed { failure }).await),
             },

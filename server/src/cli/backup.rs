@@ -18,7 +18,9 @@ use serde::Serialize;
 use super::request::ask;
 use super::{Global, output};
 use crate::admin::commands::{new_file, running};
-use crate::admin::protocol::{Failure, FailureKind, Request, Table, Tables};
+use crate::admin::operations::Request;
+use crate::admin::operations::server::{BackupWrite, ServerStatus};
+use crate::admin::protocol::{Failure, FailureKind, Table, Tables};
 use crate::admin::socket::ControlClient;
 use crate::config::{Config, Engine, UploadPlace};
 use crate::uploads::store::{BlobStore as _, Folder, new_id};
@@ -73,7 +75,7 @@ pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
         summary
     } else {
         let target = target.clone();
-        Summary::from(ask::<Tables>(global, Request::Backup { target }).await?)
+        Summary::from(ask(global, BackupWrite { target }).await?)
     };
     let done = format!("{} written and verified", target.display());
     summary.print(global, &done);
@@ -122,7 +124,7 @@ async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary
     remove_leftovers(directory, |name| name.starts_with(TEMPORARY));
     let temporary = new_file(&directory.join(format!("{TEMPORARY}{}", new_id())))?;
     let target = temporary.clone();
-    let tables = ask(global, Request::Backup { target }).await?;
+    let tables = ask(global, BackupWrite { target }).await?;
     let opened = File::open(&temporary);
     let _ = std::fs::remove_file(&temporary);
     if let Some(uploads) = &uploads {
@@ -182,7 +184,8 @@ fn cannot_write(target: &Path, error: &io::Error) -> Failure {
 /// # Errors
 /// Where one answers.
 pub async fn stopped(config: &Config, work: &str) -> Result<(), Failure> {
-    match ControlClient::start(&config.control_socket(), &Request::Status).await {
+    let request = Request::new(ServerStatus {});
+    match ControlClient::start(&config.control_socket(), &request).await {
         Ok(None) => Ok(()),
         _ => Err(running(work)),
     }

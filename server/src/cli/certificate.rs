@@ -5,7 +5,8 @@ use clap::Subcommand;
 use super::request::ask;
 use super::{Global, output};
 use crate::admin::certificates::CertificateInfo;
-use crate::admin::protocol::{Count, Failure, Request};
+use crate::admin::operations::certificates::{CertificateList, CertificateRenew};
+use crate::admin::protocol::{Count, Failure};
 
 /// List or renew TLS certificates
 #[derive(Debug, Subcommand)]
@@ -26,11 +27,11 @@ pub enum Certificate {
 pub async fn run(global: &Global, command: Certificate) -> Result<(), Failure> {
     match command {
         Certificate::List => {
-            let all: Vec<CertificateInfo> = ask(global, Request::CertificateList).await?;
+            let all: Vec<CertificateInfo> = ask(global, CertificateList {}).await?;
             list(global, &all);
         }
         Certificate::Renew { host } => {
-            let hosts: Count = ask(global, Request::CertificateRenew { host }).await?;
+            let hosts: Count = ask(global, CertificateRenew { host }).await?;
             match global.json {
                 true => output::json(&hosts),
                 false => output::line(

@@ -7,16 +7,16 @@ use clap::Args;
 
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::calls::CallsInfo;
-use crate::admin::certificates::CertificateInfo;
 use crate::admin::check::{
     Finding, Severity, acme, calls, certificates, cluster, configuration, database, dns, listeners,
     logins, page, services, system, uploads, web,
 };
-use crate::admin::protocol::{
-    AccountInfo, ClusterStatus, DatabaseInfo, Failure, FailureKind, Request, Status,
-};
-use crate::admin::uploads::Slot;
+use crate::admin::operations::certificates::CertificateList;
+use crate::admin::operations::cluster::ClusterShow;
+use crate::admin::operations::server::{CallsShow, DatabaseShow, ServerStatus};
+use crate::admin::operations::uploads::UploadSlot;
+use crate::admin::operations::users::UserList;
+use crate::admin::protocol::{AccountInfo, DatabaseInfo, Failure, FailureKind};
 use crate::clock;
 use crate::config::{Config, Error};
 use crate::dns::Dns;
@@ -68,7 +68,7 @@ pub async fn run(global: &Global, check: Check) -> Result<(), Failure> {
 async fn all(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
     let mut findings = configuration::check(config, global.config.as_deref());
     findings.extend(cluster::check_configuration(config));
-    let status = match ask::<Status>(global, Request::Status).await {
+    let status = match ask(global, ServerStatus {}).await {
         Ok(status) => Some(status),
         Err(failure) if failure.kind == FailureKind::NotRunning => None,
         // It has not started, and waits for the database, or a member for others.
@@ -91,7 +91,7 @@ async fn all(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
     findings.extend(listeners::check(config, running, seconds).await);
     // Without an answer it has just stopped, or is of an older version.
     let shown = match running {
-        true => ask::<Vec<CertificateInfo>>(global, Request::CertificateList).await,
+        true => ask(global, CertificateList {}).await,
         false => Ok(Vec::new()),
     };
     let shown = shown.unwrap_or_default();
@@ -105,9 +105,7 @@ async fn all(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
     findings.extend(status.iter().flat_map(logins::check));
     if running && config.cluster.is_on() {
         // Without an answer it has just stopped, or runs with another configuration: both are told elsewhere.
-        if let Ok(status) =
-            ask::<ClusterStatus>(global, Request::Cluster { seen_here: false }).await
-        {
+        if let Ok(status) = ask(global, ClusterShow { seen_here: false }).await {
             findings.extend(cluster::check(&status).await);
         }
     }
@@ -138,7 +136,7 @@ async fn all(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
 
 async fn call_findings(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
     // Without an answer, the server has just stopped, or is of an older version.
-    let Ok(info) = ask::<CallsInfo>(global, Request::Calls).await else {
+    let Ok(info) = ask(global, CallsShow {}).await else {
         return Vec::new();
     };
     let mut findings = Vec::from_iter(calls::check_address(config, &info));
@@ -156,8 +154,8 @@ async fn file_findings(global: &Global, dns: &Dns, config: &Config, now: i64) ->
         .iter()
         .filter(|host| config.takes_uploads(host));
     for host in hosts.map(|host| &host.name) {
-        let request = Request::UploadSlot { host: host.clone() };
-        let found = match ask::<Slot>(global, request).await {
+        let request = UploadSlot { host: host.clone() };
+        let found = match ask(global, request).await {
             Ok(slot) => uploads::check(dns, config, (host, &slot), now).await,
             // Without an account nobody sends files.
             Err(failure) if failure.kind == FailureKind::NotFound => None,
@@ -172,14 +170,14 @@ async fn file_findings(global: &Global, dns: &Dns, config: &Config, now: i64) ->
 }
 
 async fn database_findings(global: &Global, config: &Config) -> Vec<Finding> {
-    let info: DatabaseInfo = match ask(global, Request::Database).await {
+    let info: DatabaseInfo = match ask(global, DatabaseShow {}).await {
         Ok(info) => info,
         // The server creates it when it starts.
         Err(failure) if failure.kind == FailureKind::NotFound => return Vec::new(),
         Err(failure) => return vec![database::unreachable(&failure)],
     };
     let mut findings = database::check(&info, config.storage.standby);
-    let request = Request::UserList {
+    let request = UserList {
         host: None,
         search: None,
         // One more shows whether the list is complete.

@@ -4,8 +4,9 @@ use clap::Subcommand;
 
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::clients::{ClientInfo, ClientRequest};
-use crate::admin::protocol::{Failure, Request};
+use crate::admin::clients::ClientInfo;
+use crate::admin::operations::devices::{ClientList, ClientRevoke};
+use crate::admin::protocol::Failure;
 
 /// List or revoke the devices of an account
 #[derive(Debug, Subcommand)]
@@ -29,23 +30,21 @@ pub enum Client {
 /// # Errors
 /// If there is no such account or client, or the server fails.
 pub async fn run(global: &Global, command: Client) -> Result<(), Failure> {
-    let request = match command {
-        Client::List { account } => ClientRequest {
-            account,
-            revoke: None,
-        },
-        Client::Revoke { account, id } => ClientRequest {
-            account,
-            revoke: Some(id),
-        },
+    let (clients, revoked) = match command {
+        Client::List { account } => (ask(global, ClientList { account }).await?, None),
+        Client::Revoke { account, id } => {
+            let request = ClientRevoke {
+                account: account.clone(),
+                revoke: id.clone(),
+            };
+            (ask(global, request).await?, Some((account, id)))
+        }
     };
-    let clients: Vec<ClientInfo> = ask(global, Request::Client(request.clone())).await?;
     if global.json {
         clients.iter().for_each(output::json);
-    } else if let Some(id) = request.revoke {
+    } else if let Some((account, id)) = revoked {
         output::line(format_args!(
-            "client {id} revoked\nIf it has stored the password, it can log in again. To prevent that, run: eider user passwd {}",
-            request.account
+            "client {id} revoked\nIf it has stored the password, it can log in again. To prevent that, run: eider user passwd {account}"
         ));
     } else {
         let rows: Vec<_> = clients.into_iter().map(row).collect();

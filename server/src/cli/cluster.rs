@@ -10,8 +10,12 @@ use raft_store::transport::JoinSecret;
 use super::backup::stopped;
 use super::request::{ask, own_data_directory};
 use super::{Global, output};
+use crate::admin::operations::cluster::{
+    ClusterBusiest, ClusterDrain, ClusterHomes, ClusterPin, ClusterRecover, ClusterRemove,
+    ClusterSave, ClusterShow,
+};
 use crate::admin::protocol::{
-    ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Request, Talker,
+    ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Talker,
 };
 use crate::cluster::member::recovery::{self, Recovered};
 use crate::config::Config;
@@ -99,7 +103,7 @@ fn cluster(text: &str) -> Result<ClusterId, String> {
 pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
     match command {
         Cluster::Status => {
-            let status: ClusterStatus = ask(global, Request::Cluster { seen_here: false }).await?;
+            let status: ClusterStatus = ask(global, ClusterShow { seen_here: false }).await?;
             match global.json {
                 true => output::json(&status),
                 false => show(&status),
@@ -107,7 +111,7 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
         }
         Cluster::Secret => output::line(JoinSecret::mint(&SystemRandom).text()),
         Cluster::Drain => {
-            ask::<()>(global, Request::ClusterDrain).await?;
+            ask(global, ClusterDrain {}).await?;
             output::line("this member is handing its work over to the others, and will then stop");
         }
         Cluster::Remove { member } => {
@@ -115,23 +119,17 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
                 Some(_) => "member removed",
                 None => "this member is handing its work over, and will then stop and be removed",
             };
-            ask::<()>(global, Request::ClusterRemove { member }).await?;
+            ask(global, ClusterRemove { member }).await?;
             output::line(done);
         }
-        Cluster::Home { names } => show_homes(
-            global,
-            &ask::<Vec<_>>(global, Request::ClusterHomes { names }).await?,
-        ),
+        Cluster::Home { names } => show_homes(global, &ask(global, ClusterHomes { names }).await?),
         Cluster::Busiest => {
-            show_talkers(
-                global,
-                &ask::<Vec<_>>(global, Request::ClusterBusiest).await?,
-            );
+            show_talkers(global, &ask(global, ClusterBusiest {}).await?);
         }
         Cluster::Pin { name, member } => pin(global, name, Some(member)).await?,
         Cluster::Unpin { name } => pin(global, name, None).await?,
         Cluster::Save => {
-            let file: PathBuf = ask(global, Request::ClusterSave).await?;
+            let file: PathBuf = ask(global, ClusterSave {}).await?;
             output::line(file.display());
         }
         Cluster::Recover { replaces } => recover(global, replaces).await?,
@@ -156,7 +154,7 @@ async fn pin(global: &Global, name: String, member: Option<String>) -> Result<()
         "unpinned"
     };
     let done = format!("{name} is {state}; to see its home, run: {program} cluster home {name}");
-    ask::<()>(global, Request::ClusterPin { name, member }).await?;
+    ask(global, ClusterPin { name, member }).await?;
     output::line(done);
     Ok(())
 }
@@ -187,7 +185,7 @@ fn show_talkers(global: &Global, talkers: &[Talker]) {
 /// A server that waits for a lost cluster begins the new one itself.
 async fn recover(global: &Global, replaces: Option<ClusterId>) -> Result<(), Failure> {
     require_cluster(&global.load_without_secrets()?)?;
-    let request = Request::ClusterRecover {
+    let request = ClusterRecover {
         replaces: replaces.map(|cluster| cluster.to_string()),
     };
     let cluster: String = match ask(global, request).await {

@@ -5,8 +5,9 @@ use clap::{Subcommand, ValueEnum};
 use super::password::PasswordSource;
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::components::{Added, ComponentInfo, ComponentRequest};
-use crate::admin::protocol::{Failure, Request};
+use crate::admin::components::{Added, ComponentInfo};
+use crate::admin::operations::components::{ComponentAdd, ComponentList, ComponentRemove};
+use crate::admin::protocol::Failure;
 use crate::config::Balancing;
 
 /// Manage gateways and other external components
@@ -67,8 +68,8 @@ impl From<BalancingArg> for Balancing {
 /// # Errors
 /// Why it was not done.
 pub async fn run(global: &Global, command: Component) -> Result<(), Failure> {
-    let (request, done) = match command {
-        Component::List => (ComponentRequest::List, None),
+    let (found, done) = match command {
+        Component::List => (ask(global, ComponentList {}).await?, None),
         Component::Add {
             name,
             password,
@@ -84,13 +85,15 @@ pub async fn run(global: &Global, command: Component) -> Result<(), Failure> {
                 balancing: balancing.map(Into::into),
             };
             (
-                ComponentRequest::Add { component },
+                ask(global, ComponentAdd { component }).await?,
                 Some("was added and can connect"),
             )
         }
-        Component::Remove { name } => (ComponentRequest::Remove { name }, Some("was removed")),
+        Component::Remove { name } => (
+            ask(global, ComponentRemove { name }).await?,
+            Some("was removed"),
+        ),
     };
-    let found: Vec<ComponentInfo> = ask(global, Request::Component(request)).await?;
     match done {
         _ if global.json => found.iter().for_each(output::json),
         Some(done) => {

@@ -4,8 +4,10 @@ use clap::Subcommand;
 
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::federation::FederationRequest;
-use crate::admin::protocol::{Count, Failure, FailureKind, Request};
+use crate::admin::operations::federation::{
+    FederationClose, FederationList, FederationRetry, FederationTest,
+};
+use crate::admin::protocol::{Count, Failure, FailureKind};
 use crate::s2s::status::{PairInfo, Step};
 
 /// Inspect and test connections to remote servers
@@ -38,26 +40,25 @@ pub enum Federation {
 /// # Errors
 /// Why it was not done, or that a test found something.
 pub async fn run(global: &Global, command: Federation) -> Result<(), Failure> {
-    let about = Request::Federation;
     match command {
         Federation::List => {
-            let pairs: Vec<PairInfo> = ask(global, about(FederationRequest::List)).await?;
+            let pairs: Vec<PairInfo> = ask(global, FederationList {}).await?;
             list(global, &pairs);
             Ok(())
         }
         Federation::Test { domain, from } => {
-            let request = FederationRequest::Test { domain, from };
-            let steps: Vec<Step> = ask(global, about(request)).await?;
+            let request = FederationTest { domain, from };
+            let steps: Vec<Step> = ask(global, request).await?;
             print_steps(global, &steps)
         }
         Federation::Retry { domain } => {
-            let request = about(FederationRequest::Retry { domain });
+            let request = FederationRetry { domain };
             let count: Count = ask(global, request).await?;
             print_count(global, &count, "retried");
             Ok(())
         }
         Federation::Close { domain } => {
-            let request = about(FederationRequest::Close { domain });
+            let request = FederationClose { domain };
             let count: Count = ask(global, request).await?;
             print_count(global, &count, "closed");
             Ok(())

@@ -9,8 +9,10 @@ use qrcode::render::unicode::Dense1x2;
 
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::invitations::{Created, InvitationInfo, InvitationRequest};
-use crate::admin::protocol::{Count, Failure, FailureKind, Request};
+use crate::admin::invitations::{Created, InvitationInfo};
+use crate::admin::operations::Operation;
+use crate::admin::operations::invitations::{InvitationCreate, InvitationList, InvitationRevoke};
+use crate::admin::protocol::{Count, Failure, FailureKind};
 
 /// The arguments of `eider invite`.
 #[derive(Debug, Args)]
@@ -62,7 +64,7 @@ enum Manage {
 pub async fn run(global: &Global, Invite { command, new }: Invite) -> Result<(), Failure> {
     match command {
         None => {
-            let request = InvitationRequest::Create {
+            let request = InvitationCreate {
                 host: new.host,
                 name: new.name,
                 from: new.from,
@@ -76,8 +78,8 @@ pub async fn run(global: &Global, Invite { command, new }: Invite) -> Result<(),
         }
         Some(Manage::List { host, limit }) => list(global, host, limit).await,
         Some(Manage::Revoke { id }) => {
-            let request = InvitationRequest::Revoke { id: id.clone() };
-            let revoked: Count = ask(global, Request::Invitation(request)).await?;
+            let request = InvitationRevoke { id: id.clone() };
+            let revoked: Count = ask(global, request).await?;
             match global.json {
                 true => output::json(&revoked),
                 false => output::line(format_args!("{id} was revoked")),
@@ -88,8 +90,11 @@ pub async fn run(global: &Global, Invite { command, new }: Invite) -> Result<(),
 }
 
 /// Requests an invitation or a password reset link, and prints it.
-pub(super) async fn create(global: &Global, request: InvitationRequest) -> Result<(), Failure> {
-    let created: Created = ask(global, Request::Invitation(request)).await?;
+pub(super) async fn create(
+    global: &Global,
+    request: impl Operation<Output = Created>,
+) -> Result<(), Failure> {
+    let created: Created = ask(global, request).await?;
     if global.json {
         output::json(&created);
         return Ok(());
@@ -121,11 +126,11 @@ fn print_qr_code(text: &str) {
 
 async fn list(global: &Global, host: Option<String>, limit: u32) -> Result<(), Failure> {
     // One more shows whether the list is complete.
-    let request = InvitationRequest::List {
+    let request = InvitationList {
         host,
         limit: limit.saturating_add(1),
     };
-    let mut all: Vec<InvitationInfo> = ask(global, Request::Invitation(request)).await?;
+    let mut all: Vec<InvitationInfo> = ask(global, request).await?;
     if all.len() > limit as usize {
         all.truncate(limit as usize);
         output::warn(format_args!(

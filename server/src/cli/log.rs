@@ -6,7 +6,8 @@ use clap::{Args, ValueEnum};
 
 use super::request::ask;
 use super::{Global, output, span};
-use crate::admin::protocol::{Failure, Levels, Request};
+use crate::admin::operations::server::{LogSet, LogShow};
+use crate::admin::protocol::{Failure, Levels};
 use crate::config::Level;
 
 /// Arguments of `eider log`.
@@ -49,12 +50,17 @@ impl From<LevelWord> for Level {
 /// # Errors
 /// Where no server runs.
 pub async fn run(global: &Global, log: Log) -> Result<(), Failure> {
-    let request = Request::Log {
-        level: log.level.map(Level::from),
-        module: log.module,
-        for_seconds: log.lasting.map(|l| l.as_secs()),
+    let levels: Levels = match log.level {
+        Some(level) => {
+            let request = LogSet {
+                level: Level::from(level),
+                module: log.module,
+                for_seconds: log.lasting.map(|l| l.as_secs()),
+            };
+            ask(global, request).await?
+        }
+        None => ask(global, LogShow {}).await?,
     };
-    let levels: Levels = ask(global, request).await?;
     if global.json {
         output::json(&levels);
     } else {

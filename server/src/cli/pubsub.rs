@@ -4,8 +4,9 @@ use clap::Subcommand;
 
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::protocol::{Failure, Request};
-use crate::admin::pubsub::{NodeInfo, PubsubRequest};
+use crate::admin::operations::pubsub::{PubsubDelete, PubsubList, PubsubShow};
+use crate::admin::protocol::Failure;
+use crate::admin::pubsub::NodeInfo;
 
 /// Manage publish-subscribe nodes
 #[derive(Debug, Subcommand)]
@@ -37,19 +38,18 @@ pub enum Pubsub {
 /// # Errors
 /// Why it was not done.
 pub async fn run(global: &Global, command: Pubsub) -> Result<(), Failure> {
-    let about = Request::Pubsub;
     match command {
         Pubsub::List { host } => {
-            let nodes: Vec<NodeInfo> = ask(global, about(PubsubRequest::List { host })).await?;
+            let nodes: Vec<NodeInfo> = ask(global, PubsubList { host }).await?;
             list(global, &nodes);
         }
         Pubsub::Show { service, node } => {
-            let request = about(PubsubRequest::Show { service, node });
+            let request = PubsubShow { service, node };
             let info: NodeInfo = ask(global, request).await?;
             show(global, &info);
         }
         Pubsub::Delete { service, node } => {
-            let request = about(PubsubRequest::Delete { service, node });
+            let request = PubsubDelete { service, node };
             let info: NodeInfo = ask(global, request).await?;
             match global.json {
                 true => output::json(&info),

@@ -4,8 +4,9 @@ use clap::Subcommand;
 
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::protocol::{Failure, FailureKind, Request};
-use crate::admin::push::{PushRequest, PushTest};
+use crate::admin::operations::devices::PushSendTest;
+use crate::admin::protocol::{Failure, FailureKind};
+use crate::admin::push::PushTest;
 
 /// Test push notifications
 #[derive(Debug, Subcommand)]
@@ -23,7 +24,7 @@ pub enum Push {
 /// Fails if the request fails, or if an app server did not accept its notification.
 pub async fn run(global: &Global, command: Push) -> Result<(), Failure> {
     let Push::Test { account } = command;
-    let tests: Vec<PushTest> = ask(global, Request::Push(PushRequest { account })).await?;
+    let tests: Vec<PushTest> = ask(global, PushSendTest { account }).await?;
     if global.json {
         tests.iter().for_each(output::json);
     } else {

@@ -4,7 +4,8 @@ use clap::Subcommand;
 
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::protocol::{Failure, Request};
+use crate::admin::operations::reports::ReportList;
+use crate::admin::protocol::Failure;
 use crate::admin::reports::ReportInfo;
 
 /// List spam and abuse reports
@@ -28,7 +29,7 @@ pub enum Report {
 pub async fn run(global: &Global, command: Report) -> Result<(), Failure> {
     let Report::List { host, limit } = command;
     // One more shows whether the list is complete.
-    let request = Request::ReportList {
+    let request = ReportList {
         host,
         limit: limit.saturating_add(1),
     };

@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::sync::mpsc;
 
@@ -16,10 +15,9 @@ use super::Global;
 use super::locate::{announce_if_new, require_database};
 use super::output::{self, Progress};
 use crate::admin::commands::{Commands, ConfigSource, not_running};
-use crate::admin::invitations::InvitationRequest;
-use crate::admin::protocol::{Failure, FailureKind, Reply, Request};
-use crate::admin::pubsub::PubsubRequest;
-use crate::admin::rooms::RoomRequest;
+use crate::admin::operations::server::Reload;
+use crate::admin::operations::{Caller, Needs, Operation, Request};
+use crate::admin::protocol::{Failure, FailureKind, Reply};
 use crate::admin::sessions::SILENT_MEMBERS;
 use crate::admin::socket::ControlClient;
 use crate::cluster::member::recovery;
@@ -33,9 +31,9 @@ const RUN_AS_SERVER_USER: &str = "run this command as the server's user: sudo -u
 ///
 /// # Errors
 /// Why it was not done.
-pub async fn ask<T: DeserializeOwned>(global: &Global, request: Request) -> Result<T, Failure> {
+pub async fn ask<O: Operation>(global: &Global, operation: O) -> Result<O::Output, Failure> {
     let mut progress = Progress::new(global);
-    let result = ask_with(global, request, |reply| match reply {
+    let result = ask_with(global, Request::new(operation), |reply| match reply {
         Reply::Progress { what, done } if what == SILENT_MEMBERS => {
             output::warn(format_args!(
                 "the list of sessions is incomplete; {what}: {done}"
@@ -98,7 +96,7 @@ pub async fn ask_with(
 fn find_socket(global: &Global, request: &Request) -> Result<PathBuf, Failure> {
     match global.load_without_secrets() {
         Ok(config) => Ok(config.control_socket()),
-        Err(failure) if matches!(request, Request::Reload) => {
+        Err(failure) if request.is::<Reload>() => {
             let directory = global.sources().data_directory();
             let socket = directory.as_deref().map(control_socket);
             socket.filter(|socket| socket.exists()).ok_or(failure)
@@ -107,68 +105,35 @@ fn find_socket(global: &Global, request: &Request) -> Result<PathBuf, Failure> {
     }
 }
 
-/// Whether the database alone can answer.
-fn needs_only_the_database(request: &Request) -> bool {
-    matches!(
-        request,
-        Request::UserAdd { .. }
-            | Request::UserPasswd { .. }
-            | Request::UserRemove { .. }
-            | Request::UserShow { .. }
-            | Request::UserList { .. }
-            | Request::UserEnable { .. }
-            | Request::Invitation(_)
-            | Request::Room(_)
-            | Request::Pubsub(_)
-            | Request::ReportList { .. }
-            | Request::Database
-            | Request::Backup { .. }
-    )
-}
-
-/// Whether it changes nothing that a running member caches. Listing these and not the writes makes a new request safe by default.
-fn only_reads(request: &Request) -> bool {
-    matches!(
-        request,
-        Request::UserShow { .. }
-            | Request::UserList { .. }
-            | Request::Invitation(InvitationRequest::List { .. })
-            | Request::Room(RoomRequest::List { .. } | RoomRequest::Show { .. })
-            | Request::Pubsub(PubsubRequest::List { .. } | PubsubRequest::Show { .. })
-            | Request::ReportList { .. }
-            | Request::Database
-            | Request::Backup { .. }
-    )
-}
-
 async fn offline(
     global: &Global,
     request: Request,
     mut on_reply: impl FnMut(Reply),
 ) -> Result<Value, Failure> {
-    if !needs_only_the_database(&request) {
+    let declaration = request.declaration();
+    if declaration.needs == Needs::Server {
         return Err(not_running());
     }
     let config = global.load()?;
-    match request {
-        Request::UserAdd { .. } => announce_if_new(&config).await?,
+    match declaration.needs {
+        Needs::NewOrExistingDatabase => announce_if_new(&config).await?,
         _ => require_database(&config).await?,
     }
     let _directory = own_data_directory(&config.data_directory).await?;
-    if !only_reads(&request) {
+    if declaration.changes {
         recovery::alone(&config).await?;
     }
     let storage = eider_storage::open(&config.storage_config()).await?;
     let config = ConfigSource::Fixed(Arc::new(config));
-    let commands = Commands {
+    let commands = Arc::new(Commands {
         storage: storage.clone(),
         config,
         live: None,
         home: None,
-    };
+    });
     let (sender, mut replies) = mpsc::channel(64);
     // Owns the sender: it goes with the work, which ends the reading below.
-    let work = async move { commands.run(request, &sender).await };
+    let work = async move { commands.run(Caller::CONTROL_SOCKET, request, &sender).await };
     let read = async {
         let mut last = Err(Failure::new(
             FailureKind::Failed,

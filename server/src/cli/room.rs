@@ -4,8 +4,9 @@ use clap::Subcommand;
 
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::protocol::{Failure, FailureKind, Request};
-use crate::admin::rooms::{RoomInfo, RoomRequest};
+use crate::admin::operations::rooms::{RoomCreate, RoomDestroy, RoomList, RoomSet, RoomShow};
+use crate::admin::protocol::{Failure, FailureKind};
+use crate::admin::rooms::RoomInfo;
 
 /// Manage group chat rooms (MUC)
 #[derive(Debug, Subcommand)]
@@ -69,18 +70,17 @@ pub enum Room {
 /// # Errors
 /// Why it was not done.
 pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
-    let about = Request::Room;
     match command {
         Room::List { host } => {
-            let rooms: Vec<RoomInfo> = ask(global, about(RoomRequest::List { host })).await?;
+            let rooms: Vec<RoomInfo> = ask(global, RoomList { host }).await?;
             list(global, &rooms);
         }
         Room::Show { room } => {
-            let info: RoomInfo = ask(global, about(RoomRequest::Show { room })).await?;
+            let info: RoomInfo = ask(global, RoomShow { room }).await?;
             show(global, &info);
         }
         Room::Create { room, owner } => {
-            let info: RoomInfo = ask(global, about(RoomRequest::Create { room, owner })).await?;
+            let info: RoomInfo = ask(global, RoomCreate { room, owner }).await?;
             show(global, &info);
         }
         Room::Set {
@@ -103,7 +103,7 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
                 let affiliation = affiliation.to_owned();
                 jids.into_iter().map(move |jid| (jid, affiliation.clone()))
             };
-            let request = RoomRequest::Set {
+            let request = RoomSet {
                 room,
                 fields: fields
                     .iter()
@@ -111,11 +111,11 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
                     .collect::<Result<_, _>>()?,
                 affiliations: all.into_iter().flat_map(of).collect(),
             };
-            let info: RoomInfo = ask(global, about(request)).await?;
+            let info: RoomInfo = ask(global, request).await?;
             show(global, &info);
         }
         Room::Destroy { room, to, reason } => {
-            let request = about(RoomRequest::Destroy { room, to, reason });
+            let request = RoomDestroy { room, to, reason };
             let info: RoomInfo = ask(global, request).await?;
             match global.json {
                 true => output::json(&info),

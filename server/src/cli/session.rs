@@ -4,7 +4,8 @@ use clap::Subcommand;
 
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::protocol::{Count, Failure, Request};
+use crate::admin::operations::sessions::{SessionKick, SessionList};
+use crate::admin::protocol::{Count, Failure};
 use crate::admin::sessions::SessionInfo;
 
 /// List or close client sessions
@@ -29,11 +30,11 @@ pub enum Session {
 pub async fn run(global: &Global, command: Session) -> Result<(), Failure> {
     match command {
         Session::List { account } => {
-            let sessions: Vec<SessionInfo> = ask(global, Request::SessionList { account }).await?;
+            let sessions: Vec<SessionInfo> = ask(global, SessionList { account }).await?;
             list(global, &sessions);
         }
         Session::Kick { jid } => {
-            let ended: Count = ask(global, Request::SessionKick { jid }).await?;
+            let ended: Count = ask(global, SessionKick { jid }).await?;
             if global.json {
                 output::json(&ended);
             } else {

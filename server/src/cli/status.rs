@@ -2,14 +2,15 @@
 
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::protocol::{Failure, FailureKind, Reloaded, Request, Status};
+use crate::admin::operations::server::{Reload, ServerStatus};
+use crate::admin::protocol::{Failure, FailureKind, Reloaded, Status};
 
 /// Shows the status.
 ///
 /// # Errors
 /// Where no server runs.
 pub async fn run(global: &Global) -> Result<(), Failure> {
-    let status: Status = ask(global, Request::Status).await?;
+    let status: Status = ask(global, ServerStatus {}).await?;
     if global.json {
         output::json(&status);
         return Ok(());
@@ -54,7 +55,7 @@ pub async fn run(global: &Global) -> Result<(), Failure> {
 /// Where no server runs or the configuration has problems; the old one stays then. `Findings` where something else was
 /// found wrong, as a certificate.
 pub async fn reload(global: &Global) -> Result<(), Failure> {
-    let reloaded: Reloaded = ask(global, Request::Reload).await?;
+    let reloaded: Reloaded = ask(global, Reload {}).await?;
     if global.json {
         output::json(&reloaded);
         return found(&reloaded);

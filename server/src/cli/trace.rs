@@ -3,7 +3,9 @@
 use super::request::ask_with;
 use super::{Global, output};
 use crate::admin::accounts::date;
-use crate::admin::protocol::{Failure, Reply, Request};
+use crate::admin::operations::Request;
+use crate::admin::operations::sessions::Trace;
+use crate::admin::protocol::{Failure, Reply};
 use crate::trace::{Direction, TraceEvent};
 
 /// Follows the account.
@@ -15,7 +17,7 @@ pub async fn run(global: &Global, account: String) -> Result<(), Failure> {
         eprintln!("tracing {account}; press Ctrl-C to stop");
     }
     let json = global.json;
-    ask_with(global, Request::Trace { account }, |reply| {
+    ask_with(global, Request::new(Trace { account }), |reply| {
         if let Reply::Event { event } = reply {
             match json {
                 true => output::json(&event),

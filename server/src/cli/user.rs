@@ -8,8 +8,11 @@ use clap::Subcommand;
 use super::password::PasswordSource;
 use super::request::ask;
 use super::{Global, invite, output, session};
-use crate::admin::invitations::InvitationRequest;
-use crate::admin::protocol::{AccountInfo, Count, Failure, Request};
+use crate::admin::operations::invitations::InvitationReset;
+use crate::admin::operations::users::{
+    UserAdd, UserEnable, UserList, UserPasswd, UserRemove, UserShow,
+};
+use crate::admin::protocol::{AccountInfo, Count, Failure};
 
 /// Manage user accounts
 #[derive(Debug, Subcommand)]
@@ -83,14 +86,14 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
     match command {
         User::Add { account, password } => {
             let password = password.read(&account)?;
-            let info: AccountInfo = ask(global, Request::UserAdd { account, password }).await?;
+            let info: AccountInfo = ask(global, UserAdd { account, password }).await?;
             report(global, &info, || {
                 format!("{} was created and can log in", info.account)
             })
         }
         User::Passwd { account, password } => {
             let password = password.read(&account)?;
-            let request = Request::UserPasswd {
+            let request = UserPasswd {
                 account: account.clone(),
                 password,
             };
@@ -106,7 +109,7 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
             let valid_seconds = valid_for.map(|time| time.as_secs());
             invite::create(
                 global,
-                InvitationRequest::Reset {
+                InvitationReset {
                     account,
                     valid_seconds,
                 },
@@ -119,7 +122,7 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
             search,
             limit,
         } => {
-            let request = Request::UserList {
+            let request = UserList {
                 host,
                 search,
                 // One more shows whether the list is complete.
@@ -129,7 +132,7 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
             Ok(())
         }
         User::Show { account } => {
-            let info: AccountInfo = ask(global, Request::UserShow { account }).await?;
+            let info: AccountInfo = ask(global, UserShow { account }).await?;
             show(global, &info);
             Ok(())
         }
@@ -139,7 +142,7 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
 }
 
 async fn remove(global: &Global, account: String) -> Result<(), Failure> {
-    let request = Request::UserRemove {
+    let request = UserRemove {
         account: account.clone(),
     };
     let ended: Count = ask(global, request).await?;
@@ -149,7 +152,7 @@ async fn remove(global: &Global, account: String) -> Result<(), Failure> {
 }
 
 async fn enable(global: &Global, account: String, enabled: bool) -> Result<(), Failure> {
-    let request = Request::UserEnable {
+    let request = UserEnable {
         account: account.clone(),
         enabled,
     };

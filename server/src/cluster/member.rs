@@ -45,6 +45,7 @@ use self::requests::{AtHome, BOSH, COMMAND, OtherMembers, REGISTRATION, Registra
 use self::server_streams::{COMPONENT, SERVER, SERVER_HANDED};
 use crate::access::Attempts;
 use crate::admin::commands::{Answers, ClusterCommands};
+use crate::admin::operations::Caller;
 use crate::admin::{health, socket};
 use crate::c2s::mirrors::Mirrors;
 use crate::clock;
@@ -498,7 +499,7 @@ impl Member {
             }
             COMMAND => {
                 let commands = self.begun.commands.subscribe();
-                socket::connection(asker, commands, &self.begun.lifecycle).await;
+                socket::connection(asker, Caller::MEMBER, commands, &self.begun.lifecycle).await;
             }
             FAILED_LOGINS => {
                 let config = self.begun.reloader.watch();

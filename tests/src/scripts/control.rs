@@ -3,7 +3,10 @@
 
 use crate::harness::{Kind, Server};
 use anyhow::{Context, Result, bail};
-use eider::admin::protocol::{NameHome, Password, Reply, Request};
+use eider::admin::operations::Request;
+use eider::admin::operations::cluster::ClusterHomes;
+use eider::admin::operations::users::UserAdd;
+use eider::admin::protocol::{NameHome, Password, Reply};
 use eider::admin::socket::ControlClient;
 use serde_json::Value;
 use std::path::PathBuf;
@@ -33,14 +36,14 @@ pub async fn add_accounts(server: &Server, users: &[String], password: &str) -> 
     for user in users {
         let account = format!("{user}@{}", server.domain);
         let password = Password(password.to_owned());
-        request(server, &Request::UserAdd { account, password }).await?;
+        request(server, &Request::new(UserAdd { account, password })).await?;
     }
     Ok(())
 }
 
 /// The id of the member that is the home of each of these bare JIDs.
 pub async fn homes(member: &Server, names: Vec<String>) -> Result<Vec<Option<String>>> {
-    let homes = request(member, &Request::ClusterHomes { names }).await?;
+    let homes = request(member, &Request::new(ClusterHomes { names })).await?;
     let homes: Vec<NameHome> = serde_json::from_value(homes)?;
     Ok(homes.into_iter().map(|home| home.member).collect())
 }

@@ -16,6 +16,7 @@ account::writer::pulse account::writer::heartbeat
 admin::check::alike admin::check::same_config
 admin::check::proofs admin::check::acme
 admin::check::rights admin::check::permissions
+admin::commands admin::operations
 admin::upkeep admin::maintenance
 blob uploads::store
 blob::arrivals uploads::store::direct_uploads

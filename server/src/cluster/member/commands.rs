@@ -9,15 +9,16 @@ use async_trait::async_trait;
 use eider_xmpp::jid::BareJid;
 use raft_store::ids::MemberId;
 use raft_store::{MemberStatus, Role, Status, Store};
-use serde::de::DeserializeOwned;
 use tokio::sync::{OnceCell, mpsc};
 use tokio::time::{Instant, timeout};
 
 use super::record;
 use super::requests::{self, COMMAND};
 use crate::admin::commands::ClusterCommands;
+use crate::admin::operations::cluster::ClusterShow;
+use crate::admin::operations::{Operation, Request};
 use crate::admin::protocol::{
-    ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Reply, Request, Talker,
+    ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Reply, Talker,
 };
 use crate::c2s::mirrors::Mirrors;
 use crate::clock;
@@ -37,7 +38,7 @@ const PINS_MAX: usize = 100;
 const BUSIEST: usize = 20;
 const STARTS: &str = "this member has not loaded the slot table yet; try again in a moment";
 
-const SEEN_HERE: Request = Request::Cluster { seen_here: true };
+const SEEN_HERE: ClusterShow = ClusterShow { seen_here: true };
 
 /// Answers `eider cluster` commands from this member's view of the Raft store and the slot table.
 pub struct MemberCommands {
@@ -226,10 +227,11 @@ impl MemberCommands {
 }
 
 /// What another member answers; `None` where it does not, or has failed.
-pub(super) async fn ask<T: DeserializeOwned>(link: &Link, request: &Request) -> Option<T> {
+pub(super) async fn ask<O: Operation>(link: &Link, operation: O) -> Option<O::Output> {
+    let request = Request::new(operation);
     let (replies, mut answers) = mpsc::channel(1);
     let wire = link.open(requests::purpose(COMMAND, &[]));
-    let asking = requests::command(wire, request, &replies);
+    let asking = requests::command(wire, &request, &replies);
     let answer = async { tokio::join!(asking, answers.recv()).1 };
     match timeout(ANSWER, answer).await {
         Ok(Some(Reply::Done { result })) => serde_json::from_value(result).ok(),
@@ -244,7 +246,7 @@ impl ClusterCommands for MemberCommands {
         let mut seen = self.seen(&status);
         if !seen_here
             && let Some(link) = self.leader(&status)
-            && let Some(leader) = ask::<ClusterStatus>(&link, &SEEN_HERE).await
+            && let Some(leader) = ask(&link, SEEN_HERE).await
         {
             seen.next = leader.next;
             for member in &mut seen.members {

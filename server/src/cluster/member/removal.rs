@@ -8,7 +8,8 @@ use raft_store::{MemberStatus, Role, Status};
 use tokio::time::{Instant, sleep};
 
 use super::commands::{MemberCommands, ask, failure};
-use crate::admin::protocol::{Failure, Request};
+use crate::admin::operations::cluster::{ClusterDrain, ClusterRemove};
+use crate::admin::protocol::Failure;
 use crate::cluster::Link;
 
 /// A member that is told to stop has ended by then.
@@ -29,8 +30,7 @@ impl MemberCommands {
             {
                 // This run has ended before it is done.
                 let member = Some(member.to_string());
-                let removing =
-                    async move { ask::<()>(&other, &Request::ClusterRemove { member }).await };
+                let removing = async move { ask(&other, ClusterRemove { member }).await };
                 tokio::spawn(removing);
                 return Ok(());
             }
@@ -48,7 +48,7 @@ impl MemberCommands {
 
     /// Has a member end. Who does not listen is taken out as it is.
     async fn drain(&self, link: &Arc<Link>) {
-        ask::<()>(link, &Request::ClusterDrain).await;
+        ask(link, ClusterDrain {}).await;
         let deadline = Instant::now() + DRAIN;
         let is_there = || self.links().iter().any(|known| known.peer == link.peer);
         while is_there() && Instant::now() < deadline {

@@ -18,7 +18,8 @@ use tokio::time::timeout;
 
 use crate::access::Policy;
 use crate::admin::commands::{CommandForwarder, Replies};
-use crate::admin::protocol::{Failure, FailureKind, Reply, Request};
+use crate::admin::operations::{Placement, Request};
+use crate::admin::protocol::{Failure, FailureKind, Reply};
 use crate::cluster::peers::Peers;
 use crate::cluster::{KeeperElection, KeeperLocation, WireEnd};
 use crate::config::ConfigWatch;
@@ -153,10 +154,15 @@ impl AtHome {
 #[async_trait]
 impl CommandForwarder for AtHome {
     async fn ask(&self, request: &Request, replies: &Replies) -> bool {
-        let way = match request {
-            Request::Trace { account } => self.to_home(account),
-            _ if self.keeps => None,
-            _ => Some(wire(&self.election, COMMAND, &[]).await),
+        let way = match request.declaration().placement {
+            Placement::Home => {
+                let name = request.0.addresses().into_iter().next();
+                name.and_then(|name| self.to_home(name))
+            }
+            Placement::Keeper | Placement::SessionOrKeeper if !self.keeps => {
+                Some(wire(&self.election, COMMAND, &[]).await)
+            }
+            Placement::Here | Placement::Keeper | Placement::SessionOrKeeper => None,
         };
         let Some(way) = way else { return false };
         let failed = match way {

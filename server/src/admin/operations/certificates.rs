@@ -1,0 +1,54 @@
+//! Operations on TLS certificates.
+
+use async_trait::async_trait;
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Operation};
+use crate::admin::certificates::{self, CertificateInfo};
+use crate::admin::protocol::{Count, Failure};
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<CertificateList>(),
+    Entry::of::<CertificateRenew>(),
+];
+
+inputs! {
+    /// Lists the certificate that is presented for each name.
+    pub struct CertificateList {}
+
+    /// Orders new certificates now, and returns the number of hosts.
+    pub struct CertificateRenew {
+        /// Only this host; by default, all hosts.
+        pub host: Option<String>,
+    }
+}
+
+#[async_trait]
+impl Operation for CertificateList {
+    type Output = Vec<CertificateInfo>;
+    const DECLARATION: Declaration = Declaration::reads("certificates", "certificate-list");
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        certificates::list(&context.config, &context.live()?.tls).await
+    }
+}
+
+#[async_trait]
+impl Operation for CertificateRenew {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("certificates", "certificate-renew");
+
+    fn concerns(&self) -> Vec<&str> {
+        Vec::from_iter(self.host.as_deref())
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "host": self.host })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let tls = &context.live()?.tls;
+        let count = certificates::renew(&context.config, tls, self.host.as_deref()).await?;
+        Ok(Count { count })
+    }
+}

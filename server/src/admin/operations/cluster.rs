@@ -1,0 +1,180 @@
+//! Operations on the cluster and its members.
+
+use std::path::PathBuf;
+
+use async_trait::async_trait;
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Operation};
+use crate::admin::commands::{ClusterCommands, running};
+use crate::admin::protocol::{ClusterStatus, Failure, FailureKind, NameHome, Talker};
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<ClusterShow>(),
+    Entry::of::<ClusterRemove>(),
+    Entry::of::<ClusterPin>(),
+    Entry::of::<ClusterHomes>(),
+    Entry::of::<ClusterBusiest>(),
+    Entry::of::<ClusterDrain>(),
+    Entry::of::<ClusterSave>(),
+    Entry::of::<ClusterRecover>(),
+];
+
+inputs! {
+    /// Shows the cluster and its members.
+    pub struct ClusterShow {
+        /// Reports only what this member knows, without querying the leader.
+        #[serde(default)]
+        pub seen_here: bool,
+    }
+
+    /// Removes a member permanently.
+    pub struct ClusterRemove {
+        /// Its id; by default, the member that receives the request.
+        pub member: Option<String>,
+    }
+
+    /// Pins a name to a member, or unpins it.
+    pub struct ClusterPin {
+        /// The bare JID of an account or a room.
+        pub name: String,
+        /// The member's id; without it, the name is unpinned.
+        pub member: Option<String>,
+    }
+
+    /// Shows the homes of some names.
+    pub struct ClusterHomes {
+        /// Bare JIDs.
+        pub names: Vec<String>,
+    }
+
+    /// Lists the names that cause the most traffic between members.
+    pub struct ClusterBusiest {}
+
+    /// Hands this member's work over to the others, and stops it.
+    pub struct ClusterDrain {}
+
+    /// Saves the cluster's state to a file in the data directory, and returns its path.
+    pub struct ClusterSave {}
+
+    /// Creates a cluster in place of a lost one, and returns its UUID.
+    pub struct ClusterRecover {
+        /// Proceeds only if the lost cluster has this UUID.
+        pub replaces: Option<String>,
+    }
+}
+
+#[async_trait]
+impl Operation for ClusterShow {
+    type Output = ClusterStatus;
+    const DECLARATION: Declaration =
+        Declaration::reads("cluster", "cluster-status").tagged("cluster");
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        cluster(context)?.status(self.seen_here).await
+    }
+}
+
+#[async_trait]
+impl Operation for ClusterRemove {
+    type Output = ();
+    const DECLARATION: Declaration = Declaration::changes("cluster", "cluster-remove");
+
+    fn audit(&self) -> Value {
+        json!({ "member": self.member })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        cluster(context)?.remove(self.member.as_deref()).await
+    }
+}
+
+#[async_trait]
+impl Operation for ClusterPin {
+    type Output = ();
+    const DECLARATION: Declaration = Declaration::changes("cluster", "cluster-pin");
+
+    fn audit(&self) -> Value {
+        json!({ "name": self.name, "member": self.member })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        cluster(context)?
+            .pin(&self.name, self.member.as_deref())
+            .await
+    }
+}
+
+#[async_trait]
+impl Operation for ClusterHomes {
+    type Output = Vec<NameHome>;
+    const DECLARATION: Declaration = Declaration::reads("cluster", "cluster-homes");
+
+    fn audit(&self) -> Value {
+        json!({ "names": self.names })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        cluster(context)?.homes(&self.names)
+    }
+}
+
+#[async_trait]
+impl Operation for ClusterBusiest {
+    type Output = Vec<Talker>;
+    const DECLARATION: Declaration = Declaration::reads("cluster", "cluster-busiest");
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        cluster(context)?.busiest().await
+    }
+}
+
+#[async_trait]
+impl Operation for ClusterDrain {
+    type Output = ();
+    const DECLARATION: Declaration = Declaration::changes("cluster", "cluster-drain");
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        cluster(context)?;
+        context.live()?.lifecycle.stop();
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Operation for ClusterSave {
+    type Output = PathBuf;
+    const DECLARATION: Declaration =
+        Declaration::changes("cluster", "cluster-save").control_socket_only();
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        cluster(context)?.save().await
+    }
+}
+
+#[async_trait]
+impl Operation for ClusterRecover {
+    type Output = String;
+    const DECLARATION: Declaration =
+        Declaration::changes("cluster", "cluster-recover").control_socket_only();
+
+    fn audit(&self) -> Value {
+        json!({ "replaces": self.replaces })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        // A member that is waiting for a lost cluster handles this in `Answers::run`. This one has a cluster.
+        cluster(context)?;
+        Err(running("creating a new cluster"))
+    }
+}
+
+fn cluster(context: &Context) -> Result<&dyn ClusterCommands, Failure> {
+    match &context.live()?.cluster {
+        Some(cluster) => Ok(&**cluster),
+        None => {
+            let failure = Failure::new(FailureKind::Failed, "this server is not a cluster member");
+            Err(failure.hint("to form a cluster, set cluster.join_secret on every machine"))
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Operations on external components.
+
+use async_trait::async_trait;
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Operation, Placement};
+use crate::admin::commands::not_running;
+use crate::admin::components::{Added, ComponentInfo, Registry};
+use crate::admin::protocol::Failure;
+use crate::cluster::peers::messages;
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<ComponentList>(),
+    Entry::of::<ComponentAdd>(),
+    Entry::of::<ComponentRemove>(),
+];
+
+inputs! {
+    /// Lists components with their connections.
+    pub struct ComponentList {}
+
+    /// Allows a component to connect, and returns it as the only item of a list.
+    pub struct ComponentAdd {
+        /// Its domains, secret and load balancing.
+        pub component: Added,
+    }
+
+    /// Removes a component that was added by command, and returns it as the only item of a list.
+    pub struct ComponentRemove {
+        /// Its domain.
+        pub name: String,
+    }
+}
+
+#[async_trait]
+impl Operation for ComponentList {
+    type Output = Vec<ComponentInfo>;
+    const DECLARATION: Declaration = Declaration::reads("components", "component-list")
+        .tagged_in("component", "list")
+        .on(Placement::Keeper);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        Ok(registry(context)?.list())
+    }
+}
+
+#[async_trait]
+impl Operation for ComponentAdd {
+    type Output = Vec<ComponentInfo>;
+    const DECLARATION: Declaration = Declaration::changes("components", "component-add")
+        .tagged_in("component", "add")
+        .on(Placement::Keeper);
+
+    fn audit(&self) -> Value {
+        json!({ "name": self.component.name, "further_names": self.component.further_names })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let added = registry(context)?.add(self.component).await;
+        notify_members(context).await?;
+        Ok(vec![added?])
+    }
+}
+
+#[async_trait]
+impl Operation for ComponentRemove {
+    type Output = Vec<ComponentInfo>;
+    const DECLARATION: Declaration = Declaration::changes("components", "component-remove")
+        .tagged_in("component", "remove")
+        .on(Placement::Keeper);
+
+    fn audit(&self) -> Value {
+        json!({ "name": self.name })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let removed = registry(context)?.remove(&self.name).await;
+        notify_members(context).await?;
+        Ok(vec![removed?])
+    }
+}
+
+fn registry(context: &Context) -> Result<Registry<'_>, Failure> {
+    let live = context.live()?;
+    Ok(Registry {
+        storage: &context.commands.storage,
+        reloader: &live.reloader,
+        components: live.components.as_deref().ok_or_else(not_running)?,
+    })
+}
+
+/// Makes the other members read the list again. This also follows a failure, which may have been stored nevertheless.
+async fn notify_members(context: &Context) -> Result<(), Failure> {
+    let peers = &context.live()?.accounts.sessions.peers;
+    peers.ask_all(&messages::ComponentsChanged {}).await;
+    Ok(())
+}

@@ -1,0 +1,52 @@
+//! What an operation can use while it runs.
+
+use std::sync::Arc;
+
+use eider_storage::Storage;
+
+use super::Caller;
+use crate::account::changes::{Account, AccountChanges};
+use crate::admin::accounts;
+use crate::admin::commands::{Commands, Live, Replies, not_running};
+use crate::admin::protocol::Failure;
+use crate::config::Config;
+
+/// The environment of one run of an operation.
+pub struct Context {
+    /// The server, or only its database if it is stopped.
+    pub commands: Arc<Commands>,
+    /// The configuration with which the request was authorized.
+    pub config: Arc<Config>,
+    /// Who requested it. After forwarding, this is the other member, so do not base rights on it.
+    pub caller: Caller,
+    /// Takes progress reports and events.
+    pub replies: Replies,
+}
+
+impl Context {
+    /// The database.
+    pub fn storage(&self) -> &dyn Storage {
+        &*self.commands.storage
+    }
+
+    /// The running server.
+    ///
+    /// # Errors
+    /// If it is stopped.
+    pub fn live(&self) -> Result<&Live, Failure> {
+        self.commands.live.as_ref().ok_or_else(not_running)
+    }
+
+    /// Changes accounts and rooms, whether or not the server is running.
+    pub fn accounts(&self) -> AccountChanges {
+        self.commands.accounts()
+    }
+
+    /// Parses the address of an account, which need not exist.
+    ///
+    /// # Errors
+    /// If it is not a bare JID on one of this server's hosts.
+    pub fn account(&self, address: &str) -> Result<Account, Failure> {
+        accounts::named(address, &self.config)
+    }
+}

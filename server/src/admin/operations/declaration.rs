@@ -1,0 +1,152 @@
+//! The properties of an operation that do not depend on its arguments.
+
+use serde_json::Value;
+
+/// A way in which administrators reach operations.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FrontEnd {
+    /// The command line on one of the server's machines.
+    ControlSocket,
+    /// Ad-hoc commands (XEP-0133).
+    AdHoc,
+    /// HTTP, for programs and browsers.
+    Http,
+}
+
+/// The cluster member that runs an operation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Placement {
+    /// The member that received the request.
+    Here,
+    /// The keeper.
+    Keeper,
+    /// The member with the caller's session, or the keeper if there is no session. The operation itself reaches the homes that
+    /// it needs. It runs beside the session so that it can answer before it closes that session.
+    SessionOrKeeper,
+    /// The home of the first address that it concerns.
+    Home,
+}
+
+/// What must be available for an operation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Needs {
+    /// A running server.
+    Server,
+    /// An existing database. If the server is stopped, the command line runs the operation itself.
+    Database,
+    /// The same, but a missing database is created.
+    NewOrExistingDatabase,
+}
+
+/// How a request is marked on the control socket and between members. A released tag never changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Tag {
+    /// The value of the key `request`.
+    pub request: &'static str,
+    /// The value of the key `wanted`, if several operations share `request`.
+    pub wanted: Option<&'static str>,
+    /// A field that must not be null. Without it, the request is for another operation with the same `request`.
+    pub field: Option<&'static str>,
+}
+
+impl Tag {
+    /// Whether a request has this tag.
+    pub fn matches(&self, request: &Value) -> bool {
+        request["request"] == self.request
+            && self.wanted.is_none_or(|wanted| request["wanted"] == wanted)
+            && self.field.is_none_or(|field| !request[field].is_null())
+    }
+}
+
+/// Describes an operation. Start with [`Declaration::reads`] or [`Declaration::changes`].
+#[derive(Debug, Clone, Copy)]
+pub struct Declaration {
+    /// Its unique name, for example `user-add`.
+    pub name: &'static str,
+    /// The first part of its [scope](Declaration::scope), for example `accounts`.
+    pub area: &'static str,
+    /// Whether it changes anything.
+    pub changes: bool,
+    /// Its JSON tag; by default, its name.
+    pub tag: Tag,
+    /// The member that runs it; by default, the one that received it.
+    pub placement: Placement,
+    /// What it needs; by default, a running server.
+    pub needs: Needs,
+    /// The front ends that may offer it; by default, the control socket and HTTP.
+    pub front_ends: &'static [FrontEnd],
+}
+
+impl Declaration {
+    /// An operation that changes nothing.
+    pub const fn reads(area: &'static str, name: &'static str) -> Self {
+        Self {
+            name,
+            area,
+            changes: false,
+            tag: Tag {
+                request: name,
+                wanted: None,
+                field: None,
+            },
+            placement: Placement::Here,
+            needs: Needs::Server,
+            front_ends: &[FrontEnd::ControlSocket, FrontEnd::Http],
+        }
+    }
+
+    /// An operation that changes something.
+    pub const fn changes(area: &'static str, name: &'static str) -> Self {
+        let mut declaration = Self::reads(area, name);
+        declaration.changes = true;
+        declaration
+    }
+
+    /// Sets [`Tag::request`].
+    pub const fn tagged(mut self, request: &'static str) -> Self {
+        self.tag.request = request;
+        self
+    }
+
+    /// Sets [`Tag::request`] and [`Tag::wanted`].
+    pub const fn tagged_in(mut self, request: &'static str, wanted: &'static str) -> Self {
+        self.tag.wanted = Some(wanted);
+        self.tagged(request)
+    }
+
+    /// Sets [`Tag::request`] and [`Tag::field`].
+    pub const fn tagged_with(mut self, request: &'static str, field: &'static str) -> Self {
+        self.tag.field = Some(field);
+        self.tagged(request)
+    }
+
+    /// Sets the member that runs it.
+    pub const fn on(mut self, placement: Placement) -> Self {
+        self.placement = placement;
+        self
+    }
+
+    /// Sets what it needs.
+    pub const fn needs(mut self, needs: Needs) -> Self {
+        self.needs = needs;
+        self
+    }
+
+    /// Also allows it in ad-hoc commands.
+    pub const fn ad_hoc(mut self) -> Self {
+        self.front_ends = &[FrontEnd::ControlSocket, FrontEnd::AdHoc, FrontEnd::Http];
+        self
+    }
+
+    /// Keeps it off the network, for example because it takes a path on the server.
+    pub const fn control_socket_only(mut self) -> Self {
+        self.front_ends = &[FrontEnd::ControlSocket];
+        self
+    }
+
+    /// The scope that a caller needs, for example `accounts:write`.
+    pub fn scope(&self) -> String {
+        let access = if self.changes { "write" } else { "read" };
+        format!("{}:{access}", self.area)
+    }
+}

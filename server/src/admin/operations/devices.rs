@@ -1,0 +1,93 @@
+//! Operations on an account's clients and their push notifications.
+
+use async_trait::async_trait;
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Operation};
+use crate::admin::clients::{self, ClientInfo};
+use crate::admin::protocol::Failure;
+use crate::admin::push::{self, PushTest};
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<ClientList>(),
+    Entry::of::<ClientRevoke>(),
+    Entry::of::<PushSendTest>(),
+];
+
+inputs! {
+    /// Lists the clients of an account.
+    pub struct ClientList {
+        /// The account's bare JID.
+        pub account: String,
+    }
+
+    /// Revokes a client, and returns it as the only item of a list.
+    pub struct ClientRevoke {
+        /// The account's bare JID.
+        pub account: String,
+        /// The client's id.
+        pub revoke: String,
+    }
+
+    /// Sends a test notification to each device of an account.
+    pub struct PushSendTest {
+        /// The account's bare JID.
+        pub account: String,
+    }
+}
+
+#[async_trait]
+impl Operation for ClientList {
+    type Output = Vec<ClientInfo>;
+    const DECLARATION: Declaration = Declaration::reads("accounts", "client-list").tagged("client");
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        clients::answer(&context.commands, context.live()?, &self.account, None).await
+    }
+}
+
+#[async_trait]
+impl Operation for ClientRevoke {
+    type Output = Vec<ClientInfo>;
+    const DECLARATION: Declaration =
+        Declaration::changes("accounts", "client-revoke").tagged_with("client", "revoke");
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account, "revoke": self.revoke })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (live, id) = (context.live()?, Some(self.revoke));
+        clients::answer(&context.commands, live, &self.account, id).await
+    }
+}
+
+#[async_trait]
+impl Operation for PushSendTest {
+    type Output = Vec<PushTest>;
+    const DECLARATION: Declaration = Declaration::changes("accounts", "push-test").tagged("push");
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        push::test(&context.commands, context.live()?, &self.account).await
+    }
+}

@@ -1,0 +1,135 @@
+//! Operations on the streams with remote servers.
+
+use async_trait::async_trait;
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Operation, Placement};
+use crate::admin::federation::{self, Done, FederationRequest};
+use crate::admin::protocol::{Count, Failure, FailureKind};
+use crate::s2s::Federation;
+use crate::s2s::status::{PairInfo, Step};
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<FederationList>(),
+    Entry::of::<FederationTest>(),
+    Entry::of::<FederationRetry>(),
+    Entry::of::<FederationClose>(),
+];
+
+inputs! {
+    /// Lists remote domains with their streams and queued stanzas.
+    pub struct FederationList {}
+
+    /// Tests each step of connecting to a domain. This counts as a change, because it opens connections.
+    pub struct FederationTest {
+        /// The remote domain.
+        pub domain: String,
+        /// The local host to connect as; by default, the first one.
+        pub from: Option<String>,
+    }
+
+    /// Retries the stanzas that are queued for a domain.
+    pub struct FederationRetry {
+        /// The remote domain.
+        pub domain: String,
+    }
+
+    /// Closes the streams to and from a domain.
+    pub struct FederationClose {
+        /// The remote domain.
+        pub domain: String,
+    }
+}
+
+#[async_trait]
+impl Operation for FederationList {
+    type Output = Vec<PairInfo>;
+    const DECLARATION: Declaration = Declaration::reads("federation", "federation-list")
+        .tagged_in("federation", "list")
+        .on(Placement::Keeper);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let service = enabled(context)?;
+        let done = on_all_members(context, service, FederationRequest::List).await?;
+        Ok(done.pairs)
+    }
+}
+
+#[async_trait]
+impl Operation for FederationTest {
+    type Output = Vec<Step>;
+    const DECLARATION: Declaration = Declaration::changes("federation", "federation-test")
+        .tagged_in("federation", "test")
+        .on(Placement::Keeper);
+
+    fn audit(&self) -> Value {
+        json!({ "domain": self.domain, "from": self.from })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let service = enabled(context)?;
+        let first = context.config.hosts.first().map(|host| host.name.clone());
+        let from = self.from.or(first).unwrap_or_default();
+        let domain = federation::named(&context.config, &self.domain)?;
+        Ok(service.test(&from, &domain).await)
+    }
+}
+
+#[async_trait]
+impl Operation for FederationRetry {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("federation", "federation-retry")
+        .tagged_in("federation", "retry")
+        .on(Placement::Keeper);
+
+    fn audit(&self) -> Value {
+        json!({ "domain": self.domain })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let service = enabled(context)?;
+        let domain = federation::named(&context.config, &self.domain)?;
+        let request = FederationRequest::Retry { domain };
+        let count = on_all_members(context, service, request).await?.count as u64;
+        Ok(Count { count })
+    }
+}
+
+#[async_trait]
+impl Operation for FederationClose {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("federation", "federation-close")
+        .tagged_in("federation", "close")
+        .on(Placement::Keeper);
+
+    fn audit(&self) -> Value {
+        json!({ "domain": self.domain })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let service = enabled(context)?;
+        let domain = federation::named(&context.config, &self.domain)?;
+        let request = FederationRequest::Close { domain };
+        let count = on_all_members(context, service, request).await?.count as u64;
+        Ok(Count { count })
+    }
+}
+
+fn enabled(context: &Context) -> Result<&Federation, Failure> {
+    let service = context.live()?.federation.as_deref();
+    service
+        .filter(|_| context.config.federation.enabled)
+        .ok_or_else(|| {
+            let what = "federation is disabled";
+            Failure::new(FailureKind::Failed, what).hint("set federation.enabled = true")
+        })
+}
+
+async fn on_all_members(
+    context: &Context,
+    service: &Federation,
+    request: FederationRequest,
+) -> Result<Done, Failure> {
+    let peers = &context.live()?.accounts.sessions.peers;
+    federation::on_all_members(service, peers, request).await
+}

@@ -1,0 +1,174 @@
+//! Operations on invitations and password reset links.
+
+use async_trait::async_trait;
+use eider_xmpp::jid::BareJid;
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Needs, Operation};
+use crate::account::invitations::{Kind, NewInvitation};
+use crate::admin::invitations::{Created, InvitationInfo, info, served, validity};
+use crate::admin::protocol::{Count, Failure, FailureKind};
+use crate::clock;
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<InvitationCreate>(),
+    Entry::of::<InvitationReset>(),
+    Entry::of::<InvitationList>(),
+    Entry::of::<InvitationRevoke>(),
+];
+
+inputs! {
+    /// Creates an invitation.
+    pub struct InvitationCreate {
+        /// The host of the new account. The default is the inviter's host, or else the first host.
+        pub host: Option<String>,
+        /// The user name, unless the invitee may choose it.
+        pub name: Option<String>,
+        /// The account that becomes a contact of the invitee.
+        pub from: Option<String>,
+        /// Overrides the configured validity.
+        pub valid_seconds: Option<u64>,
+    }
+
+    /// Creates a password reset link. It gives control of the account, so it needs the scope for accounts.
+    pub struct InvitationReset {
+        /// The account's bare JID.
+        pub account: String,
+        /// Overrides the configured validity.
+        pub valid_seconds: Option<u64>,
+    }
+
+    /// Lists unused invitations, newest first.
+    pub struct InvitationList {
+        /// Only this host; by default, all hosts.
+        pub host: Option<String>,
+        /// The maximum number to list.
+        pub limit: u32,
+    }
+
+    /// Revokes an invitation of any host.
+    pub struct InvitationRevoke {
+        /// Its id.
+        pub id: String,
+    }
+}
+
+#[async_trait]
+impl Operation for InvitationCreate {
+    type Output = Created;
+    const DECLARATION: Declaration = Declaration::changes("invitations", "invitation-create")
+        .tagged_in("invitation", "create")
+        .needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        let named = [self.host.as_deref(), self.from.as_deref()];
+        named.into_iter().flatten().collect()
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "host": self.host, "name": self.name, "from": self.from, "valid_seconds": self.valid_seconds })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (commands, config) = (&context.commands, &context.config);
+        let inviter = match &self.from {
+            Some(from) => Some(commands.enabled_account(from, config).await?),
+            None => None,
+        };
+        let own_host = inviter.as_ref().map(BareJid::domain);
+        let host = served(self.host.as_deref().or(own_host), config)?;
+        // A contact invitation's URI names only the inviter, so it cannot carry another host or a name.
+        let is_contact = self.name.is_none() && own_host == Some(host.as_str());
+        let new = NewInvitation {
+            kind: if is_contact {
+                Kind::Contact
+            } else {
+                Kind::Account
+            },
+            host: &host,
+            name: self.name.as_deref(),
+            inviter: inviter.as_ref(),
+            valid_for: validity(self.valid_seconds)?,
+        };
+        commands.create_invitation(config.clone(), new).await
+    }
+}
+
+#[async_trait]
+impl Operation for InvitationReset {
+    type Output = Created;
+    const DECLARATION: Declaration = Declaration::changes("accounts", "invitation-reset")
+        .tagged_in("invitation", "reset")
+        .needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account, "valid_seconds": self.valid_seconds })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (commands, config) = (&context.commands, &context.config);
+        let account = commands.enabled_account(&self.account, config).await?;
+        let new = NewInvitation {
+            kind: Kind::Reset,
+            host: account.domain(),
+            name: account.localpart(),
+            inviter: None,
+            valid_for: validity(self.valid_seconds)?,
+        };
+        commands.create_invitation(config.clone(), new).await
+    }
+}
+
+#[async_trait]
+impl Operation for InvitationList {
+    type Output = Vec<InvitationInfo>;
+    const DECLARATION: Declaration = Declaration::reads("invitations", "invitation-list")
+        .tagged_in("invitation", "list")
+        .needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        Vec::from_iter(self.host.as_deref())
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "host": self.host })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let host = self
+            .host
+            .map(|host| served(Some(&host), &context.config))
+            .transpose()?;
+        let (storage, now) = (context.storage(), clock::timestamp());
+        let found = storage
+            .invitation_list(host.as_deref(), now, self.limit)
+            .await?;
+        Ok(found.into_iter().map(info).collect())
+    }
+}
+
+#[async_trait]
+impl Operation for InvitationRevoke {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("invitations", "invitation-revoke")
+        .tagged_in("invitation", "revoke")
+        .needs(Needs::Database);
+
+    fn audit(&self) -> Value {
+        json!({ "id": self.id })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let id = self.id;
+        if !context.storage().invitation_revoke(&id).await? {
+            let what = format!("there is no unused invitation with the id {id}");
+            return Err(Failure::new(FailureKind::NotFound, what).hint("eider invite list"));
+        }
+        tracing::info!(id, "invitation revoked by command");
+        Ok(Count { count: 1 })
+    }
+}

@@ -1,0 +1,115 @@
+//! The table of administrative operations. Each is declared once, in the file of its topic. Front ends, authorization,
+//! forwarding between members and the offline mode of the command line all read that declaration.
+
+/// Declares the inputs of operations. Derives that every input needs are added here, and so is the description that a front end
+/// needs to build a form or a schema.
+macro_rules! inputs {
+    ($(
+        $(#[doc = $summary:literal])+
+        pub struct $name:ident {$(
+            $(#[doc = $description:literal])+
+            $(#[serde($option:ident)])?
+            pub $field:ident: $kind:ty,
+        )*}
+    )+) => {$(
+        $(#[doc = $summary])+
+        #[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
+        pub struct $name {$(
+            $(#[doc = $description])+
+            $(#[serde($option)])?
+            pub $field: $kind,
+        )*}
+
+        impl super::Input for $name {
+            const SUMMARY: &'static str = concat!($($summary),+);
+            const FIELDS: &'static [(&'static str, &'static str)] =
+                &[$((stringify!($field), concat!($($description),+))),*];
+        }
+    )+};
+}
+
+mod caller;
+pub mod certificates;
+pub mod cluster;
+pub mod components;
+mod context;
+mod declaration;
+pub mod devices;
+pub mod federation;
+pub mod invitations;
+pub mod pubsub;
+pub mod reports;
+mod request;
+pub mod rooms;
+pub mod server;
+pub mod sessions;
+#[cfg(test)]
+mod tests;
+pub mod uploads;
+pub mod users;
+
+use async_trait::async_trait;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+pub use self::caller::{Caller, Identity, Limit, authorize};
+pub use self::context::Context;
+pub use self::declaration::{Declaration, FrontEnd, Needs, Placement, Tag};
+pub use self::request::{Entry, Invocation, Request};
+use super::protocol::Failure;
+
+/// Every built-in operation.
+pub fn table() -> impl Iterator<Item = &'static Entry> {
+    const TOPICS: &[&[Entry]] = &[
+        certificates::OPERATIONS,
+        cluster::OPERATIONS,
+        components::OPERATIONS,
+        devices::OPERATIONS,
+        federation::OPERATIONS,
+        invitations::OPERATIONS,
+        pubsub::OPERATIONS,
+        reports::OPERATIONS,
+        rooms::OPERATIONS,
+        server::OPERATIONS,
+        sessions::OPERATIONS,
+        uploads::OPERATIONS,
+        users::OPERATIONS,
+    ];
+    TOPICS.iter().copied().flatten()
+}
+
+/// The arguments of an operation. The `inputs!` macro implements this from the doc comments.
+pub trait Input: Serialize + DeserializeOwned + Send + Sync + 'static {
+    /// What the operation does.
+    const SUMMARY: &'static str;
+    /// The name and description of each field.
+    const FIELDS: &'static [(&'static str, &'static str)];
+}
+
+/// An administrative operation, implemented on the type of its input.
+#[async_trait]
+pub trait Operation: Input {
+    /// Its result.
+    type Output: Serialize + DeserializeOwned + Send;
+
+    /// Its name, scope, placement and front ends.
+    const DECLARATION: Declaration;
+
+    /// The addresses and domains that it reads or changes. A caller who is limited to some hosts must administer the host of
+    /// each. If there are none, it concerns the whole server, and such a caller is refused.
+    fn concerns(&self) -> Vec<&str> {
+        Vec::new()
+    }
+
+    /// The arguments for the audit log, which must not include a secret. Only what is named here may be recorded.
+    fn audit(&self) -> Value {
+        Value::Null
+    }
+
+    /// Runs it on this member. The caller has been authorized.
+    ///
+    /// # Errors
+    /// Why it was not done.
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure>;
+}

@@ -1,0 +1,39 @@
+//! Operations on spam and abuse reports.
+
+use async_trait::async_trait;
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Needs, Operation};
+use crate::admin::protocol::Failure;
+use crate::admin::reports::{self, ReportInfo};
+
+pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<ReportList>()];
+
+inputs! {
+    /// Lists reports, newest first.
+    pub struct ReportList {
+        /// Only this host; by default, all hosts.
+        pub host: Option<String>,
+        /// The maximum number to list.
+        pub limit: u32,
+    }
+}
+
+#[async_trait]
+impl Operation for ReportList {
+    type Output = Vec<ReportInfo>;
+    const DECLARATION: Declaration =
+        Declaration::reads("reports", "report-list").needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        Vec::from_iter(self.host.as_deref())
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "host": self.host })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        reports::list(context.storage(), self.host.as_deref(), self.limit).await
+    }
+}

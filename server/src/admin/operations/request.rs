@@ -1,0 +1,151 @@
+//! An operation together with its arguments, and its JSON form on the control socket and between members.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use serde_json::Value;
+
+use super::{Context, Declaration, Operation, table};
+use crate::admin::commands::json;
+use crate::admin::protocol::Failure;
+
+/// An [`Operation`] without its types. Dispatch uses nothing else, so an operation that is only known at run time can implement
+/// this directly.
+#[async_trait]
+pub trait Invocation: Send + Sync {
+    /// The operation's declaration.
+    fn declaration(&self) -> Declaration;
+
+    /// The result of [`Operation::concerns`].
+    fn addresses(&self) -> Vec<&str>;
+
+    /// The result of [`Operation::audit`].
+    fn audited_arguments(&self) -> Value;
+
+    /// All arguments as a JSON object, including secrets.
+    ///
+    /// # Errors
+    /// If one has no JSON form, such as a path that is not UTF-8.
+    fn arguments(&self) -> serde_json::Result<Value>;
+
+    /// Runs the operation on this member.
+    ///
+    /// # Errors
+    /// Why it was not done.
+    async fn invoke(self: Box<Self>, context: &Context) -> Result<Value, Failure>;
+}
+
+#[async_trait]
+impl<O: Operation> Invocation for O {
+    fn declaration(&self) -> Declaration {
+        O::DECLARATION
+    }
+
+    fn addresses(&self) -> Vec<&str> {
+        self.concerns()
+    }
+
+    fn audited_arguments(&self) -> Value {
+        self.audit()
+    }
+
+    fn arguments(&self) -> serde_json::Result<Value> {
+        serde_json::to_value(self)
+    }
+
+    async fn invoke(self: Box<Self>, context: &Context) -> Result<Value, Failure> {
+        json(O::run(*self, context).await?)
+    }
+}
+
+/// A row of the table.
+pub struct Entry {
+    /// The operation's declaration.
+    pub declaration: Declaration,
+    /// What it does.
+    pub summary: &'static str,
+    /// The name and description of each argument.
+    pub fields: &'static [(&'static str, &'static str)],
+    /// Builds a request from a JSON object of arguments.
+    pub parse: fn(Value) -> serde_json::Result<Request>,
+}
+
+impl Entry {
+    /// The row of an operation. Anything that a front end derives from the input and output types belongs here.
+    pub const fn of<O: Operation>() -> Self {
+        Self {
+            declaration: O::DECLARATION,
+            summary: O::SUMMARY,
+            fields: O::FIELDS,
+            parse: parse::<O>,
+        }
+    }
+}
+
+fn parse<O: Operation>(arguments: Value) -> serde_json::Result<Request> {
+    serde_json::from_value::<O>(arguments).map(Request::new)
+}
+
+/// A request for any operation.
+pub struct Request(pub Box<dyn Invocation>);
+
+impl Request {
+    /// Wraps an operation.
+    pub fn new<O: Operation>(operation: O) -> Self {
+        Self(Box::new(operation))
+    }
+
+    /// The operation's declaration.
+    pub fn declaration(&self) -> Declaration {
+        self.0.declaration()
+    }
+
+    /// Whether this is a request for `O`.
+    pub fn is<O: Operation>(&self) -> bool {
+        self.declaration().name == O::DECLARATION.name
+    }
+
+    /// A copy of the arguments, if this is a request for `O`.
+    pub fn input<O: Operation>(&self) -> Option<O> {
+        let arguments = self.0.arguments().ok().filter(|_| self.is::<O>())?;
+        serde_json::from_value(arguments).ok()
+    }
+}
+
+/// Shows only what the audit log may record.
+impl fmt::Debug for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = self.declaration().name;
+        write!(f, "{name} {}", self.0.audited_arguments())
+    }
+}
+
+impl Serialize for Request {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let tag = self.declaration().tag;
+        let mut object = self
+            .0
+            .arguments()
+            .map_err(<S::Error as ser::Error>::custom)?;
+        object["request"] = Value::from(tag.request);
+        if let Some(wanted) = tag.wanted {
+            object["wanted"] = Value::from(wanted);
+        }
+        object.serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Request {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let object = Value::deserialize(deserializer)?;
+        let entry = table()
+            .filter(|entry| entry.declaration.tag.matches(&object))
+            .max_by_key(|entry| entry.declaration.tag.field.is_some());
+        let Some(entry) = entry else {
+            let what = format!("unknown operation {}", object["request"]);
+            return Err(<D::Error as de::Error>::custom(what));
+        };
+        (entry.parse)(object).map_err(<D::Error as de::Error>::custom)
+    }
+}

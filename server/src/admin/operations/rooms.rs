@@ -1,0 +1,186 @@
+//! Operations on group chat rooms.
+
+use async_trait::async_trait;
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use crate::account::presence::RoomChange;
+use crate::admin::accounts;
+use crate::admin::protocol::Failure;
+use crate::admin::rooms::{self, RoomInfo};
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<RoomList>(),
+    Entry::of::<RoomShow>(),
+    Entry::of::<RoomCreate>(),
+    Entry::of::<RoomSet>(),
+    Entry::of::<RoomDestroy>(),
+];
+
+inputs! {
+    /// Lists rooms, without their affiliations.
+    pub struct RoomList {
+        /// Only this host; by default, all hosts.
+        pub host: Option<String>,
+    }
+
+    /// Shows a room with its affiliations.
+    pub struct RoomShow {
+        /// The room's address.
+        pub room: String,
+    }
+
+    /// Creates a persistent room.
+    pub struct RoomCreate {
+        /// The room's address.
+        pub room: String,
+        /// The account that will own it.
+        pub owner: String,
+    }
+
+    /// Changes a room's configuration and affiliations.
+    pub struct RoomSet {
+        /// The room's address.
+        pub room: String,
+        /// Fields of its configuration form, with their values.
+        pub fields: Vec<(String, String)>,
+        /// Bare JIDs or domains, with their new affiliations.
+        pub affiliations: Vec<(String, String)>,
+    }
+
+    /// Destroys a room, and returns its last state.
+    pub struct RoomDestroy {
+        /// The room's address.
+        pub room: String,
+        /// The address of a room that occupants should join instead.
+        pub to: Option<String>,
+        /// The reason to show to occupants.
+        pub reason: Option<String>,
+    }
+}
+
+#[async_trait]
+impl Operation for RoomList {
+    type Output = Vec<RoomInfo>;
+    const DECLARATION: Declaration = Declaration::reads("rooms", "room-list")
+        .tagged_in("room", "list")
+        .on(Placement::Keeper)
+        .needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        Vec::from_iter(self.host.as_deref())
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "host": self.host })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        rooms::list(context.storage(), &context.config, self.host.as_deref()).await
+    }
+}
+
+#[async_trait]
+impl Operation for RoomShow {
+    type Output = RoomInfo;
+    const DECLARATION: Declaration = Declaration::reads("rooms", "room-show")
+        .tagged_in("room", "show")
+        .on(Placement::Keeper)
+        .needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.room.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "room": self.room })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let room = rooms::named(&self.room, &context.config)?;
+        rooms::show(context.storage(), &room).await
+    }
+}
+
+#[async_trait]
+impl Operation for RoomCreate {
+    type Output = RoomInfo;
+    const DECLARATION: Declaration = Declaration::changes("rooms", "room-create")
+        .tagged_in("room", "create")
+        .on(Placement::Keeper)
+        .needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.room.as_str(), self.owner.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "room": self.room, "owner": self.owner })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let owner = context.account(&self.owner)?;
+        accounts::show(context.storage(), &owner).await?;
+        let room = rooms::named(&self.room, &context.config)?;
+        rooms::create(context.storage(), &context.config, &room, &owner.jid()).await
+    }
+}
+
+#[async_trait]
+impl Operation for RoomSet {
+    type Output = RoomInfo;
+    const DECLARATION: Declaration = Declaration::changes("rooms", "room-set")
+        .tagged_in("room", "set")
+        .on(Placement::Keeper)
+        .needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.room.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        // The values are left out, because one of them can be the room's password.
+        let fields: Vec<_> = self.fields.iter().map(|(name, _)| name).collect();
+        json!({ "room": self.room, "fields": fields, "affiliations": self.affiliations })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let room = rooms::named(&self.room, &context.config)?;
+        let change = RoomChange {
+            fields: self.fields,
+            affiliations: self.affiliations,
+        };
+        let (storage, changes) = (context.storage(), context.accounts());
+        let info = rooms::set(storage, &context.config, &changes, &room, change).await?;
+        tracing::info!(%room, "room changed by command");
+        Ok(info)
+    }
+}
+
+#[async_trait]
+impl Operation for RoomDestroy {
+    type Output = RoomInfo;
+    const DECLARATION: Declaration = Declaration::changes("rooms", "room-destroy")
+        .tagged_in("room", "destroy")
+        .on(Placement::Keeper)
+        .needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.room.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "room": self.room, "to": self.to, "reason": self.reason })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let room = rooms::named(&self.room, &context.config)?;
+        let info = rooms::show(context.storage(), &room).await?;
+        context
+            .accounts()
+            .end_room(&room, self.to, self.reason)
+            .await?;
+        tracing::info!(%room, "room destroyed by command");
+        Ok(info)
+    }
+}

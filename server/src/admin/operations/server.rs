@@ -1,0 +1,211 @@
+//! Operations on one server process and its database.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use rustix::process::{Resource, getrlimit};
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Needs, Operation};
+use crate::access::Stubborn;
+use crate::admin::calls::{self, CallsInfo};
+use crate::admin::commands::new_file;
+use crate::admin::protocol::{
+    DatabaseInfo, Failure, FailureKind, Levels, Reloaded, Reply, Status, Tables, WrongPasswords,
+};
+use crate::config::Level;
+use crate::metrics::resident_bytes;
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<ServerStatus>(),
+    Entry::of::<Reload>(),
+    Entry::of::<LogShow>(),
+    Entry::of::<LogSet>(),
+    Entry::of::<DatabaseShow>(),
+    Entry::of::<CallsShow>(),
+    Entry::of::<BackupWrite>(),
+];
+
+inputs! {
+    /// Shows the state of the running server.
+    pub struct ServerStatus {}
+
+    /// Reads the configuration and the certificates again.
+    pub struct Reload {}
+
+    /// Shows the log levels.
+    pub struct LogShow {}
+
+    /// Changes a log level.
+    pub struct LogSet {
+        /// The new level.
+        pub level: Level,
+        /// Only for this module.
+        pub module: Option<String>,
+        /// For how long; by default, until the next restart.
+        pub for_seconds: Option<u64>,
+    }
+
+    /// Describes the database.
+    pub struct DatabaseShow {}
+
+    /// Describes the STUN and TURN service, with credentials for `eider check`.
+    pub struct CallsShow {}
+
+    /// Writes a backup of the database, and reports its progress.
+    pub struct BackupWrite {
+        /// The absolute path of a file that does not exist yet.
+        pub target: PathBuf,
+    }
+}
+
+#[async_trait]
+impl Operation for ServerStatus {
+    type Output = Status;
+    const DECLARATION: Declaration = Declaration::reads("server", "status");
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let live = context.live()?;
+        let config = &context.config;
+        let readiness = live.lifecycle.readiness().borrow().clone();
+        let directory = std::path::absolute(&config.data_directory);
+        let stubborn = live.attempts.stubborn(Instant::now()).into_iter();
+        let replica = context
+            .storage()
+            .pools()
+            .into_iter()
+            .find(|pool| pool.name == "reader");
+        Ok(Status {
+            state: readiness.as_str().to_owned(),
+            reason: readiness.reason().map(str::to_owned),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            process_id: std::process::id(),
+            uptime_seconds: live.started.elapsed().as_secs(),
+            hosts: config.hosts.iter().map(|h| h.name.clone()).collect(),
+            listeners: live.listeners.clone(),
+            engine: config.storage.engine.to_string(),
+            data_directory: directory.unwrap_or_else(|_| config.data_directory.clone()),
+            sessions: live.accounts.sessions.count() as u64,
+            resident_bytes: resident_bytes().unsigned_abs(),
+            files_max: getrlimit(Resource::Nofile).current,
+            log_levels: live.log.levels(),
+            wrong_passwords: stubborn.map(WrongPasswords::from).collect(),
+            replica_problem: replica.and_then(|pool| pool.problem),
+        })
+    }
+}
+
+#[async_trait]
+impl Operation for Reload {
+    type Output = Reloaded;
+    const DECLARATION: Declaration = Declaration::changes("server", "reload");
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let reload = context.live()?.reloader.reload();
+        let reload = reload.map_err(|e| Failure::new(FailureKind::Configuration, e.to_string()))?;
+        Ok(Reloaded {
+            applied: reload.changes.applied,
+            restart: reload.changes.restart,
+            findings: reload.findings,
+        })
+    }
+}
+
+#[async_trait]
+impl Operation for LogShow {
+    type Output = Levels;
+    const DECLARATION: Declaration = Declaration::reads("server", "log-show").tagged("log");
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let levels = context.live()?.log.levels();
+        Ok(Levels { levels })
+    }
+}
+
+#[async_trait]
+impl Operation for LogSet {
+    type Output = Levels;
+    const DECLARATION: Declaration =
+        Declaration::changes("server", "log-set").tagged_with("log", "level");
+
+    fn audit(&self) -> Value {
+        json!({ "level": self.level, "module": self.module, "for_seconds": self.for_seconds })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let log = &context.live()?.log;
+        let duration = self.for_seconds.map(Duration::from_secs);
+        log.set(self.level, self.module.as_deref(), duration);
+        let levels = log.levels();
+        tracing::warn!(levels, "log levels changed by command");
+        Ok(Levels { levels })
+    }
+}
+
+#[async_trait]
+impl Operation for DatabaseShow {
+    type Output = DatabaseInfo;
+    const DECLARATION: Declaration =
+        Declaration::reads("server", "database").needs(Needs::Database);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        Ok(DatabaseInfo::from(context.storage().describe().await?))
+    }
+}
+
+#[async_trait]
+impl Operation for CallsShow {
+    type Output = CallsInfo;
+    const DECLARATION: Declaration = Declaration::reads("server", "calls").control_socket_only();
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        Ok(calls::info(&context.live()?.calls, &context.config))
+    }
+}
+
+#[async_trait]
+impl Operation for BackupWrite {
+    type Output = Tables;
+    const DECLARATION: Declaration = Declaration::reads("server", "backup")
+        .needs(Needs::Database)
+        .control_socket_only();
+
+    fn audit(&self) -> Value {
+        json!({ "target": self.target.to_string_lossy() })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let target = new_file(&self.target)?;
+        let progress = |table: &str, rows: u64| {
+            // Progress that the caller is too slow to read is left out.
+            let _ = context.replies.try_send(Reply::Progress {
+                what: table.to_owned(),
+                done: rows,
+            });
+        };
+        let counts = context.storage().backup(&target, &progress).await?;
+        tracing::info!(target = %target.display(), "backup written");
+        Ok(Tables::from(counts))
+    }
+}
+
+impl From<Stubborn> for WrongPasswords {
+    fn from(stubborn: Stubborn) -> Self {
+        let Stubborn {
+            account,
+            address,
+            tries,
+        } = stubborn;
+        let address = match address {
+            IpAddr::V4(address) => address.to_string(),
+            IpAddr::V6(network) => format!("{network}/64"),
+        };
+        Self {
+            account,
+            address,
+            tries,
+        }
+    }
+}

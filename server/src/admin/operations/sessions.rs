@@ -1,0 +1,123 @@
+//! Operations on client sessions.
+
+use async_trait::async_trait;
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Operation, Placement};
+use crate::admin::accounts;
+use crate::admin::protocol::{Count, Failure, FailureKind, Reply};
+use crate::admin::sessions::{self, SessionInfo};
+use crate::stream::Kick;
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<SessionList>(),
+    Entry::of::<SessionKick>(),
+    Entry::of::<Trace>(),
+];
+
+inputs! {
+    /// Lists the sessions on all members.
+    pub struct SessionList {
+        /// Only the sessions of this bare JID.
+        pub account: Option<String>,
+    }
+
+    /// Closes sessions, and returns their number.
+    pub struct SessionKick {
+        /// A full JID, or a bare JID for all sessions of the account.
+        pub jid: String,
+    }
+
+    /// Sends the headers of an account's stanzas as events, until the caller disconnects.
+    pub struct Trace {
+        /// The account's bare JID.
+        pub account: String,
+    }
+}
+
+#[async_trait]
+impl Operation for SessionList {
+    type Output = Vec<SessionInfo>;
+    const DECLARATION: Declaration = Declaration::reads("sessions", "session-list")
+        .on(Placement::SessionOrKeeper)
+        .ad_hoc();
+
+    fn concerns(&self) -> Vec<&str> {
+        Vec::from_iter(self.account.as_deref())
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let all = &context.live()?.accounts.sessions;
+        Ok(sessions::list(all, self.account.as_deref(), &context.replies).await)
+    }
+}
+
+#[async_trait]
+impl Operation for SessionKick {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("sessions", "session-kick")
+        .on(Placement::SessionOrKeeper)
+        .ad_hoc();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.jid.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "jid": self.jid })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let jid = self.jid.as_str();
+        let count = context
+            .live()?
+            .accounts
+            .kick(jid, Kick::Administrator)
+            .await as u64;
+        if count == 0 {
+            let what = format!("no session for {jid}");
+            return Err(Failure::new(FailureKind::NotFound, what).hint("eider session list"));
+        }
+        tracing::info!(jid, count, "sessions closed by command");
+        Ok(Count { count })
+    }
+}
+
+#[async_trait]
+impl Operation for Trace {
+    type Output = ();
+    const DECLARATION: Declaration = Declaration::reads("traces", "trace").on(Placement::Home);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        accounts::show(context.storage(), &account).await?;
+        let (live, replies) = (context.live()?, &context.replies);
+        let mut reader = live.tracer.follow(&account.jid());
+        tracing::info!(account = account.jid(), "trace started");
+        loop {
+            let event = tokio::select! {
+                event = reader.next() => event,
+                () = replies.closed() => None,
+                () = live.lifecycle.soft_stop().cancelled() => None,
+            };
+            let Some(event) = event else { break };
+            if replies.send(Reply::Event { event }).await.is_err() {
+                break;
+            }
+        }
+        tracing::info!(account = account.jid(), "trace stopped");
+        Ok(())
+    }
+}

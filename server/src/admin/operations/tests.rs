@@ -1,0 +1,191 @@
+//! Tests of the table: its released JSON, authorization, and what the audit log may record.
+
+use std::collections::HashSet;
+
+use serde_json::Value;
+
+use super::{Caller, FrontEnd, Limit, Request, authorize, table};
+use crate::admin::protocol::FailureKind;
+use crate::config::{Config, Host};
+
+/// Operations with a request as earlier versions send it. Every secret is `hunter2`.
+const REQUESTS: &str = r#"status {"request":"status"}
+reload {"request":"reload"}
+database {"request":"database"}
+calls {"request":"calls"}
+backup {"request":"backup","target":"/b"}
+log-show {"request":"log","level":null,"module":null,"for_seconds":null}
+log-set {"request":"log","level":"debug","module":"eider","for_seconds":5}
+user-add {"request":"user-add","account":"a@one.example","password":"hunter2"}
+user-passwd {"request":"user-passwd","account":"a@one.example","password":"hunter2"}
+user-remove {"request":"user-remove","account":"a@one.example"}
+user-show {"request":"user-show","account":"a@one.example"}
+user-list {"request":"user-list","host":"one.example","search":"a","limit":5}
+user-enable {"request":"user-enable","account":"a@one.example","enabled":false}
+session-list {"request":"session-list","account":"a@one.example"}
+session-kick {"request":"session-kick","jid":"a@one.example/phone"}
+trace {"request":"trace","account":"a@one.example"}
+client-list {"request":"client","account":"a@one.example","revoke":null}
+client-revoke {"request":"client","account":"a@one.example","revoke":"1"}
+push-test {"request":"push","account":"a@one.example"}
+invitation-create {"request":"invitation","wanted":"create","host":"one.example","name":"b","from":"a@one.example","valid_seconds":5}
+invitation-reset {"request":"invitation","wanted":"reset","account":"a@one.example","valid_seconds":5}
+invitation-list {"request":"invitation","wanted":"list","host":"one.example","limit":5}
+invitation-revoke {"request":"invitation","wanted":"revoke","id":"1"}
+room-list {"request":"room","wanted":"list","host":"one.example"}
+room-show {"request":"room","wanted":"show","room":"r@conference.one.example"}
+room-create {"request":"room","wanted":"create","room":"r@conference.one.example","owner":"a@one.example"}
+room-set {"request":"room","wanted":"set","room":"r@conference.one.example","fields":[["roomsecret","hunter2"]],"affiliations":[["b@x","member"]]}
+room-destroy {"request":"room","wanted":"destroy","room":"r@conference.one.example","to":"s@x","reason":"moved"}
+pubsub-list {"request":"pubsub","wanted":"list","host":"one.example"}
+pubsub-show {"request":"pubsub","wanted":"show","service":"pubsub.one.example","node":"n"}
+pubsub-delete {"request":"pubsub","wanted":"delete","service":"pubsub.one.example","node":"n"}
+report-list {"request":"report-list","host":"one.example","limit":5}
+federation-list {"request":"federation","wanted":"list"}
+federation-test {"request":"federation","wanted":"test","domain":"far.example","from":"localhost"}
+federation-retry {"request":"federation","wanted":"retry","domain":"far.example"}
+federation-close {"request":"federation","wanted":"close","domain":"far.example"}
+component-list {"request":"component","wanted":"list"}
+component-add {"request":"component","wanted":"add","component":{"name":"c","secret":"hunter2","further_names":[],"instances":1,"balancing":null}}
+component-remove {"request":"component","wanted":"remove","name":"c"}
+certificate-list {"request":"certificate-list"}
+certificate-renew {"request":"certificate-renew","host":"one.example"}
+upload-slot {"request":"upload-slot","host":"one.example"}
+cluster-status {"request":"cluster","seen_here":true}
+cluster-remove {"request":"cluster-remove","member":"1"}
+cluster-pin {"request":"cluster-pin","name":"a@localhost","member":"1"}
+cluster-homes {"request":"cluster-homes","names":["a@localhost"]}
+cluster-busiest {"request":"cluster-busiest"}
+cluster-recover {"request":"cluster-recover","replaces":"1"}
+cluster-save {"request":"cluster-save"}
+cluster-drain {"request":"cluster-drain"}"#;
+
+fn requests() -> impl Iterator<Item = (&'static str, &'static str)> {
+    REQUESTS.lines().map(|line| line.split_once(' ').unwrap())
+}
+
+fn parse(line: &str) -> Request {
+    serde_json::from_str(line).unwrap()
+}
+
+fn only(name: &str) -> Limit {
+    Limit::Only(vec![name.to_owned()])
+}
+
+/// The text of the refusal, if the request is refused.
+fn refusal(caller: &Caller, line: &str) -> Option<String> {
+    let config = Config {
+        hosts: vec![Host::named("one.example"), Host::named("two.example")],
+        ..Config::default()
+    };
+    let request = parse(line);
+    let addresses = request.0.addresses();
+    let failure = authorize(caller, &request.declaration(), &addresses, &config).err()?;
+    assert_eq!(failure.kind, FailureKind::Forbidden);
+    Some(failure.what)
+}
+
+#[test]
+fn requests_keep_their_json() {
+    // A field that is null is the same as a missing one.
+    let without_nulls = |mut value: Value| {
+        let object = value.as_object_mut().unwrap();
+        object.retain(|_, field| !field.is_null());
+        value
+    };
+    for (name, line) in requests() {
+        let request = parse(line);
+        assert_eq!(request.declaration().name, name);
+        assert_eq!(
+            without_nulls(serde_json::to_value(&request).unwrap()),
+            without_nulls(serde_json::from_str(line).unwrap())
+        );
+    }
+    assert_eq!(
+        parse(r#"{"request":"cluster"}"#).declaration().name,
+        "cluster-status"
+    );
+}
+
+#[test]
+fn bad_requests_are_errors() {
+    for line in [
+        "7",
+        "[]",
+        "{}",
+        r#"{"request":"none"}"#,
+        r#"{"request":"room"}"#,
+        r#"{"request":"user-add"}"#,
+    ] {
+        assert!(serde_json::from_str::<Request>(line).is_err(), "{line}");
+    }
+}
+
+#[test]
+fn names_and_tags_are_unique() {
+    let (mut names, mut tags) = (HashSet::new(), HashSet::new());
+    for entry in table() {
+        let (name, tag) = (entry.declaration.name, entry.declaration.tag);
+        assert!(names.insert(name), "{name}");
+        assert!(tags.insert((tag.request, tag.wanted, tag.field)), "{name}");
+        let is_tag = |field: &(&str, &str)| ["request", "wanted"].contains(&field.0);
+        assert!(!entry.fields.iter().any(is_tag), "{name}");
+    }
+}
+
+#[test]
+fn secrets_are_not_audited_or_logged() {
+    for (name, line) in requests() {
+        let request = parse(line);
+        let shown = format!("{request:?} {}", request.0.audited_arguments());
+        assert!(!shown.contains("hunter2"), "{name}");
+    }
+}
+
+#[test]
+fn each_operation_needs_its_scope() {
+    for (name, line) in requests() {
+        let scope = parse(line).declaration().scope();
+        let mut caller = Caller::CONTROL_SOCKET;
+        caller.scopes = only(&scope);
+        assert_eq!(refusal(&caller, line), None, "{name}");
+        caller.scopes = only("other:write");
+        assert!(refusal(&caller, line).unwrap().contains(&scope), "{name}");
+    }
+}
+
+#[test]
+fn an_administrator_of_one_host_reaches_only_that_host() {
+    let mut caller = Caller::CONTROL_SOCKET;
+    for (name, line) in requests() {
+        caller.hosts = only("one.example");
+        let is_allowed = refusal(&caller, line).is_none();
+        assert_eq!(is_allowed, line.contains("one.example"), "{name}");
+        caller.hosts = only("two.example");
+        assert!(refusal(&caller, line).is_some(), "{name}");
+    }
+    for line in [
+        r#"{"request":"user-list","limit":5}"#,
+        r#"{"request":"session-kick","jid":"a@one.example/b@two.example"}"#,
+        r#"{"request":"invitation","wanted":"create","host":"two.example","from":"a@one.example"}"#,
+    ] {
+        assert!(refusal(&caller, line).is_some(), "{line}");
+    }
+}
+
+#[test]
+fn files_credentials_and_recovery_stay_on_the_control_socket() {
+    let mut caller = Caller::CONTROL_SOCKET;
+    caller.front_end = FrontEnd::Http;
+    let refused = requests().filter(|(_, line)| refusal(&caller, line).is_some());
+    assert_eq!(
+        refused.map(|(name, _)| name).collect::<Vec<_>>(),
+        [
+            "calls",
+            "backup",
+            "upload-slot",
+            "cluster-recover",
+            "cluster-save"
+        ]
+    );
+}

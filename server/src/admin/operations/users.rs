@@ -1,0 +1,216 @@
+//! Operations on accounts.
+
+use async_trait::async_trait;
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use crate::account::changes::{Account, Change};
+use crate::admin::protocol::{AccountInfo, Count, Failure, Password};
+use crate::admin::{accounts, sessions};
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<UserAdd>(),
+    Entry::of::<UserPasswd>(),
+    Entry::of::<UserRemove>(),
+    Entry::of::<UserEnable>(),
+    Entry::of::<UserShow>(),
+    Entry::of::<UserList>(),
+];
+
+inputs! {
+    /// Creates an account.
+    pub struct UserAdd {
+        /// The account's bare JID.
+        pub account: String,
+        /// The new password.
+        pub password: Password,
+    }
+
+    /// Changes an account's password, and returns the number of sessions closed.
+    pub struct UserPasswd {
+        /// The account's bare JID.
+        pub account: String,
+        /// The new password.
+        pub password: Password,
+    }
+
+    /// Removes an account with its data, and returns the number of sessions closed.
+    pub struct UserRemove {
+        /// The account's bare JID.
+        pub account: String,
+    }
+
+    /// Allows or blocks logins to an account, and returns the number of sessions closed.
+    pub struct UserEnable {
+        /// The account's bare JID.
+        pub account: String,
+        /// Whether it may log in.
+        pub enabled: bool,
+    }
+
+    /// Shows an account with its sessions.
+    pub struct UserShow {
+        /// The account's bare JID.
+        pub account: String,
+    }
+
+    /// Lists accounts, without their sessions.
+    pub struct UserList {
+        /// Only this host; by default, all hosts.
+        pub host: Option<String>,
+        /// Only accounts whose user name contains this text.
+        pub search: Option<String>,
+        /// The maximum number per host.
+        pub limit: u32,
+    }
+}
+
+#[async_trait]
+impl Operation for UserAdd {
+    type Output = AccountInfo;
+    const DECLARATION: Declaration = Declaration::changes("accounts", "user-add")
+        .on(Placement::SessionOrKeeper)
+        .needs(Needs::NewOrExistingDatabase)
+        .ad_hoc();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        apply(context, &account, Change::Add(self.password.0)).await?;
+        accounts::show(context.storage(), &account).await
+    }
+}
+
+#[async_trait]
+impl Operation for UserPasswd {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("accounts", "user-passwd")
+        .on(Placement::SessionOrKeeper)
+        .needs(Needs::Database)
+        .ad_hoc();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        apply(context, &account, Change::Password(self.password.0)).await
+    }
+}
+
+#[async_trait]
+impl Operation for UserRemove {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("accounts", "user-remove")
+        .on(Placement::SessionOrKeeper)
+        .needs(Needs::Database)
+        .ad_hoc();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        apply(context, &account, Change::Remove).await
+    }
+}
+
+#[async_trait]
+impl Operation for UserEnable {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("accounts", "user-enable")
+        .on(Placement::SessionOrKeeper)
+        .needs(Needs::Database)
+        .ad_hoc();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account, "enabled": self.enabled })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        apply(context, &account, Change::Enable(self.enabled)).await
+    }
+}
+
+#[async_trait]
+impl Operation for UserShow {
+    type Output = AccountInfo;
+    const DECLARATION: Declaration = Declaration::reads("accounts", "user-show")
+        .on(Placement::SessionOrKeeper)
+        .needs(Needs::Database)
+        .ad_hoc();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        let mut info = accounts::show(context.storage(), &account).await?;
+        if let Some(live) = &context.commands.live {
+            let all = &live.accounts.sessions;
+            info.sessions = sessions::list(all, Some(&account.jid()), &context.replies).await;
+        }
+        Ok(info)
+    }
+}
+
+#[async_trait]
+impl Operation for UserList {
+    type Output = Vec<AccountInfo>;
+    const DECLARATION: Declaration = Declaration::reads("accounts", "user-list")
+        .on(Placement::SessionOrKeeper)
+        .needs(Needs::Database)
+        .ad_hoc();
+
+    fn concerns(&self) -> Vec<&str> {
+        Vec::from_iter(self.host.as_deref())
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "host": self.host, "search": self.search })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (host, search) = (self.host.as_deref(), self.search.as_deref());
+        accounts::list(context.storage(), &context.config, host, search, self.limit).await
+    }
+}
+
+/// Changes an account and counts the sessions that this closed. The caller's own session stays open for the result.
+async fn apply(context: &Context, account: &Account, change: Change) -> Result<Count, Failure> {
+    let what = change.done();
+    let (config, asking) = (context.config.clone(), context.caller.session().cloned());
+    let changes = context.accounts();
+    let count = changes
+        .change(config, account.clone(), change, asking)
+        .await? as u64;
+    tracing::info!(account = account.jid(), "{what} by command");
+    Ok(Count { count })
+}
