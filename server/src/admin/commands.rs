@@ -73,6 +73,9 @@ pub trait ClusterCommands: Send + Sync {
     /// The members that are the homes of these names now.
     fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure>;
 
+    /// The id of the member whose process is `run`, if that is still alive.
+    fn member_of(&self, run: u64) -> Option<String>;
+
     /// The names that make most traffic between homes, the busiest first.
     async fn busiest(&self) -> Result<Vec<Talker>, Failure>;
 

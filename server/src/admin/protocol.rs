@@ -23,6 +23,9 @@ pub enum Reply {
         what: String,
         /// How much of it is done.
         done: u64,
+        /// The ids of the cluster members that are missing from the result. Older versions only count them, in `done`.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        silent: Vec<String>,
     },
     /// A stanza of a traced account.
     Event {
@@ -363,6 +366,16 @@ impl From<eider_storage::Description> for DatabaseInfo {
 mod tests {
     use super::*;
     use crate::admin::about::About;
+
+    #[test]
+    fn progress_names_silent_members_and_stays_readable_for_older_ones() {
+        let older = r#"{"reply":"progress","what":"w","done":1}"#;
+        let reply: Reply = serde_json::from_str(older).unwrap();
+        assert_eq!(serde_json::to_string(&reply).unwrap(), older);
+        let newer = r#"{"reply":"progress","what":"w","done":1,"silent":["ab"]}"#;
+        let reply: Reply = serde_json::from_str(newer).unwrap();
+        assert!(matches!(reply, Reply::Progress { silent, .. } if silent == ["ab"]));
+    }
 
     #[test]
     fn the_cluster_of_an_older_member_is_understood() {

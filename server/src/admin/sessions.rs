@@ -3,36 +3,27 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::UNIX_EPOCH;
 
-use super::commands::Replies;
-use super::protocol::Reply;
+use super::operations::Context;
 use crate::clock;
 use crate::cluster::peers::messages;
 pub use crate::cluster::peers::payload::SessionInfo;
 use crate::sessions::{SessionHandle, Sessions};
 
-/// Labels the [`Reply::Progress`] that counts members missing from a list. Older versions would reject a new kind of reply.
+/// Labels the progress reply that names the members missing from a result. Older versions would reject a new kind of reply.
 pub const SILENT_MEMBERS: &str = "cluster members that did not answer";
 
 /// All sessions, or those of one account (bare JID), ordered by JID: of all homes that answer.
 pub async fn list(
+    context: &Context,
     sessions: &Sessions,
     account: Option<&str>,
-    replies: &Replies,
 ) -> Vec<SessionInfo> {
     let mut infos = local(sessions, account);
     let request = messages::Sessions {
         account: account.map(str::to_owned),
     };
-    let mut silent = 0;
-    for reply in sessions.peers.ask_all(&request).await {
-        silent += u64::from(reply.is_none());
-        infos.extend(reply.unwrap_or_default());
-    }
-    if silent > 0 {
-        let what = SILENT_MEMBERS.to_owned();
-        // The command may have been interrupted.
-        let _ = replies.send(Reply::Progress { what, done: silent }).await;
-    }
+    let outcomes = sessions.peers.ask_all_by_run(&request).await;
+    infos.extend(context.answers(outcomes).await.into_iter().flatten());
     infos.sort_by(|a, b| a.jid.cmp(&b.jid));
     infos
 }

@@ -34,12 +34,14 @@ const RUN_AS_SERVER_USER: &str = "run this command as the server's user: sudo -u
 pub async fn ask<O: Operation>(global: &Global, operation: O) -> Result<O::Output, Failure> {
     let mut progress = Progress::new(global);
     let result = ask_with(global, Request::new(operation), |reply| match reply {
-        Reply::Progress { what, done } if what == SILENT_MEMBERS => {
-            output::warn(format_args!(
-                "the list of sessions is incomplete; {what}: {done}"
-            ));
+        Reply::Progress { what, done, silent } if what == SILENT_MEMBERS => {
+            let members = match silent.is_empty() {
+                true => done.to_string(),
+                false => silent.join(", "),
+            };
+            output::warn(format_args!("the result is incomplete; {what}: {members}"));
         }
-        Reply::Progress { what, done } => progress.show(&what, done),
+        Reply::Progress { what, done, .. } => progress.show(&what, done),
         _ => {}
     });
     let value = result.await;

@@ -8,7 +8,8 @@ use super::Caller;
 use crate::account::changes::{Account, AccountChanges};
 use crate::admin::accounts;
 use crate::admin::commands::{Commands, Live, Replies, not_running};
-use crate::admin::protocol::Failure;
+use crate::admin::protocol::{Failure, Reply};
+use crate::admin::sessions::SILENT_MEMBERS;
 use crate::config::Config;
 
 /// The environment of one run of an operation.
@@ -40,6 +41,34 @@ impl Context {
     /// Changes accounts and rooms, whether or not the server is running.
     pub fn accounts(&self) -> AccountChanges {
         self.commands.accounts()
+    }
+
+    /// Takes the outcomes of `Peers::ask_all_by_run`, and tells the caller which members did not answer. Returns the answers.
+    pub async fn answers<T>(&self, outcomes: Vec<(u64, Option<T>)>) -> Vec<T> {
+        let cluster = self
+            .commands
+            .live
+            .as_ref()
+            .and_then(|live| live.cluster.as_ref());
+        let (mut answers, mut silent) = (Vec::new(), Vec::new());
+        for (run, outcome) in outcomes {
+            match outcome {
+                Some(answer) => answers.push(answer),
+                None => {
+                    let member = cluster.and_then(|cluster| cluster.member_of(run));
+                    silent.push(member.unwrap_or_else(|| "one that has just stopped".to_owned()));
+                }
+            }
+        }
+        if !silent.is_empty() {
+            let (what, done) = (SILENT_MEMBERS.to_owned(), silent.len() as u64);
+            // The caller may be gone.
+            let _ = self
+                .replies
+                .send(Reply::Progress { what, done, silent })
+                .await;
+        }
+        answers
     }
 
     /// Parses the address of an account, which need not exist.

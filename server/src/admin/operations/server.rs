@@ -183,6 +183,7 @@ impl Operation for BackupWrite {
             let _ = context.replies.try_send(Reply::Progress {
                 what: table.to_owned(),
                 done: rows,
+                silent: Vec::new(),
             });
         };
         let counts = context.storage().backup(&target, &progress).await?;

@@ -52,7 +52,7 @@ impl Operation for SessionList {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let all = &context.live()?.accounts.sessions;
-        Ok(sessions::list(all, self.account.as_deref(), &context.replies).await)
+        Ok(sessions::list(context, all, self.account.as_deref()).await)
     }
 }
 

@@ -175,7 +175,7 @@ impl Operation for UserShow {
         let mut info = accounts::show(context.storage(), &account).await?;
         if let Some(live) = &context.commands.live {
             let all = &live.accounts.sessions;
-            info.sessions = sessions::list(all, Some(&account.jid()), &context.replies).await;
+            info.sessions = sessions::list(context, all, Some(&account.jid())).await;
         }
         Ok(info)
     }

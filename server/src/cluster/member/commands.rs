@@ -326,6 +326,11 @@ impl ClusterCommands for MemberCommands {
         names.iter().map(home).collect()
     }
 
+    fn member_of(&self, run: u64) -> Option<String> {
+        let member = self.sight()?.living.get(&run)?.member;
+        Some(MemberId(member).to_string())
+    }
+
     async fn busiest(&self) -> Result<Vec<Talker>, Failure> {
         let others = self.peers.ask_all(&messages::Talkers {}).await;
         let others = others.into_iter().flatten();

@@ -197,6 +197,7 @@ impl Recovery for LostCluster {
             };
             let what = what.to_owned();
             let told = replies.send(Reply::Progress {
+                silent: Vec::new(),
                 what,
                 done: seconds,
             });

@@ -544,6 +544,14 @@ impl Peers {
         replies.into_iter().map(M::Reply::decode).collect()
     }
 
+    /// Like [`Peers::ask_all`], but returns the run with each outcome.
+    pub async fn ask_all_by_run<M: PeerMessage>(&self, message: &M) -> Vec<(Run, Outcome<M>)> {
+        let runs = self.others();
+        let replies = self.ask_each(runs.clone(), message, ASK_ALL_TIMEOUT).await;
+        let outcomes = replies.into_iter().map(M::Reply::decode);
+        runs.into_iter().zip(outcomes).collect()
+    }
+
     /// Like [`Peers::ask_all`], but only for the runs that support domain slots.
     pub async fn ask_homes_of_domains<M: PeerMessage>(&self, message: &M) -> Vec<Outcome<M>> {
         let mut runs = self.others();
