@@ -23,7 +23,6 @@ use tokio::sync::watch;
 pub(crate) use self::announcement::announce;
 use self::core::{Core, Ground};
 use crate::access::{Admission, Attempts, Policy};
-use crate::account::changes::AccountChanges;
 use crate::account::invitations::Invitations;
 use crate::admin::commands::{
     Answers, ClusterCommands, CommandForwarder, Commands, ConfigSource, Live,
@@ -235,10 +234,9 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
     let meet = hosts.clone().meet();
     listeners::accept(bound, &open, &streams, lifecycle, router, (serve, meet));
     listeners.extend(begun.probes.clone());
-    let changes = core.extensions.changes.clone();
     let seen = (&streams.tls, &streams.attempts, files.as_ref());
     let others = Some(hosts);
-    begun.answer(&storage, changes, None, seen, &listeners, (others, None));
+    begun.answer(&storage, &core, None, seen, &listeners, (others, None));
     start_maintenance(reloader, &core, files.as_ref(), lifecycle);
     certificates::order(vault, reloader, lifecycle, None);
 
@@ -283,6 +281,7 @@ pub(crate) async fn build(
     let ground = Ground {
         config: begun.reloader.watch(),
         reloader: Some(begun.reloader.clone()),
+        answers: begun.commands.subscribe(),
         storage: storage.clone(),
         files: files.cloned(),
         calls: begun.calls.clone(),
@@ -308,7 +307,7 @@ impl Begun {
     pub(crate) fn answer(
         &self,
         storage: &Arc<dyn Storage>,
-        accounts: AccountChanges,
+        core: &Core,
         home: Option<Arc<dyn CommandForwarder>>,
         (tls, attempts, files): (&Arc<TlsContext>, &Arc<Attempts>, Option<&Arc<Files>>),
         listeners: &[String],
@@ -319,7 +318,8 @@ impl Begun {
             None => (None, None),
         };
         let live = Live {
-            accounts,
+            accounts: core.extensions.changes.clone(),
+            notices: core.extensions.notices.clone(),
             attempts: attempts.clone(),
             tls: tls.clone(),
             files: files.cloned(),

@@ -10,6 +10,7 @@ pub mod federation;
 pub mod invitations;
 mod leftovers;
 pub mod message;
+pub mod notices;
 pub mod presence;
 pub mod presence_rules;
 pub mod push;

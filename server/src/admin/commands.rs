@@ -17,6 +17,7 @@ use super::protocol::{ClusterStatus, Failure, FailureKind, NameHome, Reply, Talk
 use super::reload::Reloader;
 use crate::access::Attempts;
 use crate::account::changes::AccountChanges;
+use crate::account::notices::Notices;
 use crate::calls::Calls;
 use crate::config::{Config, ConfigWatch};
 use crate::gateways::Components;
@@ -30,6 +31,8 @@ use crate::uploads::store::Files;
 pub struct Live {
     /// Its accounts and their sessions.
     pub accounts: AccountChanges,
+    /// Its messages of the day and welcome messages.
+    pub notices: Arc<Notices>,
     /// Tries to log in to it.
     pub attempts: Arc<Attempts>,
     /// Its configuration.

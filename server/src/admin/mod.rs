@@ -3,6 +3,7 @@
 
 pub mod about;
 pub mod accounts;
+pub mod ad_hoc;
 pub mod calls;
 pub mod certificates;
 pub mod check;

@@ -233,6 +233,25 @@ pub struct Count {
     pub count: u64,
 }
 
+/// The size of a group of accounts, and its first addresses.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Names {
+    /// The number of accounts in the group.
+    pub total: u64,
+    /// As many of their bare JIDs as were requested.
+    pub names: Vec<String>,
+}
+
+impl Names {
+    /// Counts an account, and keeps its address if there are fewer than `limit`.
+    pub fn add(&mut self, name: String, limit: u32) {
+        if self.total < u64::from(limit) {
+            self.names.push(name);
+        }
+        self.total += 1;
+    }
+}
+
 /// Levels of the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Levels {

@@ -395,7 +395,7 @@ impl Member {
         };
         self.begun.answer(
             &self.storage,
-            core.extensions.changes.clone(),
+            &core,
             Some(Arc::new(home)),
             (&self.tls, &self.attempts, self.files.as_ref()),
             &self.listeners,

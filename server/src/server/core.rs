@@ -17,11 +17,14 @@ use crate::account::cache::AccountCache;
 use crate::account::changes::AccountChanges;
 use crate::account::delivery::LocalDelivery;
 use crate::account::federation::RemoteDomains;
+use crate::account::notices::{Greeter, Notices};
 use crate::account::presence::Presence;
 use crate::account::roster::Rosters;
 use crate::account::stanza_ids::StanzaIds;
 use crate::account::writer::{Writer, WriterTask};
+use crate::admin::commands::Answers;
 use crate::admin::reload::Reloader;
+use crate::admin::socket::Starting;
 use crate::c2s::anonymous::Anonymous;
 use crate::c2s::catch_up::OwedMessages;
 use crate::c2s::saver::Saver;
@@ -73,6 +76,8 @@ pub struct Ground {
     pub config: ConfigWatch,
     /// Applies configuration changes that other members report.
     pub reloader: Option<Arc<Reloader>>,
+    /// Provides the administrative operations to ad-hoc commands.
+    pub answers: Starting,
     /// The database.
     pub storage: Arc<dyn Storage>,
     /// The upload store, if there is one.
@@ -100,6 +105,7 @@ impl Ground {
         Ground {
             config,
             reloader: None,
+            answers: tokio::sync::watch::channel(Answers::Nothing).1,
             storage,
             files: None,
             calls: Arc::default(),
@@ -370,7 +376,10 @@ async fn base(
         peers.clone(),
     ));
     let (rosters, presence) = presence_over(ground, &sessions, &facts, remote_domains);
+    let notices = Notices::load(storage.clone(), sessions.clone()).await?;
     let base = ExtensionParts {
+        answers: ground.answers.clone(),
+        notices: Arc::new(notices),
         config,
         storage: storage.clone(),
         files: ground.files.clone(),
@@ -475,6 +484,7 @@ async fn build_dispatcher(
         remote_domains: remote_domains.clone(),
         pep: extensions.pep.clone(),
         changes: extensions.changes.clone(),
+        notices: extensions.notices.clone(),
         mirrors: Arc::default(),
         anonymous: Anonymous::default(),
         reloader: ground.reloader.clone(),
@@ -541,8 +551,9 @@ async fn extend(
         remote_domains: remote_domains.clone(),
     });
     let avatars = extensions.avatars.clone();
+    let greeter = Arc::new(Greeter(parts.notices));
     presence.extend(
-        vec![watcher, pubsub.watcher(), trusted],
+        vec![watcher, pubsub.watcher(), trusted, greeter],
         avatars,
         rooms.for_presence(),
     );

@@ -11,9 +11,12 @@ use crate::account::changes::AccountChanges;
 use crate::account::clients::Clients;
 use crate::account::federation::RemoteDomains;
 use crate::account::invitations::Invitations;
+use crate::account::notices::Notices;
 use crate::account::presence::Presence;
 use crate::account::roster::Rosters;
 use crate::account::stanza_ids::StanzaIds;
+use crate::admin::ad_hoc;
+use crate::admin::socket::Starting;
 use crate::calls::Calls;
 use crate::config::ConfigWatch;
 use crate::metrics::Metrics;
@@ -25,7 +28,7 @@ use crate::xep::archive::Archives;
 use crate::xep::avatar::{AvatarParts, Avatars};
 use crate::xep::bookmarks::Bookmarks;
 use crate::xep::capabilities::Capabilities;
-use crate::xep::commands::{Administration, Commands};
+use crate::xep::commands::Commands;
 use crate::xep::disco::Disco;
 use crate::xep::last_activity::LastActivities;
 use crate::xep::pep::audience::Accounts;
@@ -56,6 +59,10 @@ pub struct ExtensionParts {
     pub policy: Arc<Policy>,
     /// Changes accounts and ends sessions.
     pub changes: AccountChanges,
+    /// Provides the administrative operations to ad-hoc commands.
+    pub answers: Starting,
+    /// Messages of the day and welcome messages.
+    pub notices: Arc<Notices>,
     /// Counters.
     pub metrics: Arc<Metrics>,
     /// Says again what has changed; it knows the extensions, hence the weak handle.
@@ -72,6 +79,8 @@ pub struct Extensions {
     pub avatars: Arc<Avatars>,
     /// Lists and revokes the clients of accounts.
     pub clients: Clients,
+    /// Messages of the day and welcome messages.
+    pub notices: Arc<Notices>,
     /// Registration before login.
     pub registration: Arc<Registration>,
     /// Invitations and password reset links.
@@ -123,6 +132,7 @@ impl Extensions {
                 pep,
                 avatars,
                 clients: Clients::new(&parts.changes),
+                notices: parts.notices.clone(),
                 registration,
                 invitations,
                 changes: parts.changes.clone(),
@@ -206,13 +216,7 @@ fn discovery_routes(
     pep: &Arc<Pep>,
     invitations: &Arc<Invitations>,
 ) -> Vec<Route> {
-    let administration = Administration {
-        storage: parts.storage.clone(),
-        changes: parts.changes.clone(),
-        sessions: parts.sessions.clone(),
-        policy: parts.policy.clone(),
-    };
-    let mut commands = administration.commands();
+    let mut commands = ad_hoc::commands(&parts.answers, &parts.policy);
     commands.extend(xep::commands::invitations::commands(invitations));
     let commands = Arc::new(Commands::new(commands));
     let disco = Arc::new(Disco {

@@ -274,20 +274,6 @@ impl Sessions {
         guest
     }
 
-    /// The full JIDs of the sessions of all homes, or those of one account.
-    pub async fn everywhere(&self, account: Option<&str>) -> Vec<Jid> {
-        let here = account.map_or_else(|| self.all(), |account| self.of(account));
-        let mut all: Vec<Jid> = here.iter().map(|one| one.full.clone()).collect();
-        let asked = messages::Sessions {
-            account: account.map(str::to_owned),
-        };
-        for reply in self.peers.ask_all(&asked).await {
-            let listed = reply.unwrap_or_default();
-            all.extend(listed.iter().filter_map(|one| Jid::parse(&one.jid).ok()));
-        }
-        all
-    }
-
     /// A room has let a session in by this address, when its archive ended there.
     pub fn seat(&self, session: &SessionHandle, address: &Jid, position: i64) {
         match session.mailbox.home() {

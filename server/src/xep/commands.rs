@@ -1,4 +1,5 @@
-//! XEP-0050: Ad-Hoc Commands. Lists and executes commands; the commands themselves are in `xep/commands/`.
+//! XEP-0050: Ad-Hoc Commands. Lists and executes commands; the commands themselves are in `xep/commands/` and
+//! `admin/ad_hoc.rs`.
 
 mod administration;
 pub mod invitations;
@@ -8,6 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
+use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -16,7 +18,7 @@ use eider_xmpp::payload::data_forms::{Form, FormKind};
 use eider_xmpp::payload::disco::{Identity, Info, Item};
 use parking_lot::Mutex;
 
-pub use administration::{Administration, SPEC as ADMINISTRATION_SPEC};
+pub use administration::SPEC as ADMINISTRATION_SPEC;
 
 use crate::config::Feature;
 use crate::xep::pep::token;
@@ -45,6 +47,8 @@ pub enum Outcome {
     Done(String),
     /// It went well; what it found.
     Found(Form),
+    /// The same, for a form with children that are not fields.
+    Extended(Element),
     /// It failed (§3.6): why.
     Failed(String),
     /// It failed as the specification of the command says.
@@ -65,6 +69,11 @@ pub trait Command: Send + Sync {
 
     /// The form to fill in; none for a command that needs nothing.
     fn form(&self) -> Option<Form>;
+
+    /// Puts the current values into the form.
+    async fn prefill(&self, _request: &Request, form: Form) -> Form {
+        form
+    }
 
     /// Does it. The form is the submitted one, or empty.
     async fn run(&self, request: &Request, form: &Form) -> Outcome;
@@ -183,6 +192,7 @@ impl Commands {
             return finish(request, command, &id, &Form::new(FormKind::Submit)).await;
         };
         self.remember(request, command, &id)?;
+        let form = command.prefill(request, form).await;
         let reply = Reply {
             node: command.node(),
             session_id: &id,
@@ -282,6 +292,7 @@ async fn finish(request: &Request, command: &dyn Command, id: &str, form: &Form)
     let (found, kind, text) = match &outcome {
         Outcome::Refused(error) => return Err(error.clone()),
         Outcome::Found(found) => (Some(found.to_element()), NoteKind::Info, ""),
+        Outcome::Extended(found) => (Some(found.clone()), NoteKind::Info, ""),
         Outcome::Done(text) => (None, NoteKind::Info, text.as_str()),
         Outcome::Failed(text) => (None, NoteKind::Error, text.as_str()),
     };

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use eider_storage::Storage;
+use eider_storage::{AccountId, Storage};
 
 use super::Caller;
-use crate::account::changes::{Account, AccountChanges};
+use crate::account::changes::{self, Account, AccountChanges};
 use crate::admin::accounts;
 use crate::admin::commands::{Commands, Live, Replies, not_running};
-use crate::admin::protocol::{Failure, Reply};
+use crate::admin::protocol::{Failure, FailureKind, Reply};
 use crate::admin::sessions::SILENT_MEMBERS;
 use crate::config::Config;
 
@@ -69,6 +69,30 @@ impl Context {
                 .await;
         }
         answers
+    }
+
+    /// Checks that this server has a host of this name.
+    ///
+    /// # Errors
+    /// `NotFound` if it has not.
+    pub fn require_host(&self, host: &str) -> Result<(), Failure> {
+        if self.config.host(host).is_some() {
+            return Ok(());
+        }
+        let what = format!("{host} is not a host of this server");
+        Err(Failure::new(FailureKind::NotFound, what).hint("eider status"))
+    }
+
+    /// The database's key of an account.
+    ///
+    /// # Errors
+    /// If the account does not exist, or the query fails.
+    pub async fn account_id(&self, account: &Account) -> Result<AccountId, Failure> {
+        let id = self
+            .storage()
+            .account_id(&account.host, &account.localpart)
+            .await?;
+        id.ok_or_else(|| changes::Error::Missing(account.jid()).into())
     }
 
     /// Parses the address of an account, which need not exist.

@@ -37,10 +37,12 @@ mod declaration;
 pub mod devices;
 pub mod federation;
 pub mod invitations;
+pub mod notices;
 pub mod pubsub;
 pub mod reports;
 mod request;
 pub mod rooms;
+pub mod rosters;
 pub mod server;
 pub mod sessions;
 #[cfg(test)]
@@ -68,9 +70,11 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         devices::OPERATIONS,
         federation::OPERATIONS,
         invitations::OPERATIONS,
+        notices::OPERATIONS,
         pubsub::OPERATIONS,
         reports::OPERATIONS,
         rooms::OPERATIONS,
+        rosters::OPERATIONS,
         server::OPERATIONS,
         sessions::OPERATIONS,
         uploads::OPERATIONS,

@@ -1,11 +1,13 @@
 //! Operations on client sessions.
 
+use std::collections::BTreeMap;
+
 use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Placement};
 use crate::admin::accounts;
-use crate::admin::protocol::{Count, Failure, FailureKind, Reply};
+use crate::admin::protocol::{Count, Failure, FailureKind, Names, Reply};
 use crate::admin::sessions::{self, SessionInfo};
 use crate::stream::Kick;
 
@@ -13,6 +15,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<SessionList>(),
     Entry::of::<SessionKick>(),
     Entry::of::<Trace>(),
+    Entry::of::<OnlineUsers>(),
 ];
 
 inputs! {
@@ -32,6 +35,16 @@ inputs! {
     pub struct Trace {
         /// The account's bare JID.
         pub account: String,
+    }
+
+    /// Counts and lists the users of a host who have a session.
+    pub struct OnlineUsers {
+        /// The host.
+        pub host: String,
+        /// Only active users, or only idle ones: those whose sessions are all inactive (XEP-0352) or disconnected.
+        pub active: Option<bool>,
+        /// The maximum number of addresses to return.
+        pub limit: u32,
     }
 }
 
@@ -119,5 +132,42 @@ impl Operation for Trace {
         }
         tracing::info!(account = account.jid(), "trace stopped");
         Ok(())
+    }
+}
+
+#[async_trait]
+impl Operation for OnlineUsers {
+    type Output = Names;
+    const DECLARATION: Declaration = Declaration::reads("sessions", "online-users").ad_hoc();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.host.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "host": self.host, "active": self.active })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        context.require_host(&self.host)?;
+        let all = sessions::list(context, &context.live()?.accounts.sessions, None).await;
+        let mut users = BTreeMap::<&str, bool>::new();
+        for session in &all {
+            let bare = session.jid.split('/').next().unwrap_or_default();
+            if bare
+                .split_once('@')
+                .is_some_and(|(_, host)| host == self.host)
+            {
+                *users.entry(bare).or_default() |=
+                    !session.inactive && session.waiting_seconds.is_none();
+            }
+        }
+        let mut names = Names::default();
+        for (user, is_active) in users {
+            if self.active.is_none_or(|active| active == is_active) {
+                names.add(user.to_owned(), self.limit);
+            }
+        }
+        Ok(names)
     }
 }

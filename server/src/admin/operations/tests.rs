@@ -8,7 +8,7 @@ use super::{Caller, FrontEnd, Limit, Request, authorize, table};
 use crate::admin::protocol::FailureKind;
 use crate::config::{Config, Host};
 
-/// Operations with a request as earlier versions send it. Every secret is `hunter2`.
+/// Operations with a request as other versions send it. Every secret is `hunter2`.
 const REQUESTS: &str = r#"status {"request":"status"}
 reload {"request":"reload"}
 database {"request":"database"}
@@ -22,6 +22,15 @@ user-remove {"request":"user-remove","account":"a@one.example"}
 user-show {"request":"user-show","account":"a@one.example"}
 user-list {"request":"user-list","host":"one.example","search":"a","limit":5}
 user-enable {"request":"user-enable","account":"a@one.example","enabled":false}
+user-find {"request":"user-find","account":"a@one.example"}
+user-count {"request":"user-count","host":"one.example"}
+disabled-users {"request":"disabled-users","host":"one.example","limit":5}
+online-users {"request":"online-users","host":"one.example","active":true,"limit":5}
+roster-show {"request":"roster-show","account":"a@one.example"}
+announce {"request":"announce","host":"one.example","text":"hunter2"}
+notice-show {"request":"notice-show","host":"one.example"}
+motd-set {"request":"motd-set","host":"one.example","text":"hunter2"}
+welcome-set {"request":"welcome-set","host":"one.example","text":"hunter2"}
 session-list {"request":"session-list","account":"a@one.example"}
 session-kick {"request":"session-kick","jid":"a@one.example/phone"}
 trace {"request":"trace","account":"a@one.example"}

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::account::changes::{Account, Change};
-use crate::admin::protocol::{AccountInfo, Count, Failure, Password};
+use crate::admin::protocol::{AccountInfo, Count, Failure, Names, Password};
 use crate::admin::{accounts, sessions};
 
 pub(super) const OPERATIONS: &[Entry] = &[
@@ -15,6 +15,9 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<UserEnable>(),
     Entry::of::<UserShow>(),
     Entry::of::<UserList>(),
+    Entry::of::<UserFind>(),
+    Entry::of::<UserCount>(),
+    Entry::of::<DisabledUsers>(),
 ];
 
 inputs! {
@@ -61,6 +64,26 @@ inputs! {
         /// Only accounts whose user name contains this text.
         pub search: Option<String>,
         /// The maximum number per host.
+        pub limit: u32,
+    }
+
+    /// Shows an account without its sessions, and so without querying other members.
+    pub struct UserFind {
+        /// The account's bare JID.
+        pub account: String,
+    }
+
+    /// Counts the accounts of a host.
+    pub struct UserCount {
+        /// The host.
+        pub host: String,
+    }
+
+    /// Counts and lists the disabled accounts of a host. This reads all of its accounts.
+    pub struct DisabledUsers {
+        /// The host.
+        pub host: String,
+        /// The maximum number of addresses to return.
         pub limit: u32,
     }
 }
@@ -200,6 +223,87 @@ impl Operation for UserList {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (host, search) = (self.host.as_deref(), self.search.as_deref());
         accounts::list(context.storage(), &context.config, host, search, self.limit).await
+    }
+}
+
+#[async_trait]
+impl Operation for UserFind {
+    type Output = AccountInfo;
+    const DECLARATION: Declaration = Declaration::reads("accounts", "user-find")
+        .needs(Needs::Database)
+        .ad_hoc();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        accounts::show(context.storage(), &account).await
+    }
+}
+
+#[async_trait]
+impl Operation for UserCount {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::reads("accounts", "user-count")
+        .needs(Needs::Database)
+        .ad_hoc();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.host.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "host": self.host })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        context.require_host(&self.host)?;
+        let count = context.storage().account_count(&self.host).await?;
+        Ok(Count { count })
+    }
+}
+
+#[async_trait]
+impl Operation for DisabledUsers {
+    type Output = Names;
+    const DECLARATION: Declaration = Declaration::reads("accounts", "disabled-users")
+        .needs(Needs::Database)
+        .ad_hoc();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.host.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "host": self.host })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        const PAGE: u32 = 500;
+        context.require_host(&self.host)?;
+        let (storage, mut names) = (context.storage(), Names::default());
+        let mut after: Option<String> = None;
+        loop {
+            let page = storage
+                .account_list(&self.host, after.as_deref(), None, PAGE)
+                .await?;
+            let Some(last) = page.last() else {
+                return Ok(names);
+            };
+            after = Some(last.localpart.clone());
+            for account in page.iter().filter(|account| account.disabled) {
+                names.add(
+                    format!("{}@{}", account.localpart, account.host),
+                    self.limit,
+                );
+            }
+        }
     }
 }
 

@@ -12,6 +12,7 @@ use futures_util::future::BoxFuture;
 use crate::account::cache::AccountCache;
 use crate::account::changes::AccountChanges;
 use crate::account::federation::RemoteDomains;
+use crate::account::notices::Notices;
 use crate::account::roster::Rosters;
 use crate::admin::reload::Reloader;
 use crate::c2s::anonymous::Anonymous;
@@ -39,6 +40,7 @@ pub(crate) struct Dispatcher {
     pub servers: Arc<Federation>,
     pub pep: Arc<Pep>,
     pub changes: AccountChanges,
+    pub notices: Arc<Notices>,
     pub mirrors: Arc<Mirrors>,
     pub anonymous: Anonymous,
     pub reloader: Option<Arc<Reloader>>,

@@ -294,6 +294,12 @@ protocol::messages! {
         /// The database has markers for it.
         is_marked: bool,
     } -> ();
+
+    /// A command has changed a message of the day or a welcome message.
+    47 => NoticesChanged {} -> ();
+
+    /// Sends a text to a host's available sessions on a run. The reply is their number.
+    48 => Announce { host: String, text: String } -> Json<u64>;
 }
 
 /// Encodes a message or a reply with postcard.

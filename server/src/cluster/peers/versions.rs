@@ -10,8 +10,8 @@ impl Peers {
         }
     }
 
-    /// Whether a running member lacks SASL2, invitations, push, the privacy settings of rooms and the copies of bookmarks. The
-    /// check is cheap, and can take half a second to notice a member that has just joined.
+    /// Whether a running member lacks SASL2, invitations, push, notices, the privacy settings of rooms and the copies of
+    /// bookmarks. The check is cheap, and can take half a second to notice a member that has just joined.
     pub fn has_older_member(&self) -> bool {
         let check = self
             .0

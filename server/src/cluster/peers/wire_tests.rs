@@ -357,6 +357,9 @@ fn federation(lines: &mut Lines) {
         domain: "far".into(),
     });
     lines.acked(messages::ComponentsChanged {});
+    lines.acked(messages::NoticesChanged {});
+    let (host, text) = ("h".to_owned(), "t".to_owned());
+    lines.add(messages::Announce { host, text }, [7]);
     let message = messages::Federation {
         request: FederationRequest::List,
     };

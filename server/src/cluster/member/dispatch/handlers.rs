@@ -314,6 +314,19 @@ impl Handle<Dispatcher> for messages::ComponentsChanged {
     }
 }
 
+impl Handle<Dispatcher> for messages::NoticesChanged {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.notices.refresh().await;
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Announce {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.notices.announce(&self.host, &self.text));
+    }
+}
+
 impl Handle<Dispatcher> for messages::BanList {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let (list, changes) = ((&*self.reader, &*self.list), (&*self.added, &*self.gone));

@@ -1,0 +1,152 @@
+//! Runs operations for an ad-hoc command, and reads the fields that several commands share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::payload::data_forms::Form;
+use parking_lot::Mutex;
+use tokio::sync::mpsc;
+
+use crate::admin::commands::{Answers, Commands};
+use crate::admin::operations::{self, Caller, Operation};
+use crate::admin::protocol::{Failure, FailureKind, Reply};
+use crate::admin::socket::Starting;
+use crate::xep::Request;
+use crate::xep::commands::Outcome;
+
+/// Listeners open a moment before operations become available.
+const STARTUP_WAIT: Duration = Duration::from_secs(3);
+
+/// Runs operations on behalf of one caller.
+#[derive(Clone)]
+pub(super) struct Client {
+    pub(super) commands: Arc<Commands>,
+    caller: Caller,
+    /// The members that were missing from a result.
+    silent: Arc<Mutex<Vec<String>>>,
+}
+
+fn try_later(text: &str) -> Outcome {
+    let error = StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait);
+    Outcome::Refused(error.text(text.to_owned()))
+}
+
+/// XEP-0133 §5.
+impl From<Failure> for Outcome {
+    fn from(failure: Failure) -> Self {
+        let condition = match failure.kind {
+            FailureKind::Exists => StanzaCondition::Conflict,
+            FailureKind::NotFound => StanzaCondition::ItemNotFound,
+            FailureKind::Forbidden => StanzaCondition::Forbidden,
+            FailureKind::Database => {
+                // The details describe the server's infrastructure, which is not for the administrator of one host.
+                tracing::warn!(
+                    error = failure.what,
+                    "an ad-hoc command failed because of a database error"
+                );
+                return try_later(
+                    "the database failed; the command may or may not have taken effect",
+                );
+            }
+            _ => return Outcome::Failed(failure.what),
+        };
+        Outcome::Refused(StanzaError::new(condition).text(failure.what))
+    }
+}
+
+impl Client {
+    pub(super) async fn connect(mut answers: Starting, caller: Caller) -> Result<Self, Outcome> {
+        let started = answers.wait_for(|answers| matches!(answers, Answers::Everything(_)));
+        let started = tokio::time::timeout(STARTUP_WAIT, started).await;
+        let current = started
+            .ok()
+            .and_then(Result::ok)
+            .map(|current| Answers::clone(&current));
+        let Some(Answers::Everything(commands)) = current else {
+            return Err(try_later("the server is starting or stopping"));
+        };
+        Ok(Self {
+            commands,
+            caller,
+            silent: Arc::default(),
+        })
+    }
+
+    pub(super) async fn ask<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
+        let (sender, mut replies) = mpsc::channel(4);
+        let (commands, caller) = (self.commands.clone(), self.caller.clone());
+        let request = operations::Request::new(operation);
+        // The sender is dropped with this future, which ends the loop below.
+        let work = async move { commands.run(caller, request, &sender).await };
+        let read = async {
+            let mut last = Err(Failure::new(
+                FailureKind::Failed,
+                "the request got no reply",
+            ));
+            while let Some(reply) = replies.recv().await {
+                match reply {
+                    Reply::Done { result } => last = Ok(result),
+                    Reply::Failed { failure } => last = Err(failure),
+                    Reply::Progress { silent, .. } => self.silent.lock().extend(silent),
+                    Reply::Event { .. } => {}
+                }
+            }
+            last
+        };
+        let ((), last) = tokio::join!(work, read);
+        serde_json::from_value(last?).map_err(|e| Failure::new(FailureKind::Failed, e.to_string()))
+    }
+
+    /// A sentence about the members that did not answer, if there were any.
+    pub(super) fn warning(&self) -> Option<String> {
+        let mut silent = self.silent.lock().clone();
+        silent.sort();
+        silent.dedup();
+        let names = silent.join(", ");
+        (!silent.is_empty()).then(|| format!("These cluster members did not answer: {names}."))
+    }
+}
+
+/// A submitted form, with the means to carry it out.
+pub(super) struct Submission<'a> {
+    pub(super) client: Client,
+    pub(super) request: &'a Request,
+    pub(super) form: &'a Form,
+}
+
+impl Submission<'_> {
+    /// The host to which the command was sent.
+    pub(super) fn host(&self) -> String {
+        self.request.to.domain().to_owned()
+    }
+
+    pub(super) fn values(&self, var: &str) -> &[String] {
+        match self.form.field(var) {
+            Some(field) => field.values.as_slice(),
+            None => &[],
+        }
+    }
+
+    /// The lines of a `text-multi` field as one text.
+    pub(super) fn text(&self, var: &str) -> String {
+        self.values(var).join("\n")
+    }
+
+    /// Parses the address of a user of the host.
+    pub(super) fn user(&self, text: &str) -> Result<Jid, Outcome> {
+        let host = self.request.to.domain();
+        let jid = Jid::parse(text.trim()).ok();
+        jid.filter(|jid| jid.localpart().is_some() && jid.domain() == host)
+            .ok_or_else(|| Outcome::Failed(format!("{text} is not an account on {host}")))
+    }
+
+    /// The bare JID in a field that must name exactly one account.
+    pub(super) fn account(&self, var: &str) -> Result<String, Outcome> {
+        match self.values(var) {
+            [text] => Ok(self.user(text)?.bare_str().to_owned()),
+            _ => Err(Outcome::Failed("enter exactly one account".to_owned())),
+        }
+    }
+}
