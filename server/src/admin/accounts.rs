@@ -4,6 +4,7 @@ use eider_storage::{AccountSummary, Storage, Timestamp};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::paging::Page;
 use super::protocol::{AccountInfo, Failure, FailureKind};
 use crate::account::changes::{self, Account};
 use crate::config::Config;
@@ -56,7 +57,7 @@ pub async fn show(storage: &dyn Storage, account: &Account) -> Result<AccountInf
         .ok_or_else(|| changes::Error::Missing(account.jid()).into())
 }
 
-/// Lists accounts of one host or of all, at most `limit` of each, without their sessions.
+/// Lists accounts of one host or of all, one page of each, without their sessions.
 ///
 /// # Errors
 /// What the database says.
@@ -65,29 +66,24 @@ pub async fn list(
     config: &Config,
     host: Option<&str>,
     search: Option<&str>,
-    limit: u32,
+    page: &Page,
 ) -> Result<Vec<AccountInfo>, Failure> {
-    const PAGE: u32 = 500;
     let mut all = Vec::new();
     for served in config
         .hosts
         .iter()
         .filter(|h| host.is_none_or(|host| host == h.name))
     {
-        let mut left = limit;
-        let mut after: Option<String> = None;
-        while left > 0 {
-            let wanted = left.min(PAGE);
-            let page = storage
-                .account_list(&served.name, after.as_deref(), search, wanted)
+        let mut page = page.clone();
+        while let Some(rows) = page.rows() {
+            let found = storage
+                .account_list(&served.name, page.after.as_deref(), search, rows)
                 .await?;
-            let got = u32::try_from(page.len()).unwrap_or(wanted);
-            after = page.last().map(|a| a.localpart.clone());
-            all.extend(page.into_iter().map(info));
-            left = left.saturating_sub(got);
-            if got < wanted {
-                break;
-            }
+            page.advance(
+                found.len(),
+                found.last().map(|last| last.localpart.as_str()),
+            );
+            all.extend(found.into_iter().map(info));
         }
     }
     Ok(all)

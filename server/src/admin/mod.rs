@@ -18,6 +18,7 @@ pub mod invitations;
 pub mod log;
 pub mod maintenance;
 pub mod operations;
+pub mod paging;
 pub mod protocol;
 pub mod pubsub;
 pub mod push;

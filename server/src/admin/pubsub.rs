@@ -5,6 +5,7 @@ use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use super::accounts::date;
+use super::paging::Page;
 use super::protocol::{Failure, FailureKind};
 use crate::config::Config;
 use crate::pubsub::service;
@@ -31,9 +32,6 @@ pub struct NodeInfo {
     /// Bare JIDs.
     pub banned: Vec<String>,
 }
-
-/// Nodes read in one step.
-const PAGE: u32 = 500;
 
 /// Parses the domain of a service that is served.
 ///
@@ -106,18 +104,19 @@ pub async fn list(
     storage: &dyn Storage,
     config: &Config,
     host: Option<&str>,
+    page: &Page,
 ) -> Result<Vec<NodeInfo>, Failure> {
     let mut all = Vec::new();
     let hosts = config.hosts.iter();
     for served in hosts.filter(|one| host.is_none_or(|host| host == one.name)) {
         let service = served.pubsub_domain();
-        let mut after: Option<String> = None;
-        loop {
-            let page = storage.pubsub_nodes(&service, after.as_deref(), PAGE);
-            let page = page.await?;
-            let Some(last) = page.last() else { break };
-            after = Some(last.node.clone());
-            all.extend(page.iter().map(|node| info(node, &service, &[])));
+        let mut page = page.clone();
+        while let Some(rows) = page.rows() {
+            let found = storage
+                .pubsub_nodes(&service, page.after.as_deref(), rows)
+                .await?;
+            page.advance(found.len(), found.last().map(|last| last.node.as_str()));
+            all.extend(found.iter().map(|node| info(node, &service, &[])));
         }
     }
     Ok(all)

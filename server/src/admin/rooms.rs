@@ -5,6 +5,7 @@ use eider_xmpp::jid::{BareJid, prepare_localpart};
 use serde::{Deserialize, Serialize};
 
 use super::accounts::date;
+use super::paging::Page;
 use super::protocol::{Failure, FailureKind};
 use crate::account::changes::AccountChanges;
 use crate::account::presence::RoomChange;
@@ -34,9 +35,6 @@ pub struct RoomInfo {
     /// Bare JIDs and domains.
     pub banned: Vec<String>,
 }
-
-/// Rooms read in one step.
-const PAGE: u32 = 500;
 
 /// Parses the address of a room of a host that is served.
 ///
@@ -150,18 +148,19 @@ pub async fn list(
     storage: &dyn Storage,
     config: &Config,
     host: Option<&str>,
+    page: &Page,
 ) -> Result<Vec<RoomInfo>, Failure> {
     let mut all = Vec::new();
     let hosts = config.hosts.iter();
     for served in hosts.filter(|one| host.is_none_or(|host| host == one.name)) {
         let service = served.rooms_domain();
-        let mut after: Option<String> = None;
-        loop {
-            let page = storage.room_list(&service, RoomsListed::All, after.as_deref(), PAGE);
-            let page = page.await?;
-            let Some(last) = page.last() else { break };
-            after = Some(last.name.clone());
-            all.extend(page.iter().map(|room| info(room, &service, &[])));
+        let mut page = page.clone();
+        while let Some(rows) = page.rows() {
+            let found = storage
+                .room_list(&service, RoomsListed::All, page.after.as_deref(), rows)
+                .await?;
+            page.advance(found.len(), found.last().map(|last| last.name.as_str()));
+            all.extend(found.iter().map(|room| info(room, &service, &[])));
         }
     }
     Ok(all)

@@ -180,6 +180,7 @@ async fn database_findings(global: &Global, config: &Config) -> Vec<Finding> {
     let request = UserList {
         host: None,
         search: None,
+        after: None,
         // One more shows whether the list is complete.
         limit: database::ACCOUNTS_MAX + 1,
     };

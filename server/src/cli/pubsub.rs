@@ -16,6 +16,12 @@ pub enum Pubsub {
         /// List only the nodes of this host's service
         #[arg(long)]
         host: Option<String>,
+        /// Continue after this node
+        #[arg(long, value_name = "NAME", requires = "host")]
+        after: Option<String>,
+        /// The maximum number of nodes to list per host
+        #[arg(long)]
+        limit: Option<u32>,
     },
     /// Show a node with its owners, publishers, members and banned users
     Show {
@@ -39,8 +45,8 @@ pub enum Pubsub {
 /// Why it was not done.
 pub async fn run(global: &Global, command: Pubsub) -> Result<(), Failure> {
     match command {
-        Pubsub::List { host } => {
-            let nodes: Vec<NodeInfo> = ask(global, PubsubList { host }).await?;
+        Pubsub::List { host, after, limit } => {
+            let nodes: Vec<NodeInfo> = ask(global, PubsubList { host, after, limit }).await?;
             list(global, &nodes);
         }
         Pubsub::Show { service, node } => {

@@ -16,6 +16,12 @@ pub enum Room {
         /// List only the rooms of this host
         #[arg(long)]
         host: Option<String>,
+        /// Continue after this room name, without @ and the service
+        #[arg(long, value_name = "NAME", requires = "host")]
+        after: Option<String>,
+        /// The maximum number of rooms to list per host
+        #[arg(long)]
+        limit: Option<u32>,
     },
     /// Show a room with its owners, admins, members and banned users
     Show {
@@ -71,8 +77,8 @@ pub enum Room {
 /// Why it was not done.
 pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
     match command {
-        Room::List { host } => {
-            let rooms: Vec<RoomInfo> = ask(global, RoomList { host }).await?;
+        Room::List { host, after, limit } => {
+            let rooms: Vec<RoomInfo> = ask(global, RoomList { host, after, limit }).await?;
             list(global, &rooms);
         }
         Room::Show { room } => {

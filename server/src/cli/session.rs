@@ -15,6 +15,12 @@ pub enum Session {
     List {
         /// List only the sessions of this account
         account: Option<String>,
+        /// Continue after this session, for example anna@example.org/phone
+        #[arg(long, value_name = "JID")]
+        after: Option<String>,
+        /// The maximum number of sessions to list
+        #[arg(long)]
+        limit: Option<u32>,
     },
     /// Close one session, or all sessions of an account
     Kick {
@@ -29,8 +35,20 @@ pub enum Session {
 /// Why it was not done.
 pub async fn run(global: &Global, command: Session) -> Result<(), Failure> {
     match command {
-        Session::List { account } => {
-            let sessions: Vec<SessionInfo> = ask(global, SessionList { account }).await?;
+        Session::List {
+            account,
+            after,
+            limit,
+        } => {
+            let sessions: Vec<SessionInfo> = ask(
+                global,
+                SessionList {
+                    account,
+                    after,
+                    limit,
+                },
+            )
+            .await?;
             list(global, &sessions);
         }
         Session::Kick { jid } => {

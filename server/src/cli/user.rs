@@ -57,6 +57,9 @@ pub enum User {
         /// List only accounts whose user name contains this text
         #[arg(long)]
         search: Option<String>,
+        /// Continue after this user name, without @ and the host
+        #[arg(long, value_name = "NAME", requires = "host")]
+        after: Option<String>,
         /// The maximum number of accounts to list per host
         #[arg(long, default_value_t = 10_000)]
         limit: u32,
@@ -120,11 +123,13 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
         User::List {
             host,
             search,
+            after,
             limit,
         } => {
             let request = UserList {
                 host,
                 search,
+                after,
                 // One more shows whether the list is complete.
                 limit: limit.saturating_add(1),
             };

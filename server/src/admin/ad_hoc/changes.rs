@@ -132,6 +132,8 @@ impl Submission<'_> {
         let account = jid.bare_str().to_owned();
         let list = SessionList {
             account: Some(account.clone()),
+            after: None,
+            limit: None,
         };
         let sessions = self.client.ask(list).await?;
         if sessions

@@ -134,6 +134,7 @@ impl Submission<'_> {
                 let list = UserList {
                     host: Some(host),
                     search: None,
+                    after: None,
                     limit,
                 };
                 let accounts = client.ask(list).await?;

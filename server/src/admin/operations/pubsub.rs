@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use crate::admin::paging::Page;
 use crate::admin::protocol::Failure;
 use crate::admin::pubsub::{self, NodeInfo};
 
@@ -18,6 +19,10 @@ inputs! {
     pub struct PubsubList {
         /// Only this host; by default, all hosts.
         pub host: Option<String>,
+        /// Continues after this node name, the last of the previous page. Requires `host`.
+        pub after: Option<String>,
+        /// The maximum number per host; by default, all.
+        pub limit: Option<u32>,
     }
 
     /// Shows a node with its affiliations.
@@ -54,7 +59,9 @@ impl Operation for PubsubList {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        pubsub::list(context.storage(), &context.config, self.host.as_deref()).await
+        let host = self.host.as_deref();
+        let page = Page::new(host, self.after, self.limit)?;
+        pubsub::list(context.storage(), &context.config, host, &page).await
     }
 }
 

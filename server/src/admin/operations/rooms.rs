@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::account::presence::RoomChange;
 use crate::admin::accounts;
+use crate::admin::paging::Page;
 use crate::admin::protocol::Failure;
 use crate::admin::rooms::{self, RoomInfo};
 
@@ -22,6 +23,10 @@ inputs! {
     pub struct RoomList {
         /// Only this host; by default, all hosts.
         pub host: Option<String>,
+        /// Continues after this room name, the last of the previous page. Requires `host`.
+        pub after: Option<String>,
+        /// The maximum number per host; by default, all.
+        pub limit: Option<u32>,
     }
 
     /// Shows a room with its affiliations.
@@ -76,7 +81,9 @@ impl Operation for RoomList {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        rooms::list(context.storage(), &context.config, self.host.as_deref()).await
+        let host = self.host.as_deref();
+        let page = Page::new(host, self.after, self.limit)?;
+        rooms::list(context.storage(), &context.config, host, &page).await
     }
 }
 

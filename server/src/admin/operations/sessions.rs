@@ -23,6 +23,10 @@ inputs! {
     pub struct SessionList {
         /// Only the sessions of this bare JID.
         pub account: Option<String>,
+        /// Continues after this full JID, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list; by default, all.
+        pub limit: Option<u32>,
     }
 
     /// Closes sessions, and returns their number.
@@ -65,7 +69,12 @@ impl Operation for SessionList {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let all = &context.live()?.accounts.sessions;
-        Ok(sessions::list(context, all, self.account.as_deref()).await)
+        let mut found = sessions::list(context, all, self.account.as_deref()).await;
+        if let Some(after) = &self.after {
+            found.retain(|session| session.jid > *after);
+        }
+        found.truncate(self.limit.map_or(usize::MAX, |limit| limit as usize));
+        Ok(found)
     }
 }
 

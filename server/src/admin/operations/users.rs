@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::account::changes::{Account, Change};
+use crate::admin::paging::Page;
 use crate::admin::protocol::{AccountInfo, Count, Failure, Names, Password};
 use crate::admin::{accounts, sessions};
 
@@ -63,6 +64,8 @@ inputs! {
         pub host: Option<String>,
         /// Only accounts whose user name contains this text.
         pub search: Option<String>,
+        /// Continues after this user name, the last of the previous page. Requires `host`.
+        pub after: Option<String>,
         /// The maximum number per host.
         pub limit: u32,
     }
@@ -222,7 +225,8 @@ impl Operation for UserList {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (host, search) = (self.host.as_deref(), self.search.as_deref());
-        accounts::list(context.storage(), &context.config, host, search, self.limit).await
+        let page = Page::new(host, self.after, Some(self.limit))?;
+        accounts::list(context.storage(), &context.config, host, search, &page).await
     }
 }
 
