@@ -320,6 +320,7 @@ impl Begun {
         let live = Live {
             accounts: core.extensions.changes.clone(),
             notices: core.extensions.notices.clone(),
+            actor: core.parts.router.clone(),
             attempts: attempts.clone(),
             tls: tls.clone(),
             files: files.cloned(),

@@ -23,6 +23,7 @@ use crate::config::{Config, ConfigWatch};
 use crate::gateways::Components;
 use crate::lifecycle::Lifecycle;
 use crate::s2s::Federation;
+use crate::services::acting::Actor;
 use crate::tls::TlsContext;
 use crate::trace::Tracer;
 use crate::uploads::store::Files;
@@ -33,6 +34,8 @@ pub struct Live {
     pub accounts: AccountChanges,
     /// Its messages of the day and welcome messages.
     pub notices: Arc<Notices>,
+    /// Sends stanzas in the name of its accounts and hosts.
+    pub actor: Arc<dyn Actor>,
     /// Tries to log in to it.
     pub attempts: Arc<Attempts>,
     /// Its configuration.

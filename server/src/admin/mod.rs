@@ -3,6 +3,7 @@
 
 pub mod about;
 pub mod accounts;
+mod acting;
 pub mod ad_hoc;
 pub mod calls;
 pub mod certificates;

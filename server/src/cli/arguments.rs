@@ -45,6 +45,14 @@ enum Command {
     /// List or revoke the devices of an account
     #[command(subcommand)]
     Client(cli::client::Client),
+    /// List or change the contacts of an account
+    #[command(subcommand)]
+    Roster(cli::roster::Roster),
+    /// Show or replace the vCard of an account
+    #[command(subcommand)]
+    Vcard(cli::vcard::Vcard),
+    /// Send a chat message to a user
+    Send(cli::send::Message),
     /// Test push notifications
     #[command(subcommand)]
     Push(cli::push::Push),
@@ -169,6 +177,9 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Room(command) => cli::room::run(global, command).await,
             Command::Pubsub(command) => cli::pubsub::run(global, command).await,
             Command::Client(command) => cli::client::run(global, command).await,
+            Command::Roster(command) => cli::roster::run(global, command).await,
+            Command::Vcard(command) => cli::vcard::run(global, command).await,
+            Command::Send(command) => cli::send::run(global, command).await,
             Command::Push(command) => cli::push::run(global, command).await,
             Command::Report(command) => cli::report::run(global, command).await,
             Command::Federation(command) => cli::federation::run(global, command).await,

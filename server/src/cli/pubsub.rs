@@ -1,10 +1,10 @@
-//! `eider pubsub`: lists, shows and deletes the nodes of the publish-subscribe services (XEP-0060).
+//! `eider pubsub`: manages and publishes to the nodes of the publish-subscribe services (XEP-0060).
 
 use clap::Subcommand;
 
 use super::request::ask;
-use super::{Global, output};
-use crate::admin::operations::pubsub::{PubsubDelete, PubsubList, PubsubShow};
+use super::{Global, input, output};
+use crate::admin::operations::pubsub::{PubsubDelete, PubsubList, PubsubPublish, PubsubShow};
 use crate::admin::protocol::Failure;
 use crate::admin::pubsub::NodeInfo;
 
@@ -30,6 +30,21 @@ pub enum Pubsub {
         /// The name of the node
         node: String,
     },
+    /// Publish an item in the name of an account
+    Publish {
+        /// The service, for example pubsub.example.org
+        service: String,
+        /// The name of the node
+        node: String,
+        /// The payload as one XML element, or - to read it from standard input
+        xml: String,
+        /// The publishing account, which needs the right to publish to the node
+        #[arg(long, value_name = "ACCOUNT")]
+        from: String,
+        /// The id of the item, which replaces an item with the same id; by default, a random one
+        #[arg(long)]
+        id: Option<String>,
+    },
     /// Delete a node with its items, and notify its subscribers
     Delete {
         /// The service, for example pubsub.example.org
@@ -53,6 +68,27 @@ pub async fn run(global: &Global, command: Pubsub) -> Result<(), Failure> {
             let request = PubsubShow { service, node };
             let info: NodeInfo = ask(global, request).await?;
             show(global, &info);
+        }
+        Pubsub::Publish {
+            service,
+            node,
+            xml,
+            from,
+            id,
+        } => {
+            let xml = input::text(xml)?;
+            let request = PubsubPublish {
+                from,
+                service,
+                node,
+                id,
+                xml,
+            };
+            let item = ask(global, request).await?;
+            match global.json {
+                true => output::json(&item),
+                false => output::line(format_args!("item {} was published", item.id)),
+            }
         }
         Pubsub::Delete { service, node } => {
             let request = PubsubDelete { service, node };

@@ -1,8 +1,9 @@
 //! XEP-0356: stanzas that privileged components send on behalf of accounts. They take the same path as the accounts' own
-//! stanzas.
+//! stanzas. Administrative operations act for accounts in the same way.
 
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -16,8 +17,9 @@ use super::pending_requests::within_time;
 use super::{Router, Turn};
 use crate::config::{Config, ExternalComponent};
 use crate::destination::Destination;
-use crate::errors::storage_error;
+use crate::errors::{storage_error, unconfirmed};
 use crate::gateways::permissions::{log_refusal, permits};
+use crate::services::acting::Actor;
 use crate::sessions::SessionHandle;
 use crate::sessions::federation::{Outbound, OutboundRoute};
 use crate::sessions::mailbox::Refused;
@@ -271,6 +273,44 @@ impl Router {
         };
         tokio::spawn(answering);
         Ok(())
+    }
+}
+
+#[async_trait]
+impl Actor for Router {
+    async fn act(&self, sender: &BareJid, stanza: &Stanza) -> Result<(), StanzaError> {
+        if sender.localpart().is_none() {
+            return self
+                .post
+                .send(stanza, stanza.to().ok_or_else(forbidden)?)
+                .await;
+        }
+        let busy = |text: &str| {
+            let error = StanzaError::new(StanzaCondition::ResourceConstraint);
+            error.kind(ErrorType::Wait).text(text)
+        };
+        let stay = self.sessions.peers.enter(&sender.to_jid());
+        let stay = stay.map_err(|_| busy("the account is moving to another member"))?;
+        let heard = Arc::<CapturedReply>::default();
+        let acting = self.acting(sender, &heard).await?;
+        let answered = if stanza.kind() == Kind::Iq {
+            let expected = self.asks.expect(sender);
+            let (id, answered) = expected.ok_or_else(|| busy("too many requests are waiting"))?;
+            let request = stanza.rewrite().id(&id).build();
+            self.take(&acting, &request, Turn::Now).await;
+            Some(answered)
+        } else {
+            self.take(&acting, stanza, Turn::Now).await;
+            None
+        };
+        drop(stay);
+        let at_once = heard.0.lock().take();
+        let reply = match (at_once, answered) {
+            (None, Some(answered)) => Some(within_time(answered).await.ok_or_else(unconfirmed)?),
+            (reply, _) => reply,
+        };
+        let error = reply.and_then(|reply| reply.child("error", ns::CLIENT));
+        error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)))
     }
 }
 

@@ -1,4 +1,5 @@
 //! Stanzas that the built-in services (group chat, pubsub and ban lists) send in their own name.
 
+pub mod acting;
 pub mod messages;
 pub mod requests;

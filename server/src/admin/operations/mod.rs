@@ -37,6 +37,7 @@ mod declaration;
 pub mod devices;
 pub mod federation;
 pub mod invitations;
+pub mod messages;
 pub mod notices;
 pub mod pubsub;
 pub mod reports;
@@ -49,6 +50,7 @@ pub mod sessions;
 mod tests;
 pub mod uploads;
 pub mod users;
+pub mod vcards;
 
 use async_trait::async_trait;
 use serde::Serialize;
@@ -70,6 +72,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         devices::OPERATIONS,
         federation::OPERATIONS,
         invitations::OPERATIONS,
+        messages::OPERATIONS,
         notices::OPERATIONS,
         pubsub::OPERATIONS,
         reports::OPERATIONS,
@@ -79,6 +82,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         sessions::OPERATIONS,
         uploads::OPERATIONS,
         users::OPERATIONS,
+        vcards::OPERATIONS,
     ];
     TOPICS.iter().copied().flatten()
 }

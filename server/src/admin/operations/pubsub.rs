@@ -1,17 +1,23 @@
 //! Operations on the nodes of publish-subscribe services.
 
 use async_trait::async_trait;
+use eider_xmpp::element::Element;
+use eider_xmpp::ns;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use crate::admin::acting;
 use crate::admin::paging::Page;
 use crate::admin::protocol::Failure;
 use crate::admin::pubsub::{self, NodeInfo};
+use crate::xep::pep::token;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<PubsubList>(),
     Entry::of::<PubsubShow>(),
     Entry::of::<PubsubDelete>(),
+    Entry::of::<PubsubPublish>(),
 ];
 
 inputs! {
@@ -39,6 +45,20 @@ inputs! {
         pub service: String,
         /// The node's name.
         pub node: String,
+    }
+
+    /// Publishes an item in the name of an account, which needs the right to do so.
+    pub struct PubsubPublish {
+        /// The publishing account.
+        pub from: String,
+        /// The service's domain.
+        pub service: String,
+        /// The node's name.
+        pub node: String,
+        /// The id of the item, which replaces an item with the same id; by default, a random one.
+        pub id: Option<String>,
+        /// The payload, as one XML element.
+        pub xml: String,
     }
 }
 
@@ -110,4 +130,41 @@ impl Operation for PubsubDelete {
         tracing::info!(%service, node, "pubsub node deleted by command");
         Ok(info)
     }
+}
+
+#[async_trait]
+impl Operation for PubsubPublish {
+    type Output = Published;
+    const DECLARATION: Declaration =
+        Declaration::changes("pubsub", "pubsub-publish").on(Placement::Home);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.from.as_str(), self.service.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "from": self.from, "service": self.service, "node": self.node, "id": self.id })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let service = pubsub::named(&self.service, &context.config)?;
+        let publisher = acting::account(context, &self.from).await?;
+        let payload = acting::element(&self.xml, ns::PUBSUB)?;
+        let (node, id) = (self.node, self.id.unwrap_or_else(token));
+        let item = Element::new("item", ns::PUBSUB).with_attr("id", id.as_str());
+        let publish = Element::new("publish", ns::PUBSUB)
+            .with_attr("node", node.as_str())
+            .with_child(item.with_child(payload));
+        let request = Element::new("pubsub", ns::PUBSUB).with_child(publish);
+        acting::set(context, &publisher, &service, request).await?;
+        tracing::info!(%service, node, "item published by command");
+        Ok(Published { id })
+    }
+}
+
+/// An item that has been stored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Published {
+    /// Its id.
+    pub id: String,
 }

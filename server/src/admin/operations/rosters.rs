@@ -2,19 +2,48 @@
 
 use async_trait::async_trait;
 use eider_storage::{RosterItem, Subscription};
+use eider_xmpp::element::Element;
+use eider_xmpp::ns;
+use eider_xmpp::payload::roster::query;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Needs, Operation};
+use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use crate::admin::acting;
 use crate::admin::protocol::Failure;
 
-pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<RosterShow>()];
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<RosterShow>(),
+    Entry::of::<RosterSet>(),
+    Entry::of::<RosterRemove>(),
+];
 
 inputs! {
     /// Lists an account's contacts.
     pub struct RosterShow {
         /// The account's bare JID.
         pub account: String,
+    }
+
+    /// Adds a contact, or replaces its name and groups. Presence subscriptions do not change.
+    pub struct RosterSet {
+        /// The account's bare JID.
+        pub account: String,
+        /// The contact's address.
+        pub contact: String,
+        /// The name to show.
+        pub name: Option<String>,
+        /// Its groups.
+        #[serde(default)]
+        pub groups: Vec<String>,
+    }
+
+    /// Removes a contact, and cancels the presence subscriptions in both directions.
+    pub struct RosterRemove {
+        /// The account's bare JID.
+        pub account: String,
+        /// The contact's address.
+        pub contact: String,
     }
 }
 
@@ -44,6 +73,61 @@ impl Operation for RosterShow {
             .collect();
         contacts.sort_by(|a, b| a.jid.cmp(&b.jid));
         Ok(contacts)
+    }
+}
+
+#[async_trait]
+impl Operation for RosterSet {
+    type Output = ();
+    const DECLARATION: Declaration =
+        Declaration::changes("rosters", "roster-set").on(Placement::Home);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account, "contact": self.contact })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = acting::any_account(context, &self.account).await?;
+        let contact = acting::address(&self.contact)?;
+        let mut item = Element::new("item", ns::ROSTER)
+            .with_attr("jid", contact.as_str())
+            .with_attr_opt("name", self.name);
+        for group in &self.groups {
+            item.push(Element::new("group", ns::ROSTER).with_text(group));
+        }
+        acting::set(context, &account, &account, query(None, [item])).await?;
+        tracing::info!(%account, "roster item set by command");
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Operation for RosterRemove {
+    type Output = ();
+    const DECLARATION: Declaration =
+        Declaration::changes("rosters", "roster-remove").on(Placement::Home);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account, "contact": self.contact })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = acting::any_account(context, &self.account).await?;
+        let contact = acting::address(&self.contact)?;
+        let item = Element::new("item", ns::ROSTER)
+            .with_attr("jid", contact.as_str())
+            .with_attr("subscription", "remove");
+        acting::set(context, &account, &account, query(None, [item])).await?;
+        tracing::info!(%account, "roster item removed by command");
+        Ok(())
     }
 }
 

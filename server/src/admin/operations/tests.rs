@@ -31,6 +31,12 @@ announce {"request":"announce","host":"one.example","text":"hunter2"}
 notice-show {"request":"notice-show","host":"one.example"}
 motd-set {"request":"motd-set","host":"one.example","text":"hunter2"}
 welcome-set {"request":"welcome-set","host":"one.example","text":"hunter2"}
+message-send {"request":"message-send","to":"a@one.example","body":"hunter2"}
+roster-set {"request":"roster-set","account":"a@one.example","contact":"b@x","name":"B","groups":["g"]}
+roster-remove {"request":"roster-remove","account":"a@one.example","contact":"b@x"}
+vcard-show {"request":"vcard-show","account":"a@one.example"}
+vcard-set {"request":"vcard-set","account":"a@one.example","xml":"hunter2"}
+pubsub-publish {"request":"pubsub-publish","from":"a@one.example","service":"pubsub.one.example","node":"n","id":"1","xml":"hunter2"}
 session-list {"request":"session-list","account":"a@one.example"}
 session-kick {"request":"session-kick","jid":"a@one.example/phone"}
 trace {"request":"trace","account":"a@one.example"}
@@ -175,6 +181,7 @@ fn an_administrator_of_one_host_reaches_only_that_host() {
     }
     for line in [
         r#"{"request":"user-list","limit":5}"#,
+        r#"{"request":"message-send","from":"a@one.example","to":"b@two.example","body":"x"}"#,
         r#"{"request":"session-kick","jid":"a@one.example/b@two.example"}"#,
         r#"{"request":"invitation","wanted":"create","host":"two.example","from":"a@one.example"}"#,
     ] {

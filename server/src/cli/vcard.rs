@@ -1,0 +1,49 @@
+//! `eider vcard`: shows and replaces the vCard of an account (XEP-0054).
+
+use clap::Subcommand;
+
+use super::request::ask;
+use super::{Global, input, output};
+use crate::admin::operations::vcards::{VcardSet, VcardShow};
+use crate::admin::protocol::Failure;
+
+/// Show or replace the vCard of an account
+#[derive(Debug, Subcommand)]
+pub enum Vcard {
+    /// Print the vCard as XML
+    Show {
+        /// The account, for example anna@example.org
+        account: String,
+    },
+    /// Replace the vCard; its photo becomes the account's avatar
+    Set {
+        /// The account, for example anna@example.org
+        account: String,
+        /// The vCard element, or - to read it from standard input
+        xml: String,
+    },
+}
+
+/// Runs the subcommand.
+///
+/// # Errors
+/// Why it was not done.
+pub async fn run(global: &Global, command: Vcard) -> Result<(), Failure> {
+    match command {
+        Vcard::Show { account } => {
+            let vcard = ask(global, VcardShow { account }).await?;
+            match global.json {
+                true => output::json(&vcard),
+                false => output::line(&vcard.xml),
+            }
+        }
+        Vcard::Set { account, xml } => {
+            let xml = input::text(xml)?;
+            ask(global, VcardSet { account, xml }).await?;
+            if !global.json {
+                output::line("the vCard was saved");
+            }
+        }
+    }
+    Ok(())
+}
