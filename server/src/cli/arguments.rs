@@ -62,6 +62,9 @@ enum Command {
     /// Manage publish-subscribe nodes
     #[command(subcommand)]
     Pubsub(cli::pubsub::Pubsub),
+    /// List or delete uploaded files
+    #[command(subcommand)]
+    Upload(cli::upload::Upload),
     /// List spam and abuse reports
     #[command(subcommand)]
     Report(cli::report::Report),
@@ -181,6 +184,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Vcard(command) => cli::vcard::run(global, command).await,
             Command::Send(command) => cli::send::run(global, command).await,
             Command::Push(command) => cli::push::run(global, command).await,
+            Command::Upload(command) => cli::upload::run(global, command).await,
             Command::Report(command) => cli::report::run(global, command).await,
             Command::Federation(command) => cli::federation::run(global, command).await,
             Command::Component(command) => cli::component::run(global, command).await,

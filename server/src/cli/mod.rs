@@ -33,6 +33,7 @@ pub mod session;
 pub mod status;
 pub mod storage;
 pub mod trace;
+mod upload;
 pub mod user;
 mod vcard;
 

@@ -78,6 +78,23 @@ pub trait Uploads {
         now: Timestamp,
     ) -> Result<bool, Error>;
 
+    /// An account's files that can be downloaded at `now`, in the order of their ids after `after`, at most `limit`.
+    async fn upload_list(
+        &self,
+        account: AccountId,
+        after: Option<&str>,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<Upload>, Error>;
+
+    /// Makes a file expire at once. Returns false if the account has no such file that is still valid at `now`.
+    async fn upload_expire(
+        &self,
+        account: AccountId,
+        id: &str,
+        now: Timestamp,
+    ) -> Result<bool, Error>;
+
     /// Ids of files that are to be removed, for their age at `now` or whatever time it is.
     async fn upload_ended(&self, now: Timestamp, limit: u32) -> Result<Vec<String>, Error>;
 

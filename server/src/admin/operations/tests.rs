@@ -65,6 +65,8 @@ component-add {"request":"component","wanted":"add","component":{"name":"c","sec
 component-remove {"request":"component","wanted":"remove","name":"c"}
 certificate-list {"request":"certificate-list"}
 certificate-renew {"request":"certificate-renew","host":"one.example"}
+upload-list {"request":"upload-list","account":"a@one.example","after":"1","limit":5}
+upload-delete {"request":"upload-delete","account":"a@one.example","id":"hunter2"}
 upload-slot {"request":"upload-slot","host":"one.example"}
 cluster-status {"request":"cluster","seen_here":true}
 cluster-remove {"request":"cluster-remove","member":"1"}

@@ -1,19 +1,46 @@
 //! Operations on uploaded files.
 
 use async_trait::async_trait;
+use eider_storage::Upload;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Operation};
-use crate::admin::protocol::Failure;
+use super::{Context, Declaration, Entry, Needs, Operation};
+use crate::admin::accounts::date;
+use crate::admin::paging::Page;
+use crate::admin::protocol::{Count, Failure, FailureKind};
 use crate::admin::uploads::{self, Slot};
+use crate::clock;
 
-pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<UploadSlot>()];
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<UploadSlot>(),
+    Entry::of::<UploadList>(),
+    Entry::of::<UploadDelete>(),
+];
 
 inputs! {
     /// Issues an upload slot for the test file of `eider check`.
     pub struct UploadSlot {
         /// The host to test.
         pub host: String,
+    }
+
+    /// Lists an account's files in the order of their ids.
+    pub struct UploadList {
+        /// The account's bare JID.
+        pub account: String,
+        /// Continues after this id, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list.
+        pub limit: u32,
+    }
+
+    /// Makes a file expire at once. Maintenance then removes its content.
+    pub struct UploadDelete {
+        /// The account's bare JID.
+        pub account: String,
+        /// The file's id. Anyone who knows it can download the file, so it is not logged.
+        pub id: String,
     }
 }
 
@@ -34,5 +61,90 @@ impl Operation for UploadSlot {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let files = context.live()?.files.as_ref();
         uploads::slot(context.storage(), files, &context.config, &self.host).await
+    }
+}
+
+#[async_trait]
+impl Operation for UploadList {
+    type Output = Vec<UploadInfo>;
+    const DECLARATION: Declaration =
+        Declaration::reads("uploads", "upload-list").needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        let owner = context.account_id(&account).await?;
+        let mut page = Page::new(Some(&account.host), self.after, Some(self.limit))?;
+        let (storage, now, mut all) = (context.storage(), clock::timestamp(), Vec::new());
+        while let Some(rows) = page.rows() {
+            let found = storage
+                .upload_list(owner, page.after.as_deref(), now, rows)
+                .await?;
+            page.advance(found.len(), found.last().map(|last| last.id.as_str()));
+            all.extend(found.into_iter().map(UploadInfo::from));
+        }
+        Ok(all)
+    }
+}
+
+#[async_trait]
+impl Operation for UploadDelete {
+    type Output = Count;
+    const DECLARATION: Declaration =
+        Declaration::changes("uploads", "upload-delete").needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        let owner = context.account_id(&account).await?;
+        let (jid, now) = (account.jid(), clock::timestamp());
+        if !context
+            .storage()
+            .upload_expire(owner, &self.id, now)
+            .await?
+        {
+            let failure = Failure::new(FailureKind::NotFound, format!("{jid} has no such file"));
+            return Err(failure.hint(format!("eider upload list {jid}")));
+        }
+        tracing::info!(account = jid, "uploaded file deleted by command");
+        Ok(Count { count: 1 })
+    }
+}
+
+/// One uploaded file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UploadInfo {
+    /// Its id.
+    pub id: String,
+    /// Its name, as the client sent it.
+    pub name: String,
+    /// Its size.
+    pub bytes: u64,
+    /// When its upload was requested: `2026-03-01T12:00:00Z`.
+    pub created: String,
+}
+
+impl From<Upload> for UploadInfo {
+    fn from(upload: Upload) -> Self {
+        Self {
+            id: upload.id,
+            name: upload.name,
+            bytes: upload.size,
+            created: date(upload.made_at),
+        }
     }
 }

@@ -158,6 +158,38 @@ impl Uploads for Postgres {
         lease.end(result).await
     }
 
+    async fn upload_list(
+        &self,
+        account: AccountId,
+        after: Option<&str>,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<Upload>, Error> {
+        let sql = "SELECT id, account, host, name, content_type, size, purpose, made_at, stored_at, expires_at FROM upload
+                   WHERE account = $1 AND id > $2 AND stored_at IS NOT NULL AND expires_at > $3 ORDER BY id LIMIT $4";
+        let statement = sqlx::query(sql)
+            .bind(account.0)
+            .bind(after.unwrap_or_default())
+            .bind(now.0)
+            .bind(i64::from(limit));
+        let rows = self.all(statement).await?;
+        rows.iter().map(upload).collect()
+    }
+
+    async fn upload_expire(
+        &self,
+        account: AccountId,
+        id: &str,
+        now: Timestamp,
+    ) -> Result<bool, Error> {
+        let sql =
+            "UPDATE upload SET expires_at = 0 WHERE account = $1 AND id = $2 AND expires_at > $3";
+        let statement = sqlx::query(sql).bind(account.0).bind(id).bind(now.0);
+        let mut lease = self.begin().await?;
+        let result = lease.execute(statement).await.map(|rows| rows > 0);
+        lease.end(result).await
+    }
+
     async fn upload_ended(&self, now: Timestamp, limit: u32) -> Result<Vec<String>, Error> {
         let sql = "SELECT id FROM upload WHERE stored_at IS NOT NULL AND expires_at <= $1 ORDER BY expires_at LIMIT $2";
         let statement = sqlx::query(sql).bind(now.0).bind(i64::from(limit));

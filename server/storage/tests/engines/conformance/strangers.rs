@@ -570,6 +570,9 @@ pub async fn every_call(bench: &mut Bench) {
     for (call, holds) in push::as_stranger(s, eve).await {
         table.cell(call, holds);
     }
+    for (call, holds) in uploads::as_stranger(s, eve).await {
+        table.cell(call, holds);
+    }
     // What alice has uploaded takes none of eve's room.
     let upload = uploads::file(eve, "eves", 1, 0);
     let reserved = s.upload_reserve(&upload, UPLOADS).await.unwrap();

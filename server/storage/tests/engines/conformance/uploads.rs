@@ -158,3 +158,32 @@ pub async fn files_go_with_their_account(bench: &mut Bench) {
     assert_eq!(s.upload_get("a").await.unwrap(), None);
     assert!(s.upload_get("c").await.unwrap().is_some());
 }
+
+pub async fn files_are_listed_and_expired(bench: &mut Bench) {
+    let s = &bench.storage;
+    let (alice, eve) = (account(s, "alice").await, account(s, "eve").await);
+    for (owner, id) in [(alice, "a2"), (alice, "a1"), (eve, "e1")] {
+        stored(s, &file(owner, id, 1, 0)).await;
+    }
+    let missing = file(alice, "a3", 1, 0);
+    s.upload_reserve(&missing, LIMITS).await.unwrap();
+    let ids = |files: Vec<Upload>| files.into_iter().map(|file| file.id).collect::<Vec<_>>();
+    let list = |after, limit| s.upload_list(alice, after, at(1), limit);
+    assert_eq!(ids(list(None, 9).await.unwrap()), ["a1", "a2"]);
+    assert_eq!(ids(list(None, 1).await.unwrap()), ["a1"]);
+    assert_eq!(ids(list(Some("a1"), 9).await.unwrap()), ["a2"]);
+    assert!(s.upload_expire(alice, "a1", at(1)).await.unwrap());
+    assert!(!s.upload_expire(alice, "a1", at(1)).await.unwrap());
+    assert_eq!(ids(list(None, 9).await.unwrap()), ["a2"]);
+    assert_eq!(s.upload_ended(at(1), 9).await.unwrap(), ["a1"]);
+}
+
+/// Whether each call leaves the file `alices` alone when `eve` makes it.
+pub async fn as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> [(&'static str, bool); 2] {
+    let listed = s.upload_list(eve, None, at(0), 9).await.unwrap();
+    let expired = s.upload_expire(eve, "alices", at(0)).await.unwrap();
+    [
+        ("upload_list", listed.is_empty()),
+        ("upload_expire", !expired),
+    ]
+}

@@ -1,0 +1,86 @@
+//! `eider upload`: lists and deletes the files that an account has uploaded (XEP-0363).
+
+use clap::Subcommand;
+
+use super::request::ask;
+use super::{Global, output};
+use crate::admin::operations::uploads::{UploadDelete, UploadInfo, UploadList};
+use crate::admin::protocol::Failure;
+
+/// List or delete uploaded files
+#[derive(Debug, Subcommand)]
+pub enum Upload {
+    /// List the files of an account
+    List {
+        /// The account, for example anna@example.org
+        account: String,
+        /// Continue after the file with this id
+        #[arg(long, value_name = "ID")]
+        after: Option<String>,
+        /// The maximum number of files to list
+        #[arg(long, default_value_t = 1_000)]
+        limit: u32,
+    },
+    /// Delete a file
+    Delete {
+        /// The account, for example anna@example.org
+        account: String,
+        /// The id from `eider upload list`
+        id: String,
+    },
+}
+
+/// Runs the subcommand.
+///
+/// # Errors
+/// Why it was not done.
+pub async fn run(global: &Global, command: Upload) -> Result<(), Failure> {
+    match command {
+        Upload::List {
+            account,
+            after,
+            limit,
+        } => {
+            // One more shows whether the list is complete.
+            let request = UploadList {
+                account,
+                after,
+                limit: limit.saturating_add(1),
+            };
+            let mut files = ask(global, request).await?;
+            if files.len() > limit as usize {
+                files.truncate(limit as usize);
+                output::warn(format_args!(
+                    "there are more files than the {limit} shown; continue with --after"
+                ));
+            }
+            list(global, &files);
+        }
+        Upload::Delete { account, id } => {
+            let deleted = ask(global, UploadDelete { account, id }).await?;
+            match global.json {
+                true => output::json(&deleted),
+                false => output::line("the file was deleted"),
+            }
+        }
+    }
+    Ok(())
+}
+
+fn list(global: &Global, files: &[UploadInfo]) {
+    if global.json {
+        return files.iter().for_each(output::json);
+    }
+    let row = |file: &UploadInfo| {
+        // The name comes from the user.
+        let name = file.name.replace(char::is_control, " ");
+        vec![
+            file.id.clone(),
+            file.created.clone(),
+            output::bytes(file.bytes),
+            name,
+        ]
+    };
+    let rows: Vec<_> = files.iter().map(row).collect();
+    output::table(&["id", "created", "size", "name"], &rows, "no files");
+}
