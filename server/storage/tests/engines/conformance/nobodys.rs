@@ -1,7 +1,7 @@
 //! Lists the storage calls that need no check of which account owns the data.
 
 /// Calls that take nobody's key, and why that is right.
-pub const NOBODYS: [(&str, &str); 68] = [
+pub const NOBODYS: &[(&str, &str)] = &[
     ("account_create", "makes one"),
     ("account_login", "by name: the login itself"),
     ("account_id", "by name: whom to deliver to"),
