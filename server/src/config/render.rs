@@ -238,7 +238,7 @@ mod tests {
         for entry in std::fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_str().unwrap();
-            if path.is_dir() && name != "tests" {
+            if path.is_dir() && !["tests", "validate"].contains(&name) {
                 code(&path, text);
             } else if path.is_file() && !NOT_OBEYING.contains(&name) {
                 let file = std::fs::read_to_string(&path).unwrap();

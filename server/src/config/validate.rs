@@ -1,16 +1,14 @@
 //! Validates a configuration whose types are correct: ranges, names, and options that depend on each other.
 
-use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+mod cluster;
+mod hosts;
+mod storage;
 
-use raft_store::transport::JoinSecret;
+use std::collections::BTreeSet;
 
 use super::aliases::current_key;
-use super::federation::BAN_LIST;
-use super::hosts::ban_list;
-use super::listeners::meet;
 use super::load::Problem;
-use super::{Config, Engine, acme, components, federation, first_account, spelling, uploads};
+use super::{Config, acme, components, federation, first_account, spelling, uploads};
 
 /// Every problem of a configuration whose types are right. `place` says where a key was set.
 pub(super) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<Problem> {
@@ -18,8 +16,8 @@ pub(super) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
         problems: Vec::new(),
         place,
     };
-    hosts(config, &mut found);
-    names(config, &mut found);
+    hosts::validate(config, &mut found);
+    hosts::names(config, &mut found);
     listeners(config, &mut found);
     super::calls::validate(config, &mut found);
     login(config, &mut found);
@@ -28,8 +26,8 @@ pub(super) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     limits(config, &mut found);
     streams(config, &mut found);
     access(config, &mut found);
-    storage(config, &mut found);
-    cluster(config, &mut found);
+    storage::validate(config, &mut found);
+    cluster::validate(config, &mut found);
     for (i, rule) in config.federation.rules.iter().enumerate() {
         let key = format!("federation.rules.{i}");
         found.accounts(&format!("{key}.accounts"), &rule.accounts);
@@ -82,7 +80,7 @@ impl<P: Fn(&str) -> String> Findings<P> {
         }
     }
 
-    fn accounts(&mut self, key: &str, accounts: &[String]) {
+    pub fn accounts(&mut self, key: &str, accounts: &[String]) {
         for account in accounts {
             let jid = eider_xmpp::jid::BareJid::parse(account);
             if !jid.is_ok_and(|jid| jid.localpart().is_some()) {
@@ -91,7 +89,7 @@ impl<P: Fn(&str) -> String> Findings<P> {
         }
     }
 
-    fn known_hosts(&mut self, key: &str, names: &[String], config: &Config) {
+    pub fn known_hosts(&mut self, key: &str, names: &[String], config: &Config) {
         for name in names {
             if config.host(name).is_none() {
                 let hosts: Vec<_> = config.hosts.iter().map(|host| host.name.as_str()).collect();
@@ -101,100 +99,6 @@ impl<P: Fn(&str) -> String> Findings<P> {
                     format!("is not one of the configured hosts: {}", hosts.join(", ")),
                 );
             }
-        }
-    }
-}
-
-fn hosts<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
-    if config.hosts.is_empty() {
-        found.add(
-            "hosts",
-            "",
-            "needs at least one host, for example: [[hosts]] name = \"example.org\"",
-        );
-    }
-    let mut seen = BTreeSet::new();
-    for (i, host) in config.hosts.iter().enumerate() {
-        let key = format!("hosts.{i}.name");
-        if eider_xmpp::jid::prepare_domain(&host.name).is_err() {
-            found.add(&key, &host.name, spelling::domain_fault(&host.name));
-        }
-        if !seen.insert(&host.name) {
-            found.add(
-                &key,
-                &host.name,
-                "is listed twice in hosts: remove one entry",
-            );
-        }
-        for name in &host.further_names {
-            if eider_xmpp::jid::prepare_domain(name).is_err() {
-                let key = format!("hosts.{i}.further_names");
-                found.add(&key, name, spelling::domain_fault(name));
-            }
-        }
-        found.accounts(&format!("hosts.{i}.admins"), &host.admins);
-        services(i, host, found);
-        let address = host.upload_address.as_deref();
-        if let Some(address) = address.filter(|address| !address.starts_with("https://")) {
-            let what = "must begin with https:// (XEP-0363 §4)";
-            found.add(&format!("hosts.{i}.upload_address"), address, what);
-        }
-        let c = &host.contact;
-        let kinds = [
-            &c.abuse,
-            &c.admin,
-            &c.feedback,
-            &c.sales,
-            &c.security,
-            &c.support,
-            &c.status,
-        ];
-        for address in kinds.into_iter().flatten() {
-            if !address.contains(':') {
-                let what = format!(
-                    "must be a URI with mailto:, xmpp: or https:, for example mailto:{address}"
-                );
-                found.add(&format!("hosts.{i}.contact"), address, what);
-            }
-        }
-    }
-}
-
-/// Options outside `hosts` that name a domain.
-fn names<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
-    if let Some(name) = &config.tls.default_host {
-        found.known_hosts("tls.default_host", std::slice::from_ref(name), config);
-    }
-    if let Some(name) = &config.public_name
-        && eider_xmpp::jid::prepare_domain(name).is_err()
-    {
-        found.add("public_name", name, spelling::domain_fault(name));
-    }
-}
-
-fn services<P: Fn(&str) -> String>(i: usize, host: &super::Host, found: &mut Findings<P>) {
-    let mut taken = BTreeSet::from(["upload"]);
-    for (service, label, switch) in [
-        ("rooms", &host.rooms.label, super::Feature::Rooms),
-        ("pubsub", &host.pubsub.label, super::Feature::Pubsub),
-    ] {
-        let key = format!("hosts.{i}.{service}.label");
-        let prepared = eider_xmpp::jid::prepare_domain(label);
-        if label.contains('.') || prepared.as_deref() != Ok(label) {
-            let what = "must be a single lower-case DNS label, for example conference";
-            found.add(&key, label, what);
-        }
-        if host.has(switch) && !taken.insert(label) {
-            found.add(
-                &key,
-                label,
-                "is already used by another service of this host: choose another label",
-            );
-        }
-    }
-    for list in &host.rooms.ban_lists {
-        if ban_list(list).is_none() {
-            found.add(&format!("hosts.{i}.rooms.ban_lists"), list, BAN_LIST);
         }
     }
 }
@@ -479,119 +383,5 @@ fn access<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
             &assignment.hosts,
             config,
         );
-    }
-}
-
-fn storage<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
-    let storage = &config.storage;
-    if storage.engine == Engine::Postgres && storage.dsn.is_none() {
-        let what = "is missing: PostgreSQL needs storage.dsn, storage.dsn_file or a credential storage.dsn";
-        found.add("storage.dsn", "", what);
-    }
-    let addresses = [
-        ("storage.dsn", &storage.dsn),
-        ("storage.reader_dsn", &storage.reader_dsn),
-    ];
-    for (key, dsn) in addresses {
-        let dsn = dsn
-            .as_ref()
-            .filter(|dsn| storage.engine == Engine::Postgres && !dsn.is_reference());
-        if let Some(what) = dsn.and_then(|dsn| dsn_fault(dsn.reveal())) {
-            found.add(key, dsn, what);
-        }
-    }
-    if storage.engine == Engine::Sqlite && config.cluster.is_on() {
-        let what = "cannot be used in a cluster, whose members share PostgreSQL: set storage.engine = \"postgres\"";
-        found.add("storage.engine", "sqlite", what);
-    }
-    for (key, value) in [
-        ("storage.login_connections", storage.login_connections),
-        ("storage.archive_connections", storage.archive_connections),
-        ("storage.console_connections", storage.console_connections),
-    ] {
-        found.range(key, value, 1..=1_000);
-    }
-    // Clients are told within 5 s whatever happens to the database.
-    found.range("storage.deadline_ms", storage.deadline_ms, 100..=4_500);
-}
-
-fn cluster<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
-    let cluster = &config.cluster;
-    let Some(secret) = &cluster.join_secret else {
-        return;
-    };
-    if let Err(error) = JoinSecret::parse(secret.reveal())
-        && !secret.is_reference()
-    {
-        let what = format!("is invalid: {error}; generate one with `eider cluster secret`");
-        found.add("cluster.join_secret", secret, what);
-    }
-    if cluster.machine.is_some() && cluster.machine_group.is_none() {
-        let what = "needs cluster.autoscaling_group, the name of this instance's autoscaling group";
-        found.add("cluster.machine", cluster.machine, what);
-    }
-    let own = cluster.address.as_ref().map(|own| own.parse::<IpAddr>());
-    if let Some(Err(_)) = own {
-        let what =
-            "must be the IP address at which other members reach this one, for example 10.0.0.5";
-        found.add("cluster.address", &cluster.address, what);
-    }
-    if cluster.listen_address.is_some() && cluster.listen_ip().is_none() {
-        let what = "must be an IP address of this machine, for example 10.0.0.5";
-        found.add("cluster.listen_address", &cluster.listen_address, what);
-    }
-    if let Some(Err(what)) = cluster
-        .client_address
-        .as_deref()
-        .map(super::cluster::client_port)
-    {
-        found.add("cluster.client_address", &cluster.client_address, what);
-    }
-    let listens = match cluster.bind_ip(own.and_then(Result::ok)) {
-        Some(one) => vec![one],
-        None => vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()],
-    };
-    let listens = listens.into_iter();
-    let listens: Vec<_> = listens
-        .map(|own| SocketAddr::new(own, cluster.port))
-        .collect();
-    let http = &config.listeners.http;
-    let named = config.listeners.all().into_iter();
-    let named = named.filter(|(listener, _)| !config.listeners.is_unnamed(*listener));
-    let others = named
-        .map(|(_, listener)| listener.socket_addresses())
-        .chain(http.enabled.then(|| http.socket_addresses()));
-    if others.flatten().any(|addresses| meet(&listens, &addresses)) {
-        let what = "is already used by another listener: choose another port";
-        found.add("cluster.port", cluster.port, what);
-    }
-}
-
-/// Why a text is no address of a database; it is not repeated.
-fn dsn_fault(dsn: &str) -> Option<&'static str> {
-    let scheme = dsn.trim().split_once("://").filter(|(scheme, _)| {
-        scheme.starts_with(|first: char| first.is_ascii_alphabetic())
-            && scheme
-                .chars()
-                .all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c))
-    });
-    let Some((_, rest)) = scheme else {
-        return Some(
-            "must be written as postgres://user:password@host/database, without quotes in it",
-        );
-    };
-    let (server, behind) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-    let addresses = server.rsplit('@').next().unwrap_or(server);
-    let is_port = addresses.split(',').all(|address| {
-        let end = address.rsplit(']').next().unwrap_or(address);
-        let port = end.split_once(':').map_or("", |(_, port)| port);
-        port.is_empty() || port.parse::<u16>().is_ok()
-    });
-    match behind.contains('@') && !server.contains('@') {
-        true if !is_port || behind.starts_with('#') => Some(
-            "has a special character in its password that must be percent-encoded: write %23 for #, %2F for /, %3F for ?",
-        ),
-        _ if !is_port => Some("has an invalid port after the host: use a number up to 65535"),
-        _ => eider_storage::split_dsn(dsn).err(),
     }
 }

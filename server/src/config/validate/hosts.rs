@@ -1,0 +1,102 @@
+//! Validates `[[hosts]]`, and the options elsewhere that name a domain.
+
+use std::collections::BTreeSet;
+
+use super::Findings;
+use crate::config::federation::BAN_LIST;
+use crate::config::hosts::ban_list;
+use crate::config::{Config, Feature, Host, spelling};
+
+pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
+    if config.hosts.is_empty() {
+        found.add(
+            "hosts",
+            "",
+            "needs at least one host, for example: [[hosts]] name = \"example.org\"",
+        );
+    }
+    let mut seen = BTreeSet::new();
+    for (i, host) in config.hosts.iter().enumerate() {
+        let key = format!("hosts.{i}.name");
+        if eider_xmpp::jid::prepare_domain(&host.name).is_err() {
+            found.add(&key, &host.name, spelling::domain_fault(&host.name));
+        }
+        if !seen.insert(&host.name) {
+            found.add(
+                &key,
+                &host.name,
+                "is listed twice in hosts: remove one entry",
+            );
+        }
+        for name in &host.further_names {
+            if eider_xmpp::jid::prepare_domain(name).is_err() {
+                let key = format!("hosts.{i}.further_names");
+                found.add(&key, name, spelling::domain_fault(name));
+            }
+        }
+        found.accounts(&format!("hosts.{i}.admins"), &host.admins);
+        services(i, host, found);
+        let address = host.upload_address.as_deref();
+        if let Some(address) = address.filter(|address| !address.starts_with("https://")) {
+            let what = "must begin with https:// (XEP-0363 §4)";
+            found.add(&format!("hosts.{i}.upload_address"), address, what);
+        }
+        let c = &host.contact;
+        let kinds = [
+            &c.abuse,
+            &c.admin,
+            &c.feedback,
+            &c.sales,
+            &c.security,
+            &c.support,
+            &c.status,
+        ];
+        for address in kinds.into_iter().flatten() {
+            if !address.contains(':') {
+                let what = format!(
+                    "must be a URI with mailto:, xmpp: or https:, for example mailto:{address}"
+                );
+                found.add(&format!("hosts.{i}.contact"), address, what);
+            }
+        }
+    }
+}
+
+/// Options outside `hosts` that name a domain.
+pub(super) fn names<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
+    if let Some(name) = &config.tls.default_host {
+        found.known_hosts("tls.default_host", std::slice::from_ref(name), config);
+    }
+    if let Some(name) = &config.public_name
+        && eider_xmpp::jid::prepare_domain(name).is_err()
+    {
+        found.add("public_name", name, spelling::domain_fault(name));
+    }
+}
+
+fn services<P: Fn(&str) -> String>(i: usize, host: &Host, found: &mut Findings<P>) {
+    let mut taken = BTreeSet::from(["upload"]);
+    for (service, label, switch) in [
+        ("rooms", &host.rooms.label, Feature::Rooms),
+        ("pubsub", &host.pubsub.label, Feature::Pubsub),
+    ] {
+        let key = format!("hosts.{i}.{service}.label");
+        let prepared = eider_xmpp::jid::prepare_domain(label);
+        if label.contains('.') || prepared.as_deref() != Ok(label) {
+            let what = "must be a single lower-case DNS label, for example conference";
+            found.add(&key, label, what);
+        }
+        if host.has(switch) && !taken.insert(label) {
+            found.add(
+                &key,
+                label,
+                "is already used by another service of this host: choose another label",
+            );
+        }
+    }
+    for list in &host.rooms.ban_lists {
+        if ban_list(list).is_none() {
+            found.add(&format!("hosts.{i}.rooms.ban_lists"), list, BAN_LIST);
+        }
+    }
+}
