@@ -4,10 +4,13 @@
 
 mod announcement;
 pub(crate) mod certificates;
+mod client_parts;
 pub mod core;
 pub(crate) mod database;
+mod error;
 pub mod extensions;
 mod first_account;
+pub(crate) mod keys;
 pub(crate) mod listeners;
 mod probes;
 pub(crate) mod session_transfer;
@@ -16,14 +19,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aws_lc_rs::rand::SystemRandom;
-use axum::Router;
 use eider_storage::Storage;
 use tokio::sync::watch;
 
 pub(crate) use self::announcement::announce;
+pub(crate) use self::certificates::{follow, watch_certificates};
 use self::core::{Core, Ground};
-use crate::access::{Admission, Attempts, Policy};
-use crate::account::invitations::Invitations;
+pub use self::error::Error;
+use crate::access::{Attempts, Policy};
 use crate::admin::commands::{
     Answers, ClusterCommands, CommandForwarder, Commands, ConfigSource, Live,
 };
@@ -32,66 +35,17 @@ use crate::admin::reload::Reloader;
 use crate::admin::{components, health, maintenance, socket};
 use crate::c2s::bind;
 use crate::calls::Calls;
-use crate::clock;
 use crate::cluster::member;
 use crate::cluster::member::server_streams::Hosts;
 use crate::cluster::peers::Peers;
-use crate::config::{Config, ConfigWatch, Sources};
+use crate::config::{Config, Sources};
 use crate::lifecycle::{self, DataDirectory, Lifecycle, Readiness};
 use crate::metrics::Metrics;
-use crate::stream::{self, BeforeLogin, PasswordWorkers, Revocations, StreamParts};
+use crate::stream::{self, Revocations};
+use crate::tls::TlsContext;
 use crate::tls::acme::{Rows, Vault, own_seal};
-use crate::tls::{self, TlsContext};
 use crate::trace::Tracer;
-use crate::uploads;
-use crate::uploads::http::Served;
 use crate::uploads::store::Files;
-use crate::web::{self, Bosh};
-use crate::xep::disco;
-use crate::xep::preauth::TokenRegistration;
-
-/// Why the server cannot start.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// An operation on a file, socket or signal handler failed.
-    #[error("{what}: {source}")]
-    System {
-        /// The path, address or facility concerned.
-        what: String,
-        /// The operating system's error.
-        source: std::io::Error,
-    },
-    /// Another process has locked the data directory.
-    #[error(
-        "{0}: the data directory is in use by another eider process; run `eider status` to see it"
-    )]
-    InUse(String),
-    /// The database cannot be opened or read.
-    #[error(transparent)]
-    Storage(#[from] eider_storage::Error),
-    /// The certificates cannot be loaded.
-    #[error(transparent)]
-    Tls(#[from] tls::Error),
-    /// The cluster cannot be joined.
-    #[error(transparent)]
-    Cluster(crate::cluster::Error),
-}
-
-impl From<crate::cluster::Error> for Error {
-    fn from(error: crate::cluster::Error) -> Self {
-        match error {
-            crate::cluster::Error::Database(error) => Self::Storage(error),
-            error => Self::Cluster(error),
-        }
-    }
-}
-
-impl Error {
-    pub(crate) fn system(what: impl Into<String>) -> impl FnOnce(std::io::Error) -> Self {
-        let what = what.into();
-        |source| Self::System { what, source }
-    }
-}
 
 /// Locks the data directory for this process.
 fn take(path: &std::path::Path) -> Result<DataDirectory, Error> {
@@ -343,67 +297,6 @@ impl Begun {
         });
         self.commands.send_replace(Answers::Everything(commands));
     }
-
-    /// The HTTP routes of the web listeners.
-    pub(crate) fn pages(
-        &self,
-        streams: &Arc<StreamParts>,
-        extensions: Arc<extensions::Extensions>,
-        files: Option<&Arc<Files>>,
-        bosh: Arc<Bosh>,
-    ) -> Router {
-        let chat = web::chat::routes(self.reloader.watch());
-        let chat = chat.merge(web::plain::challenge_routes(streams.tls.clone()));
-        let chat = chat.merge(web::pages::routes(web::pages::PageParts {
-            streams: streams.clone(),
-            changes: extensions.changes.clone(),
-            invitations: extensions.invitations.clone(),
-        }));
-        let pages = chat.merge(web::routes(self.reloader.watch(), bosh));
-        let Some(files) = files else {
-            return pages;
-        };
-        pages.merge(uploads::http::routes(Served {
-            config: self.reloader.watch(),
-            storage: streams.storage.clone(),
-            files: files.clone(),
-        }))
-    }
-
-    /// The parts that stream negotiation (TLS and login) needs.
-    pub(crate) fn streams(
-        &self,
-        (tls, policy): (Arc<TlsContext>, Arc<Policy>),
-        storage: Arc<dyn Storage>,
-        revocations: Arc<Revocations>,
-        keys: stream::LoginKeys,
-        (open, invitations): (Arc<dyn BeforeLogin>, Arc<Invitations>),
-    ) -> StreamParts {
-        let workers = std::thread::available_parallelism().map_or(1, usize::from);
-        StreamParts {
-            config: self.reloader.watch(),
-            tls,
-            policy,
-            admission: Arc::new(Admission::default()),
-            attempts: Arc::new(Attempts::default()),
-            storage,
-            revocations,
-            metrics: self.metrics.clone(),
-            passwords: PasswordWorkers::new(workers),
-            keys,
-            all_have_sasl2: None,
-            random: Arc::new(SystemRandom::new()),
-            features: host_features(self.reloader.watch()),
-            before_login: Some(Arc::new(TokenRegistration {
-                config: self.reloader.watch(),
-                invitations,
-                open,
-                metrics: self.metrics.clone(),
-            })),
-            may_speak: None,
-            stop: self.lifecycle.soft_stop().clone(),
-        }
-    }
 }
 
 /// Starts the database health check, the creation of the first account, and periodic maintenance. In a cluster, only the keeper
@@ -481,83 +374,4 @@ pub(crate) async fn drain(
     core.stop().await;
     storage.close().await;
     tracing::info!("stopped");
-}
-
-/// The stream features that depend on the host: its entity capabilities (XEP-0115 §6.3).
-fn host_features(config: ConfigWatch) -> Arc<dyn Fn(&str) -> String + Send + Sync> {
-    Arc::new(move |host| {
-        let config = config.borrow();
-        let caps = config.host(host);
-        let caps = caps.and_then(|host| disco::host_caps(&config, host));
-        caps.map(|caps| caps.to_xml()).unwrap_or_default()
-    })
-}
-
-/// How often the certificate directory is checked for changes.
-const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_secs(30);
-/// How often certificates are reloaded even without a change, so that the local CA renews its certificates.
-const CERTIFICATE_RELOAD_INTERVAL: Duration = Duration::from_secs(3_600);
-
-/// Loads the certificates and access rules, and has each reload update them before the new configuration is published. Reloads
-/// are blocked meanwhile, so that none is missed.
-pub(crate) fn follow(reloader: &Reloader) -> Result<(Arc<TlsContext>, Arc<Policy>), Error> {
-    reloader.in_turn(|config| {
-        let (tls, findings) = TlsContext::load(config, clock::now())?;
-        report(&findings);
-        let (tls, policy) = (Arc::new(tls), Arc::new(Policy::new(config)));
-        let (certificates, rules) = (tls.clone(), policy.clone());
-        reloader.before(move |config| read_certificates(&certificates, config));
-        reloader.before(move |config| {
-            rules.reload(config);
-            Vec::new()
-        });
-        Ok((tls, policy))
-    })
-}
-
-/// Reloads the certificates when their files change, and once an hour.
-pub(crate) fn watch_certificates(
-    reloader: &Arc<Reloader>,
-    tls: &Arc<TlsContext>,
-    lifecycle: &Lifecycle,
-) {
-    let (reloader, tls) = (reloader.clone(), tls.clone());
-    let stop = lifecycle.soft_stop().clone();
-    tokio::spawn(async move {
-        let mut read_at = Instant::now();
-        loop {
-            tokio::select! {
-                () = tokio::time::sleep(CERTIFICATE_POLL_INTERVAL) => {}
-                () = stop.cancelled() => return,
-            }
-            let due = read_at.elapsed() >= CERTIFICATE_RELOAD_INTERVAL;
-            let (reloader, tls) = (reloader.clone(), tls.clone());
-            let read = tokio::task::spawn_blocking(move || {
-                reloader.in_turn(|config| {
-                    let wanted = due || tls.is_stale(config);
-                    wanted.then(|| read_certificates(&tls, config))
-                })
-            });
-            match read.await {
-                Ok(None) => continue,
-                Ok(Some(findings)) => findings.iter().for_each(|found| tracing::warn!("{found}")),
-                Err(e) => tracing::error!("cannot reload the certificates: {e}"),
-            }
-            read_at = Instant::now();
-        }
-    });
-}
-
-/// Reloads the certificates, and returns the problems found.
-fn read_certificates(tls: &TlsContext, config: &Config) -> Vec<String> {
-    match tls.reload(config, clock::now()) {
-        Ok(findings) => findings.iter().map(ToString::to_string).collect(),
-        Err(e) => vec![format!("cannot reload the certificates: {e}")],
-    }
-}
-
-fn report(findings: &[tls::Error]) {
-    for finding in findings {
-        tracing::warn!("{finding}");
-    }
 }

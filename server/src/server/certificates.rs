@@ -1,17 +1,21 @@
-//! Starts the ACME tasks that order, renew and install certificates from a public CA.
+//! Loads and reloads the certificates, and starts the ACME tasks that order, renew and install those of a public CA.
 //!
 //! A single server keeps the ACME records in its database. A cluster keeps them in the Raft store, and one member orders for all.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use raft_store::Store;
 
+use super::Error;
+use crate::access::Policy;
 use crate::admin::reload::Reloader;
 use crate::clock;
 use crate::cluster::member::certificate_store::SharedRecords;
+use crate::config::Config;
 use crate::lifecycle::Lifecycle;
 use crate::tls::acme::{self, Published, Vault};
-use crate::tls::{Seal, TlsContext};
+use crate::tls::{self, Seal, TlsContext};
 use crate::web::plain;
 
 /// Shows what lies in the records from now on: to clients, and to the authority.
@@ -20,7 +24,7 @@ pub async fn show(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<TlsContext>
     let take = move |host: &str, issued: &[acme::Issued]| match turns
         .in_turn(|config| context.take(config, host, issued, clock::now()))
     {
-        Ok(findings) => super::report(&findings),
+        Ok(findings) => report(&findings),
         Err(error) => tracing::error!("cannot use a new certificate: {error}"),
     };
     let published = Arc::new(Published::new(vault.clone(), reloader.watch(), take));
@@ -68,4 +72,73 @@ pub fn order(
             () = stop.cancelled() => {}
         }
     });
+}
+
+/// How often the certificate directory is checked for changes.
+const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_secs(30);
+/// How often certificates are reloaded even without a change, so that the local CA renews its certificates.
+const CERTIFICATE_RELOAD_INTERVAL: Duration = Duration::from_secs(3_600);
+
+/// Loads the certificates and access rules, and has each reload update them before the new configuration is published. Reloads
+/// are blocked meanwhile, so that none is missed.
+pub(crate) fn follow(reloader: &Reloader) -> Result<(Arc<TlsContext>, Arc<Policy>), Error> {
+    reloader.in_turn(|config| {
+        let (tls, findings) = TlsContext::load(config, clock::now())?;
+        report(&findings);
+        let (tls, policy) = (Arc::new(tls), Arc::new(Policy::new(config)));
+        let (certificates, rules) = (tls.clone(), policy.clone());
+        reloader.before(move |config| read_certificates(&certificates, config));
+        reloader.before(move |config| {
+            rules.reload(config);
+            Vec::new()
+        });
+        Ok((tls, policy))
+    })
+}
+
+/// Reloads the certificates when their files change, and once an hour.
+pub(crate) fn watch_certificates(
+    reloader: &Arc<Reloader>,
+    tls: &Arc<TlsContext>,
+    lifecycle: &Lifecycle,
+) {
+    let (reloader, tls) = (reloader.clone(), tls.clone());
+    let stop = lifecycle.soft_stop().clone();
+    tokio::spawn(async move {
+        let mut read_at = Instant::now();
+        loop {
+            tokio::select! {
+                () = tokio::time::sleep(CERTIFICATE_POLL_INTERVAL) => {}
+                () = stop.cancelled() => return,
+            }
+            let due = read_at.elapsed() >= CERTIFICATE_RELOAD_INTERVAL;
+            let (reloader, tls) = (reloader.clone(), tls.clone());
+            let read = tokio::task::spawn_blocking(move || {
+                reloader.in_turn(|config| {
+                    let wanted = due || tls.is_stale(config);
+                    wanted.then(|| read_certificates(&tls, config))
+                })
+            });
+            match read.await {
+                Ok(None) => continue,
+                Ok(Some(findings)) => findings.iter().for_each(|found| tracing::warn!("{found}")),
+                Err(e) => tracing::error!("cannot reload the certificates: {e}"),
+            }
+            read_at = Instant::now();
+        }
+    });
+}
+
+/// Reloads the certificates, and returns the problems found.
+fn read_certificates(tls: &TlsContext, config: &Config) -> Vec<String> {
+    match tls.reload(config, clock::now()) {
+        Ok(findings) => findings.iter().map(ToString::to_string).collect(),
+        Err(e) => vec![format!("cannot reload the certificates: {e}")],
+    }
+}
+
+fn report(findings: &[tls::Error]) {
+    for finding in findings {
+        tracing::warn!("{finding}");
+    }
 }

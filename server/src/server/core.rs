@@ -1,14 +1,12 @@
-//! Builds the core of the server (sessions, archive writer, router, services) in dependency order, and shuts it down.
+//! Builds the core of the server (sessions, archive writer, router, services) in dependency order.
 //!
 //! A single server and a cluster member run the same core.
 
-use std::sync::atomic::Ordering;
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+mod shutdown;
 
-use aws_lc_rs::rand::{SecureRandom, SystemRandom};
+use std::sync::{Arc, OnceLock};
+
 use eider_storage::{SessionRecord, Storage};
-use futures_util::future::OptionFuture;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -20,7 +18,6 @@ use crate::account::federation::RemoteDomains;
 use crate::account::notices::{Greeter, Notices};
 use crate::account::presence::Presence;
 use crate::account::roster::Rosters;
-use crate::account::stanza_ids::StanzaIds;
 use crate::account::writer::{Writer, WriterTask};
 use crate::admin::commands::Answers;
 use crate::admin::reload::Reloader;
@@ -43,12 +40,13 @@ use crate::router::{Router, RouterParts};
 use crate::s2s::{Federation, FederationParts};
 use crate::sealed_ids::{KEY_LEN_BYTES, SealedIds};
 use crate::server::extensions::{ExtensionParts, Extensions};
-use crate::server::session_transfer::{self, ended_all};
+use crate::server::keys::{ids, secret};
+use crate::server::session_transfer;
+use crate::sessions::Sessions;
 use crate::sessions::control::Control;
 use crate::sessions::federation::OutboundRoute;
 use crate::sessions::resends::Resends;
 use crate::sessions::resumable::Resumables;
-use crate::sessions::{SessionHandle, Sessions};
 use crate::stream::Revocations;
 pub use crate::tls::TlsContext;
 use crate::trace::Tracer;
@@ -57,18 +55,8 @@ use crate::xep::blocking::Blocking;
 use crate::xep::pep::Watcher;
 use crate::xep::{self, Routes};
 
-/// The database entry with the key for stanza-ids. The key must last as long as the archive.
-const STANZA_ID_KEY: &str = "stanza_id_key";
-/// The database entry with the key for resumption ids (XEP-0198).
-const RESUMPTION_ID_KEY: &str = "resumption_id_key";
 /// The database entry with the key for occupant ids. The ids must stay the same for as long as a room exists.
 const OCCUPANT_ID_KEY: &str = "occupant_id_key";
-/// How long a shutdown waits for other members to accept the last peer messages.
-const PEER_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a shutdown waits until the push notifications that are due have been stored.
-const MARKER_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a shutdown waits for each of the rooms, the pubsub services and the streams to remote servers.
-const SERVICE_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The dependencies of a [`Core`].
 pub struct Ground {
@@ -233,84 +221,12 @@ impl Core {
         self.parts.router.rooms().look_after();
     }
 
-    /// Ends all sessions within `grace`. Resumable sessions are saved, so that they can be resumed after the restart.
-    pub async fn drain(&self, grace: Duration) {
-        self.parts.sessions.peers.end();
-        // Stop pubsub first, because sessions that are ending would miss its notifications.
-        self.close_pubsub().await;
-        // Cancel before listing the sessions, so that a session that binds later sees the drain.
-        self.parts.draining.cancel();
-        let sessions = self.parts.sessions.all();
-        let is_saved = |handle: &Arc<SessionHandle>| {
-            handle.about.resumable.load(Ordering::Relaxed) && handle.account.is_some()
-        };
-        let (saved, ended): (Vec<_>, Vec<_>) = sessions.into_iter().partition(is_saved);
-        // End the other sessions first, so that resumable ones are saved with the resulting unavailable presence.
-        let _ = tokio::time::timeout(grace / 2, ended_all(&ended)).await;
-        let all = async { tokio::join!(ended_all(&ended), ended_all(&saved)) };
-        if tokio::time::timeout(grace / 2, all).await.is_err() {
-            tracing::warn!("some sessions did not close before the shutdown timeout");
-        }
-        self.close_rooms().await;
-        let _ = tokio::time::timeout(MARKER_FLUSH_TIMEOUT, self.parts.presence.push.flush()).await;
-        self.parts.sessions.peers.flush(PEER_FLUSH_TIMEOUT).await;
-        self.close_outbound().await;
-    }
-
     /// The handlers for streams of remote servers and components. Returns `None` on a member that is not the keeper.
     pub(crate) fn hosts(&self) -> Option<Hosts> {
         Some(Hosts {
             servers: self.outbound.servers.clone(),
             components: self.outbound.components.get()?.clone(),
         })
-    }
-
-    /// Closes the streams to remote servers and components. This comes last, because ending sessions and rooms still use them.
-    async fn close_outbound(&self) {
-        let components = OptionFuture::from(self.outbound.components.get().map(|all| all.close()));
-        let closing = async { tokio::join!(self.outbound.servers.close(), components) };
-        let closed = tokio::time::timeout(SERVICE_CLOSE_TIMEOUT, closing);
-        if closed.await.is_err() {
-            tracing::warn!(
-                "some streams with remote servers or components did not close before the shutdown timeout"
-            );
-        }
-    }
-
-    /// Stops the pubsub services. Subscribers that were not notified yet are notified after the next start.
-    async fn close_pubsub(&self) {
-        let closed =
-            tokio::time::timeout(SERVICE_CLOSE_TIMEOUT, self.parts.router.pubsub().close());
-        if closed.await.is_err() {
-            tracing::warn!(
-                "pubsub notifications were still being sent when the shutdown timeout expired"
-            );
-        }
-    }
-
-    /// Stops the rooms. Occupants with resumable sessions are still in their rooms after the next start.
-    async fn close_rooms(&self) {
-        let closed = tokio::time::timeout(SERVICE_CLOSE_TIMEOUT, self.parts.router.rooms().close());
-        if closed.await.is_err() {
-            tracing::warn!("some rooms did not close before the shutdown timeout");
-        }
-    }
-
-    /// Waits until the archive writer has written everything. Call this when nothing else holds the core's parts.
-    pub async fn stop(self) {
-        // The drain has already done this, unless a hard stop prevented it from starting.
-        self.parts.draining.cancel();
-        self.close_pubsub().await;
-        self.close_rooms().await;
-        self.close_outbound().await;
-        let writer = self.writer.clone();
-        drop(self);
-        if tokio::time::timeout(Duration::from_secs(10), &mut *writer.lock().await)
-            .await
-            .is_err()
-        {
-            tracing::warn!("the archive writer did not finish before the shutdown timeout");
-        }
     }
 }
 
@@ -560,32 +476,4 @@ async fn extend(
     let routes = Arc::new(Routes::new(routes));
     rooms.extend(&routes);
     Ok((extensions, rooms, pubsub, routes))
-}
-
-/// Loads the codecs for stanza-ids and for resumption ids.
-async fn ids(storage: &dyn Storage) -> Result<(Arc<StanzaIds>, SealedIds), eider_storage::Error> {
-    let ids = sealed_ids(storage, STANZA_ID_KEY).await?;
-    let resumption_ids = sealed_ids(storage, RESUMPTION_ID_KEY).await?;
-    Ok((Arc::new(StanzaIds::new(ids)), resumption_ids))
-}
-
-/// Loads the id codec whose key is stored under `name`. The first start generates the key.
-async fn sealed_ids(storage: &dyn Storage, name: &str) -> Result<SealedIds, eider_storage::Error> {
-    let stored = secret::<KEY_LEN_BYTES>(storage, name).await?;
-    let key = stored.as_slice().try_into();
-    let key =
-        key.map_err(|_| eider_storage::Error::Corrupt(format!("{name} has the wrong length")));
-    Ok(SealedIds::new(key?))
-}
-
-/// Reads a secret from the database. If it does not exist yet, stores `BYTES` random bytes.
-pub(crate) async fn secret<const BYTES: usize>(
-    storage: &dyn Storage,
-    name: &str,
-) -> Result<Vec<u8>, eider_storage::Error> {
-    let mut fresh = [0u8; BYTES];
-    SystemRandom::new()
-        .fill(&mut fresh)
-        .expect("the system has randomness");
-    storage.meta_init(name, &fresh).await
 }

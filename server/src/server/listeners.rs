@@ -6,7 +6,7 @@ use axum::Router;
 use eider_storage::Storage;
 use tokio::sync::watch;
 
-use super::core::secret;
+use super::keys::secret;
 use super::{Begun, Error};
 use crate::config::{Config, Listener, TlsMode, WebTls};
 use crate::lifecycle::Lifecycle;

@@ -1,0 +1,93 @@
+//! Builds what the listeners for clients need: the routes of the web listeners, and the parts of stream negotiation.
+
+use std::sync::Arc;
+
+use aws_lc_rs::rand::SystemRandom;
+use axum::Router;
+use eider_storage::Storage;
+
+use super::{Begun, extensions};
+use crate::access::{Admission, Attempts, Policy};
+use crate::account::invitations::Invitations;
+use crate::config::ConfigWatch;
+use crate::stream::{self, BeforeLogin, PasswordWorkers, Revocations, StreamParts};
+use crate::tls::TlsContext;
+use crate::uploads;
+use crate::uploads::http::Served;
+use crate::uploads::store::Files;
+use crate::web::{self, Bosh};
+use crate::xep::disco;
+use crate::xep::preauth::TokenRegistration;
+
+impl Begun {
+    /// The HTTP routes of the web listeners.
+    pub(crate) fn pages(
+        &self,
+        streams: &Arc<StreamParts>,
+        extensions: Arc<extensions::Extensions>,
+        files: Option<&Arc<Files>>,
+        bosh: Arc<Bosh>,
+    ) -> Router {
+        let chat = web::chat::routes(self.reloader.watch());
+        let chat = chat.merge(web::plain::challenge_routes(streams.tls.clone()));
+        let chat = chat.merge(web::pages::routes(web::pages::PageParts {
+            streams: streams.clone(),
+            changes: extensions.changes.clone(),
+            invitations: extensions.invitations.clone(),
+        }));
+        let pages = chat.merge(web::routes(self.reloader.watch(), bosh));
+        let Some(files) = files else {
+            return pages;
+        };
+        pages.merge(uploads::http::routes(Served {
+            config: self.reloader.watch(),
+            storage: streams.storage.clone(),
+            files: files.clone(),
+        }))
+    }
+
+    /// The parts that stream negotiation (TLS and login) needs.
+    pub(crate) fn streams(
+        &self,
+        (tls, policy): (Arc<TlsContext>, Arc<Policy>),
+        storage: Arc<dyn Storage>,
+        revocations: Arc<Revocations>,
+        keys: stream::LoginKeys,
+        (open, invitations): (Arc<dyn BeforeLogin>, Arc<Invitations>),
+    ) -> StreamParts {
+        let workers = std::thread::available_parallelism().map_or(1, usize::from);
+        StreamParts {
+            config: self.reloader.watch(),
+            tls,
+            policy,
+            admission: Arc::new(Admission::default()),
+            attempts: Arc::new(Attempts::default()),
+            storage,
+            revocations,
+            metrics: self.metrics.clone(),
+            passwords: PasswordWorkers::new(workers),
+            keys,
+            all_have_sasl2: None,
+            random: Arc::new(SystemRandom::new()),
+            features: host_features(self.reloader.watch()),
+            before_login: Some(Arc::new(TokenRegistration {
+                config: self.reloader.watch(),
+                invitations,
+                open,
+                metrics: self.metrics.clone(),
+            })),
+            may_speak: None,
+            stop: self.lifecycle.soft_stop().clone(),
+        }
+    }
+}
+
+/// The stream features that depend on the host: its entity capabilities (XEP-0115 §6.3).
+fn host_features(config: ConfigWatch) -> Arc<dyn Fn(&str) -> String + Send + Sync> {
+    Arc::new(move |host| {
+        let config = config.borrow();
+        let caps = config.host(host);
+        let caps = caps.and_then(|host| disco::host_caps(&config, host));
+        caps.map(|caps| caps.to_xml()).unwrap_or_default()
+    })
+}

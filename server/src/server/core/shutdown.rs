@@ -1,0 +1,92 @@
+//! Shuts the core down: ends or saves the sessions, closes the services, and waits for the archive writer.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures_util::future::OptionFuture;
+
+use super::Core;
+use crate::server::session_transfer::ended_all;
+use crate::sessions::SessionHandle;
+
+/// How long a shutdown waits for other members to accept the last peer messages.
+const PEER_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a shutdown waits until the push notifications that are due have been stored.
+const MARKER_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a shutdown waits for each of the rooms, the pubsub services and the streams to remote servers.
+const SERVICE_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+impl Core {
+    /// Ends all sessions within `grace`. Resumable sessions are saved, so that they can be resumed after the restart.
+    pub async fn drain(&self, grace: Duration) {
+        self.parts.sessions.peers.end();
+        // Stop pubsub first, because sessions that are ending would miss its notifications.
+        self.close_pubsub().await;
+        // Cancel before listing the sessions, so that a session that binds later sees the drain.
+        self.parts.draining.cancel();
+        let sessions = self.parts.sessions.all();
+        let is_saved = |handle: &Arc<SessionHandle>| {
+            handle.about.resumable.load(Ordering::Relaxed) && handle.account.is_some()
+        };
+        let (saved, ended): (Vec<_>, Vec<_>) = sessions.into_iter().partition(is_saved);
+        // End the other sessions first, so that resumable ones are saved with the resulting unavailable presence.
+        let _ = tokio::time::timeout(grace / 2, ended_all(&ended)).await;
+        let all = async { tokio::join!(ended_all(&ended), ended_all(&saved)) };
+        if tokio::time::timeout(grace / 2, all).await.is_err() {
+            tracing::warn!("some sessions did not close before the shutdown timeout");
+        }
+        self.close_rooms().await;
+        let _ = tokio::time::timeout(MARKER_FLUSH_TIMEOUT, self.parts.presence.push.flush()).await;
+        self.parts.sessions.peers.flush(PEER_FLUSH_TIMEOUT).await;
+        self.close_outbound().await;
+    }
+
+    /// Closes the streams to remote servers and components. This comes last, because ending sessions and rooms still use them.
+    async fn close_outbound(&self) {
+        let components = OptionFuture::from(self.outbound.components.get().map(|all| all.close()));
+        let closing = async { tokio::join!(self.outbound.servers.close(), components) };
+        let closed = tokio::time::timeout(SERVICE_CLOSE_TIMEOUT, closing);
+        if closed.await.is_err() {
+            tracing::warn!(
+                "some streams with remote servers or components did not close before the shutdown timeout"
+            );
+        }
+    }
+
+    /// Stops the pubsub services. Subscribers that were not notified yet are notified after the next start.
+    async fn close_pubsub(&self) {
+        let closed =
+            tokio::time::timeout(SERVICE_CLOSE_TIMEOUT, self.parts.router.pubsub().close());
+        if closed.await.is_err() {
+            tracing::warn!(
+                "pubsub notifications were still being sent when the shutdown timeout expired"
+            );
+        }
+    }
+
+    /// Stops the rooms. Occupants with resumable sessions are still in their rooms after the next start.
+    async fn close_rooms(&self) {
+        let closed = tokio::time::timeout(SERVICE_CLOSE_TIMEOUT, self.parts.router.rooms().close());
+        if closed.await.is_err() {
+            tracing::warn!("some rooms did not close before the shutdown timeout");
+        }
+    }
+
+    /// Waits until the archive writer has written everything. Call this when nothing else holds the core's parts.
+    pub async fn stop(self) {
+        // The drain has already done this, unless a hard stop prevented it from starting.
+        self.parts.draining.cancel();
+        self.close_pubsub().await;
+        self.close_rooms().await;
+        self.close_outbound().await;
+        let writer = self.writer.clone();
+        drop(self);
+        if tokio::time::timeout(Duration::from_secs(10), &mut *writer.lock().await)
+            .await
+            .is_err()
+        {
+            tracing::warn!("the archive writer did not finish before the shutdown timeout");
+        }
+    }
+}
