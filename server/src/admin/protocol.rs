@@ -76,17 +76,24 @@ pub enum FailureKind {
     Findings,
     /// The caller lacks a scope or a host. Members never send this to each other, so older ones need not know it.
     Forbidden,
+    /// An HTTP request has no valid token or console session. Members never send this to each other.
+    Unauthenticated,
+    /// Too many attempts from the caller's address have failed. Members never send this to each other.
+    Throttled,
+    /// The member that ran the request stopped before it replied, so the request may or may not have taken effect. Only the
+    /// member that forwarded it reports this.
+    OutcomeUnknown,
 }
 
 impl FailureKind {
     /// The exit code of the command.
     pub fn exit_code(self) -> u8 {
         match self {
-            Self::Failed | Self::Forbidden => 1,
+            Self::Failed | Self::Forbidden | Self::Unauthenticated | Self::Throttled => 1,
             Self::Usage => 2,
             Self::NotFound => 3,
             Self::Exists => 4,
-            Self::NotRunning => 5,
+            Self::NotRunning | Self::OutcomeUnknown => 5,
             Self::Configuration => 6,
             Self::Database => 7,
             Self::Findings => 8,

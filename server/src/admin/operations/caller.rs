@@ -1,7 +1,9 @@
 //! Who requests an operation, and the one check of whether they may.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
+use eider_storage::Timestamp;
 use eider_xmpp::jid::Jid;
 
 use super::{Declaration, FrontEnd};
@@ -9,6 +11,13 @@ use crate::access::{Policy, Subject};
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::config::Config;
 use crate::sessions::SessionHandle;
+
+/// Grants every scope except [`ARCHIVE_SCOPE`].
+pub const ALL_SCOPES: &str = "all";
+/// Grants every `:read` scope except [`ARCHIVE_SCOPE`].
+pub const ALL_READ_SCOPES: &str = "all:read";
+/// Allows reading users' messages. A caller on the network has it only if it was granted by name.
+pub const ARCHIVE_SCOPE: &str = "archive:read";
 
 /// Who has been authenticated.
 #[derive(Clone)]
@@ -19,6 +28,20 @@ pub enum Identity {
     Member,
     /// An account, through this session.
     Account(Arc<SessionHandle>),
+    /// A program with an API token.
+    Token {
+        /// The token's id, which is never reused.
+        id: String,
+        /// The name that it was given.
+        name: String,
+    },
+    /// A browser with a console session.
+    Console {
+        /// The administrator's bare JID, or `None` after a login with a link from `eider console`.
+        account: Option<String>,
+        /// The session's id. It is not a secret.
+        session: String,
+    },
 }
 
 /// The scopes or the hosts that a caller has been granted.
@@ -31,7 +54,8 @@ pub enum Limit {
 }
 
 impl Limit {
-    fn allows(&self, name: &str) -> bool {
+    /// Whether it includes this host. For scopes, use [`Caller::has_scope`].
+    pub fn allows(&self, name: &str) -> bool {
         match self {
             Self::All => true,
             Self::Only(names) => names.iter().any(|allowed| allowed == name),
@@ -50,6 +74,10 @@ pub struct Caller {
     pub scopes: Limit,
     /// The hosts that it administers.
     pub hosts: Limit,
+    /// The client's address, if the request came over the network.
+    pub peer: Option<IpAddr>,
+    /// When its token or console session expires.
+    pub expires: Option<Timestamp>,
 }
 
 impl Caller {
@@ -64,6 +92,8 @@ impl Caller {
             front_end: FrontEnd::ControlSocket,
             scopes: Limit::All,
             hosts: Limit::All,
+            peer: None,
+            expires: None,
         }
     }
 
@@ -80,6 +110,8 @@ impl Caller {
             front_end: FrontEnd::AdHoc,
             scopes: Limit::All,
             hosts: Limit::Only(Vec::from_iter(is_admin.then(|| host.to_owned()))),
+            peer: session.peer(),
+            expires: None,
         }
     }
 
@@ -87,8 +119,31 @@ impl Caller {
     pub fn session(&self) -> Option<&Arc<SessionHandle>> {
         match &self.identity {
             Identity::Account(session) => Some(session),
-            Identity::SystemUser | Identity::Member => None,
+            _ => None,
         }
+    }
+
+    /// Its name for people, as in the audit log: `anna@example.org`, `token backups` or `system user`.
+    pub fn name(&self) -> String {
+        match &self.identity {
+            Identity::SystemUser => "system user".to_owned(),
+            Identity::Member => "cluster member".to_owned(),
+            Identity::Account(session) => session.bare.as_str().to_owned(),
+            Identity::Token { name, .. } => format!("token {name}"),
+            Identity::Console { account, session } => {
+                account.clone().unwrap_or_else(|| format!("link {session}"))
+            }
+        }
+    }
+
+    /// Whether it has a scope, such as `accounts:read`.
+    pub fn has_scope(&self, scope: &str) -> bool {
+        if scope == ARCHIVE_SCOPE && self.front_end != FrontEnd::ControlSocket {
+            return self.scopes != Limit::All && self.scopes.allows(scope);
+        }
+        self.scopes.allows(scope)
+            || self.scopes.allows(ALL_SCOPES)
+            || (scope.ends_with(":read") && self.scopes.allows(ALL_READ_SCOPES))
     }
 }
 
@@ -108,7 +163,7 @@ pub fn authorize(
     if !declaration.front_ends.contains(&caller.front_end) {
         return refuse(format!("{name} is not available through this interface"));
     }
-    if !caller.scopes.allows(&scope) {
+    if !caller.has_scope(&scope) {
         return refuse(format!("{name} requires the scope {scope}"));
     }
     if caller.hosts == Limit::All {
@@ -128,7 +183,7 @@ pub fn authorize(
 }
 
 /// The host that an account, a room, a service or a domain belongs to.
-fn host_of<'a>(address: &str, config: &'a Config) -> Option<&'a str> {
+pub fn host_of<'a>(address: &str, config: &'a Config) -> Option<&'a str> {
     let jid = Jid::parse(address).ok()?;
     let host = config.host(jid.domain()).or_else(|| {
         let mut hosts = config.hosts.iter();

@@ -67,6 +67,8 @@ pub struct Declaration {
     pub area: &'static str,
     /// Whether it changes anything.
     pub changes: bool,
+    /// Whether the audit log records it; by default, if it changes anything.
+    pub is_audited: bool,
     /// Its JSON tag; by default, its name.
     pub tag: Tag,
     /// The member that runs it; by default, the one that received it.
@@ -84,6 +86,7 @@ impl Declaration {
             name,
             area,
             changes: false,
+            is_audited: false,
             tag: Tag {
                 request: name,
                 wanted: None,
@@ -99,7 +102,13 @@ impl Declaration {
     pub const fn changes(area: &'static str, name: &'static str) -> Self {
         let mut declaration = Self::reads(area, name);
         declaration.changes = true;
-        declaration
+        declaration.audited()
+    }
+
+    /// Records it in the audit log although it only reads. It is then refused if the record cannot be written.
+    pub const fn audited(mut self) -> Self {
+        self.is_audited = true;
+        self
     }
 
     /// Sets [`Tag::request`].

@@ -57,7 +57,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-pub use self::caller::{Caller, Identity, Limit, authorize};
+pub use self::caller::{
+    ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, Identity, Limit, authorize, host_of,
+};
 pub use self::context::Context;
 pub use self::declaration::{Declaration, FrontEnd, Needs, Placement, Tag};
 pub use self::request::{Entry, Invocation, Request};
