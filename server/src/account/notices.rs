@@ -24,7 +24,7 @@ const KEY: &str = "notices";
 const MAX_AGE: Duration = Duration::from_secs(60);
 
 /// The stored texts of one host.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Texts {
     /// The message of the day, which each new session gets.
     pub motd: Option<String>,

@@ -13,9 +13,10 @@ use crate::calls::Endpoint;
 const FORMAT: u8 = 1;
 
 /// A member's version, configuration digests, certificates, clock offset and health, as it reports them.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct About {
     /// The version of its program.
+    #[schema(required = false)]
     pub version: String,
     /// A digest of each section of its configuration, without what each machine has for itself.
     #[serde(default)]
@@ -41,7 +42,7 @@ pub struct About {
 }
 
 /// What a member wants of slots.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Part {
     /// Whether they are to be spread.
     pub spreads: bool,
@@ -65,7 +66,9 @@ pub struct Part {
 }
 
 /// A certificate, as far as others can tell it from theirs.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, utoipa::ToSchema,
+)]
 pub struct Certificate {
     /// The beginning of its digest; empty where its kind of signature defines none.
     pub digest: String,
@@ -74,7 +77,7 @@ pub struct Certificate {
 }
 
 /// A clock beside that of the database, which all members can look at.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Clock {
     /// Milliseconds that it is ahead; below 0 it is behind.
     pub ahead_ms: i64,

@@ -11,13 +11,14 @@ use crate::config::Config;
 const CREDENTIAL_SECONDS: u32 = 600;
 
 /// The running server's view of its STUN and TURN service.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct CallsInfo {
     /// The external server or the built-in one, as users of the first host are told of it.
     pub endpoint: Option<Endpoint>,
     /// A TURN user name and password.
     pub credentials: Option<(String, String)>,
     /// The built-in relay's public addresses.
+    #[schema(value_type = Vec<String>)]
     pub public_addresses: Vec<IpAddr>,
     /// Whether one of them belongs to a router and not to this machine.
     pub is_behind_nat: bool,

@@ -14,7 +14,7 @@ use crate::tls::acme::{self, Vault};
 use crate::tls::{Origin, TlsContext};
 
 /// What a client is shown for a name.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct CertificateInfo {
     /// The name, in ASCII form.
     pub name: String,

@@ -10,7 +10,7 @@ use super::protocol::{Failure, FailureKind};
 use crate::account::clients::{Client, Clients};
 
 /// One client.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct ClientInfo {
     /// The id for `eider client revoke`.
     pub id: String,

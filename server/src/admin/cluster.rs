@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::about::About;
 
 /// A cluster, as one of its members sees it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct ClusterStatus {
     /// Its UUID.
     pub cluster: String,
@@ -45,7 +45,7 @@ impl ClusterStatus {
 }
 
 /// Where an account, a room or another server is served.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct NameHome {
     /// Its bare JID.
     pub name: String,
@@ -56,7 +56,7 @@ pub struct NameHome {
 }
 
 /// A name that makes much traffic between homes.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Talker {
     /// Where it is served.
     #[serde(flatten)]
@@ -66,7 +66,7 @@ pub struct Talker {
 }
 
 /// One member.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct ClusterMember {
     /// Its id.
     pub member: String,

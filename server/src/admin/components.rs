@@ -15,7 +15,7 @@ use crate::gateways::Components;
 pub use crate::gateways::ComponentInfo;
 
 /// A component that was added by command, as it is stored.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Added {
     /// Its domain.
     pub name: String,

@@ -17,7 +17,7 @@ use crate::config::Config;
 use crate::config::invitations::VALID_HOURS_MAX;
 
 /// An invitation without its token.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct InvitationInfo {
     /// The id by which it can be revoked.
     pub id: String,
@@ -34,7 +34,7 @@ pub struct InvitationInfo {
 }
 
 /// A new invitation with its links, which cannot be shown again later.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Created {
     /// The invitation.
     #[serde(flatten)]

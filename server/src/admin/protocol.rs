@@ -55,7 +55,7 @@ impl Reply {
 }
 
 /// Kinds of failure; each has its exit code.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum FailureKind {
     /// Anything without a kind of its own.
@@ -159,7 +159,7 @@ impl From<changes::Error> for Failure {
 }
 
 /// A password on its way to the server. Never printed or logged.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 #[serde(transparent)]
 pub struct Password(pub String);
 
@@ -170,7 +170,7 @@ impl fmt::Debug for Password {
 }
 
 /// How the server is.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Status {
     /// `starting`, `ready`, `degraded`, `draining`, `stopped`.
     pub state: String,
@@ -189,6 +189,7 @@ pub struct Status {
     /// `sqlite` or `postgres`.
     pub engine: String,
     /// Where its files are, absolute.
+    #[schema(value_type = String)]
     pub data_directory: std::path::PathBuf,
     /// Sessions bound.
     pub sessions: u64,
@@ -208,7 +209,7 @@ pub struct Status {
 }
 
 /// Wrong passwords for one account from one address.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct WrongPasswords {
     /// The bare JID that was tried.
     pub account: String,
@@ -219,7 +220,7 @@ pub struct WrongPasswords {
 }
 
 /// One account.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct AccountInfo {
     /// Bare JID.
     pub account: String,
@@ -234,14 +235,14 @@ pub struct AccountInfo {
 }
 
 /// How many.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Count {
     /// So many.
     pub count: u64,
 }
 
 /// The size of a group of accounts, and its first addresses.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Names {
     /// The number of accounts in the group.
     pub total: u64,
@@ -260,14 +261,14 @@ impl Names {
 }
 
 /// Levels of the log.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Levels {
     /// As `info, eider::stream=debug`.
     pub levels: String,
 }
 
 /// What a reload changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Reloaded {
     /// Keys valid at once.
     pub applied: Vec<String>,
@@ -279,7 +280,7 @@ pub struct Reloaded {
 }
 
 /// One table of the database.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Table {
     /// Its name.
     pub table: String,
@@ -293,7 +294,7 @@ pub struct Table {
 }
 
 /// What a backup, a restore or a copy holds, read back from it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Tables {
     /// All tables.
     pub tables: Vec<Table>,
@@ -318,7 +319,7 @@ impl From<Vec<eider_storage::TableCount>> for Tables {
 }
 
 /// The database, as checks want to know it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct DatabaseInfo {
     /// `sqlite` or `postgres`.
     pub engine: String,
@@ -330,7 +331,8 @@ pub struct DatabaseInfo {
     pub schema_version: i64,
     /// The newest migration this program knows.
     pub schema_expected: i64,
-    /// Settings that decide about durability.
+    /// Settings that decide about durability, each as its name and value.
+    #[schema(value_type = Vec<Vec<String>>)]
     pub durability: Vec<(String, String)>,
     /// Whether what is acknowledged survives a crash of the machine.
     pub durable: bool,
@@ -356,6 +358,7 @@ pub struct DatabaseInfo {
     #[serde(default)]
     pub replica_problem: Option<String>,
     /// What the engine itself finds wrong: problem, effect, remedy.
+    #[schema(value_type = Vec<Vec<String>>)]
     pub findings: Vec<(String, String, String)>,
 }
 

@@ -11,7 +11,7 @@ use crate::config::Config;
 use crate::pubsub::service;
 
 /// One node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct NodeInfo {
     /// The service's domain.
     pub service: String,

@@ -10,7 +10,7 @@ use crate::account::push::{Outcome, Tested};
 use crate::config::Feature;
 
 /// A registered device, and what its app server answered.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct PushTest {
     /// The resource that registered the device.
     pub resource: String,

@@ -7,7 +7,7 @@ use super::accounts::date;
 use super::protocol::Failure;
 
 /// One report.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct ReportInfo {
     /// When: `2026-03-01T12:00:00Z`.
     pub at: String,

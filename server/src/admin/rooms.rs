@@ -14,7 +14,7 @@ use crate::config::{Config, Host};
 use crate::muc;
 
 /// One group chat.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct RoomInfo {
     /// Its address.
     pub room: String,

@@ -20,7 +20,7 @@ const LIFETIME_MICROS: i64 = 60_000_000;
 const ACCOUNTS: u32 = 10;
 
 /// Where a file is put, and where it is found.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Slot {
     /// Takes it.
     pub put: String,

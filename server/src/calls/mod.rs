@@ -24,7 +24,7 @@ pub use self::addresses::is_local;
 const MEMBERS_OFFERED: usize = 2;
 
 /// A STUN or TURN server, as clients reach it. Members publish theirs as JSON.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Endpoint {
     /// Its DNS name in ASCII form, or its IP address.
     pub host: String,
@@ -35,6 +35,7 @@ pub struct Endpoint {
     /// False if it serves only STUN, because it has no public IPv4 address. Common clients ask for no other.
     pub relays: bool,
     /// The public addresses of a built-in relay.
+    #[schema(value_type = Vec<String>)]
     pub addresses: Vec<IpAddr>,
 }
 

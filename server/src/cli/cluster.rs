@@ -129,8 +129,7 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
         Cluster::Pin { name, member } => pin(global, name, Some(member)).await?,
         Cluster::Unpin { name } => pin(global, name, None).await?,
         Cluster::Save => {
-            let file: PathBuf = ask(global, ClusterSave {}).await?;
-            output::line(file.display());
+            output::line(ask(global, ClusterSave {}).await?);
         }
         Cluster::Recover { replaces } => recover(global, replaces).await?,
         Cluster::Restore { file, replaces } => {

@@ -195,12 +195,12 @@ macro_rules! choice {
     (
         $(#[doc = $doc:expr])*
         pub enum $name:ident {
-            $( $(#[doc = $variant_doc:expr])+ $variant:ident = $word:literal ),* $(,)?
+            $( $(#[doc = $variant_doc:expr])+ $variant:ident = $word:tt ),* $(,)?
         }
     ) => {
         $(#[doc = $doc])*
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-        #[derive(serde::Serialize, serde::Deserialize)]
+        #[derive(serde::Serialize, serde::Deserialize, utoipa::ToSchema)]
         pub enum $name {
             $( $(#[doc = $variant_doc])+ #[serde(rename = $word)] $variant, )*
         }

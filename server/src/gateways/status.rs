@@ -7,7 +7,7 @@ use super::gateway::Place;
 use crate::config::ExternalComponent;
 
 /// One component.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct ComponentInfo {
     /// Its domain.
     pub component: String,
@@ -22,7 +22,7 @@ pub struct ComponentInfo {
 }
 
 /// A connection of a component.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct ConnectionInfo {
     /// Where from.
     pub address: String,

@@ -16,7 +16,7 @@ pub use crate::cluster::peers::payload::PairInfo;
 use crate::config::Direction;
 
 /// One step on the way to another server.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Step {
     /// What was tried.
     pub what: String,

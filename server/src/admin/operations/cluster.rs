@@ -1,7 +1,5 @@
 //! Operations on the cluster and its members.
 
-use std::path::PathBuf;
-
 use async_trait::async_trait;
 use serde_json::{Value, json};
 
@@ -143,12 +141,12 @@ impl Operation for ClusterDrain {
 
 #[async_trait]
 impl Operation for ClusterSave {
-    type Output = PathBuf;
+    type Output = String;
     const DECLARATION: Declaration =
         Declaration::changes("cluster", "cluster-save").control_socket_only();
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        cluster(context)?.save().await
+        Ok(cluster(context)?.save().await?.display().to_string())
     }
 }
 

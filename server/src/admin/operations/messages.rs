@@ -76,7 +76,7 @@ impl Operation for MessageSend {
 }
 
 /// A message that the server has accepted.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Sent {
     /// Its `id` attribute.
     pub id: String,

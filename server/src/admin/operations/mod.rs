@@ -9,14 +9,16 @@ macro_rules! inputs {
         pub struct $name:ident {$(
             $(#[doc = $description:literal])+
             $(#[serde($option:ident)])?
+            $(#[schema($($schema:tt)+)])?
             pub $field:ident: $kind:ty,
         )*}
     )+) => {$(
         $(#[doc = $summary])+
-        #[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
+        #[derive(Debug, Clone, serde::Serialize, serde::Deserialize, utoipa::ToSchema)]
         pub struct $name {$(
             $(#[doc = $description])+
             $(#[serde($option)])?
+            $(#[schema($($schema)+)])?
             pub $field: $kind,
         )*}
 
@@ -56,13 +58,14 @@ use async_trait::async_trait;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use utoipa::ToSchema;
 
 pub use self::caller::{
     ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, Identity, Limit, authorize, host_of,
 };
 pub use self::context::Context;
 pub use self::declaration::{Declaration, FrontEnd, Needs, Placement, Tag};
-pub use self::request::{Entry, Invocation, Request};
+pub use self::request::{Entry, Invocation, Request, Schemas, schema_of};
 use super::protocol::Failure;
 
 /// Every built-in operation.
@@ -90,7 +93,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
 }
 
 /// The arguments of an operation. The `inputs!` macro implements this from the doc comments.
-pub trait Input: Serialize + DeserializeOwned + Send + Sync + 'static {
+pub trait Input: Serialize + DeserializeOwned + ToSchema + Send + Sync + 'static {
     /// What the operation does.
     const SUMMARY: &'static str;
     /// The name and description of each field.
@@ -101,7 +104,7 @@ pub trait Input: Serialize + DeserializeOwned + Send + Sync + 'static {
 #[async_trait]
 pub trait Operation: Input {
     /// Its result.
-    type Output: Serialize + DeserializeOwned + Send;
+    type Output: Serialize + DeserializeOwned + ToSchema + Send;
 
     /// Its name, scope, placement and front ends.
     const DECLARATION: Declaration;

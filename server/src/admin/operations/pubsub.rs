@@ -163,7 +163,7 @@ impl Operation for PubsubPublish {
 }
 
 /// An item that has been stored.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Published {
     /// Its id.
     pub id: String,

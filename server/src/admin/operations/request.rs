@@ -5,6 +5,8 @@ use std::fmt;
 use async_trait::async_trait;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use serde_json::Value;
+use utoipa::ToSchema;
+use utoipa::openapi::{RefOr, Schema};
 
 use super::{Context, Declaration, Operation, table};
 use crate::admin::commands::json;
@@ -69,6 +71,10 @@ pub struct Entry {
     pub fields: &'static [(&'static str, &'static str)],
     /// Builds a request from a JSON object of arguments.
     pub parse: fn(Value) -> serde_json::Result<Request>,
+    /// Returns the JSON Schema of its arguments.
+    pub input: fn(&mut Schemas) -> Value,
+    /// Returns the JSON Schema of its result.
+    pub output: fn(&mut Schemas) -> Value,
 }
 
 impl Entry {
@@ -79,12 +85,23 @@ impl Entry {
             summary: O::SUMMARY,
             fields: O::FIELDS,
             parse: parse::<O>,
+            input: schema_of::<O>,
+            output: schema_of::<O::Output>,
         }
     }
 }
 
 fn parse<O: Operation>(arguments: Value) -> serde_json::Result<Request> {
     serde_json::from_value::<O>(arguments).map(Request::new)
+}
+
+/// The named schemas that other schemas refer to.
+pub type Schemas = Vec<(String, RefOr<Schema>)>;
+
+/// The JSON Schema of a type. The schemas that it refers to are added to `named`.
+pub fn schema_of<T: ToSchema>(named: &mut Schemas) -> Value {
+    T::schemas(named);
+    serde_json::to_value(T::schema()).unwrap_or_default()
 }
 
 /// A request for any operation.

@@ -132,7 +132,7 @@ impl Operation for RosterRemove {
 }
 
 /// One contact.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct ContactInfo {
     /// Its address.
     pub jid: String,

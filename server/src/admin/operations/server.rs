@@ -57,6 +57,7 @@ inputs! {
     /// Writes a backup of the database, and reports its progress.
     pub struct BackupWrite {
         /// The absolute path of a file that does not exist yet.
+        #[schema(value_type = String)]
         pub target: PathBuf,
     }
 }

@@ -126,7 +126,7 @@ impl Operation for UploadDelete {
 }
 
 /// One uploaded file.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct UploadInfo {
     /// Its id.
     pub id: String,

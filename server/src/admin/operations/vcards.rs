@@ -81,7 +81,7 @@ impl Operation for VcardSet {
 }
 
 /// A vCard.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct VcardInfo {
     /// The `vCard` element.
     pub xml: String,

@@ -67,7 +67,7 @@ pub enum Told {
 }
 
 /// One session, as shown to administrators.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct SessionInfo {
     /// The full JID.
     pub jid: String,
@@ -136,7 +136,7 @@ pub struct Done {
 }
 
 /// The state of federation between a local and a remote domain, as commands show it.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct PairInfo {
     /// The local domain.
     pub from: String,
