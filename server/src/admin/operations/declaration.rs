@@ -58,6 +58,18 @@ impl Tag {
     }
 }
 
+/// How a list continues. Its operation has the arguments `after` and `limit`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Paging {
+    /// The result is an array, and `after` takes this field of its last item.
+    By(&'static str),
+    /// The result is an array that is ordered within each `host`. These fields of an item, joined with `@`, give `name@domain`,
+    /// and `after` takes the name.
+    PerHost(&'static [&'static str]),
+    /// The result is an object, and `after` takes its field `next`, which is null on the last page.
+    Cursor,
+}
+
 /// Describes an operation. Start with [`Declaration::reads`] or [`Declaration::changes`].
 #[derive(Debug, Clone, Copy)]
 pub struct Declaration {
@@ -77,6 +89,10 @@ pub struct Declaration {
     pub needs: Needs,
     /// The front ends that may offer it; by default, the control socket and HTTP.
     pub front_ends: &'static [FrontEnd],
+    /// How it continues, if it is a list with pages.
+    pub paging: Option<Paging>,
+    /// Whether it sends events until the caller disconnects. Its first reply then reports that it has started.
+    pub streams: bool,
 }
 
 impl Declaration {
@@ -95,6 +111,8 @@ impl Declaration {
             placement: Placement::Here,
             needs: Needs::Server,
             front_ends: &[FrontEnd::ControlSocket, FrontEnd::Http],
+            paging: None,
+            streams: false,
         }
     }
 
@@ -138,6 +156,18 @@ impl Declaration {
     /// Sets what it needs.
     pub const fn needs(mut self, needs: Needs) -> Self {
         self.needs = needs;
+        self
+    }
+
+    /// Makes it a list with pages.
+    pub const fn paged(mut self, paging: Paging) -> Self {
+        self.paging = Some(paging);
+        self
+    }
+
+    /// Sets [`Declaration::streams`].
+    pub const fn streaming(mut self) -> Self {
+        self.streams = true;
         self
     }
 

@@ -6,7 +6,7 @@ use eider_xmpp::ns;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
 use crate::admin::acting;
 use crate::admin::paging::Page;
 use crate::admin::protocol::Failure;
@@ -66,6 +66,7 @@ inputs! {
 impl Operation for PubsubList {
     type Output = Vec<NodeInfo>;
     const DECLARATION: Declaration = Declaration::reads("pubsub", "pubsub-list")
+        .paged(Paging::PerHost(&["node", "service"]))
         .tagged_in("pubsub", "list")
         .on(Placement::Keeper)
         .needs(Needs::Database);

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
 use crate::account::presence::RoomChange;
 use crate::admin::accounts;
 use crate::admin::paging::Page;
@@ -68,6 +68,7 @@ inputs! {
 impl Operation for RoomList {
     type Output = Vec<RoomInfo>;
     const DECLARATION: Declaration = Declaration::reads("rooms", "room-list")
+        .paged(Paging::PerHost(&["room"]))
         .tagged_in("room", "list")
         .on(Placement::Keeper)
         .needs(Needs::Database);

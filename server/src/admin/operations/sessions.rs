@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Operation, Placement};
+use super::{Context, Declaration, Entry, Operation, Paging, Placement};
 use crate::admin::accounts;
 use crate::admin::protocol::{Count, Failure, FailureKind, Names, Reply};
 use crate::admin::sessions::{self, SessionInfo};
@@ -56,6 +56,7 @@ inputs! {
 impl Operation for SessionList {
     type Output = Vec<SessionInfo>;
     const DECLARATION: Declaration = Declaration::reads("sessions", "session-list")
+        .paged(Paging::By("jid"))
         .on(Placement::SessionOrKeeper)
         .ad_hoc();
 
@@ -112,7 +113,9 @@ impl Operation for SessionKick {
 #[async_trait]
 impl Operation for Trace {
     type Output = ();
-    const DECLARATION: Declaration = Declaration::reads("traces", "trace").on(Placement::Home);
+    const DECLARATION: Declaration = Declaration::reads("traces", "trace")
+        .on(Placement::Home)
+        .streaming();
 
     fn concerns(&self) -> Vec<&str> {
         vec![self.account.as_str()]
@@ -128,6 +131,13 @@ impl Operation for Trace {
         let (live, replies) = (context.live()?, &context.replies);
         let mut reader = live.tracer.follow(&account.jid());
         tracing::info!(account = account.jid(), "trace started");
+        let started = Reply::Progress {
+            what: "tracing".to_owned(),
+            done: 0,
+            silent: Vec::new(),
+        };
+        // The caller may be gone, which the loop notices.
+        let _ = replies.send(started).await;
         loop {
             let event = tokio::select! {
                 event = reader.next() => event,

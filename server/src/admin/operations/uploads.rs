@@ -5,7 +5,7 @@ use eider_storage::Upload;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Needs, Operation};
+use super::{Context, Declaration, Entry, Needs, Operation, Paging};
 use crate::admin::accounts::date;
 use crate::admin::paging::Page;
 use crate::admin::protocol::{Count, Failure, FailureKind};
@@ -67,8 +67,9 @@ impl Operation for UploadSlot {
 #[async_trait]
 impl Operation for UploadList {
     type Output = Vec<UploadInfo>;
-    const DECLARATION: Declaration =
-        Declaration::reads("uploads", "upload-list").needs(Needs::Database);
+    const DECLARATION: Declaration = Declaration::reads("uploads", "upload-list")
+        .paged(Paging::By("id"))
+        .needs(Needs::Database);
 
     fn concerns(&self) -> Vec<&str> {
         vec![self.account.as_str()]

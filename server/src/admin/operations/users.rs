@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
 use crate::account::changes::{Account, Change};
 use crate::admin::paging::Page;
 use crate::admin::protocol::{AccountInfo, Count, Failure, Names, Password};
@@ -211,6 +211,7 @@ impl Operation for UserShow {
 impl Operation for UserList {
     type Output = Vec<AccountInfo>;
     const DECLARATION: Declaration = Declaration::reads("accounts", "user-list")
+        .paged(Paging::PerHost(&["account"]))
         .on(Placement::SessionOrKeeper)
         .needs(Needs::Database)
         .ad_hoc();
