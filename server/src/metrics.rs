@@ -1,18 +1,32 @@
 //! All metrics of the server, in OpenMetrics format. Counting an event costs one atomic addition. The help texts and
 //! `docs/metrics.md` are generated from the declarations here.
 
-use std::fmt::Write as _;
+pub mod charts;
+mod families;
+mod hosts;
+mod process;
+mod sampled;
+mod values;
+
+use std::sync::OnceLock;
 use std::sync::atomic::AtomicI64;
 use std::time::Duration;
 
 use eider_xmpp::error::{StanzaError, StreamError};
+use eider_xmpp::stanza::Kind;
 use parking_lot::Mutex;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
-use prometheus_client::registry::{Metric, Registry};
+use prometheus_client::metrics::histogram::Histogram;
+
+use self::families::Families;
+pub use self::families::{Across, Description, describe, reference};
+pub use self::hosts::HostCounters;
+pub use self::process::resident_bytes;
+pub use self::sampled::Sampled;
+pub use self::values::{Sample, Values};
 
 /// A gauge of whole numbers.
 pub type Level = Gauge<i64, AtomicI64>;
@@ -41,15 +55,26 @@ impl Drop for Counted {
 /// A level that only members of a cluster show.
 pub type MemberLevel = Family<[(&'static str, &'static str); 0], Level>;
 
-/// Stanzas of one direction by kind.
-#[derive(Debug, Clone)]
-pub struct StanzaCounters {
+/// One metric for each kind of stanza.
+#[derive(Debug, Clone, Default)]
+pub struct ByKind<M> {
     /// Messages.
-    pub message: Counter,
+    pub message: M,
     /// Presences.
-    pub presence: Counter,
+    pub presence: M,
     /// Info queries.
-    pub iq: Counter,
+    pub iq: M,
+}
+
+impl<M> ByKind<M> {
+    /// The metric for this kind.
+    pub fn of(&self, kind: Kind) -> &M {
+        match kind {
+            Kind::Message => &self.message,
+            Kind::Presence => &self.presence,
+            Kind::Iq => &self.iq,
+        }
+    }
 }
 
 /// How a try to log in ended.
@@ -93,24 +118,38 @@ pub struct PoolLevels {
 
 type Sampler = Box<dyn Fn(&Metrics) + Send + Sync>;
 
-/// Declares [`Metrics`]: a field's documentation is its help text, its name the metric's.
+/// Declares [`Metrics`]: a field's documentation is its help text, its name the metric's. The values of several members are
+/// summed, unless another [`Across`] follows `=>`.
 macro_rules! metrics {
-    ($( #[doc = $doc:literal] $vis:vis $field:ident : $ty:ty = $make:ident $(($($arg:expr),+))? ),* $(,)?) => {
+    ($(
+        #[doc = $doc:literal]
+        $vis:vis $field:ident : $ty:ty = $make:ident $(($($arg:expr),+))? $(=> $across:ident)?
+    ),* $(,)?) => {
         /// All metrics; made once by the composition root, shared as `Arc<Metrics>`.
         pub struct Metrics {
             $( #[doc = $doc] $vis $field: $ty, )*
+            /// This member's id. It stays empty on a single server.
+            pub member: OnceLock<String>,
+            hosts: hosts::Hosts,
             samplers: Mutex<Vec<Sampler>>,
-            registry: Registry,
-            /// The table rows of the reference page.
-            rows: String,
+            families: Families,
         }
 
         impl Metrics {
             /// All metrics at zero.
             pub fn new() -> Self {
-                let mut maker = Maker { registry: Registry::with_prefix("eider"), rows: String::new() };
-                $( let $field = maker.$make(stringify!($field), help($doc) $(, $($arg),+)?); )*
-                Self { $( $field, )* samplers: Mutex::default(), registry: maker.registry, rows: maker.rows }
+                let mut families = Families::new();
+                $(
+                    let $field = families.$make(stringify!($field), $doc $(, $($arg),+)?);
+                    $( families.combine_last(Across::$across); )?
+                )*
+                Self {
+                    $( $field, )*
+                    member: OnceLock::new(),
+                    hosts: hosts::Hosts::default(),
+                    samplers: Mutex::default(),
+                    families,
+                }
             }
         }
     };
@@ -138,9 +177,9 @@ metrics! {
     /// Failed attempts to resume a session.
     pub resumption_failures: Counter = counter,
     /// Stanzas received from clients, by kind: message, presence or iq.
-    pub stanzas_in: StanzaCounters = stanzas,
+    pub stanzas_in: ByKind<Counter> = stanzas,
     /// Stanzas sent to clients, by kind: message, presence or iq.
-    pub stanzas_out: StanzaCounters = stanzas,
+    pub stanzas_out: ByKind<Counter> = stanzas,
     /// Bytes of XML received from clients.
     pub bytes_in: Counter = counter,
     /// Bytes of XML sent to clients.
@@ -168,13 +207,13 @@ metrics! {
     /// Bytes of stanzas, responses and session mirrors sent to other members, excluding forwarded client connections.
     pub between_homes_bytes: Counter = counter,
     /// Entries in the subscribed ban lists.
-    pub ban_list_entries: Level = level,
+    pub ban_list_entries: Level = level => Max,
     /// Open federation streams, by direction and by how the remote server was authenticated.
     server_streams: Family<TwoLabels, Level> = family(&["direction", "proof"]),
     /// Stanzas in memory that are queued for remote servers, or that those servers have not confirmed yet.
     pub server_waiting_stanzas: Level = level,
     /// Age of the oldest stanza that is queued for a remote server, in seconds.
-    pub server_oldest_seconds: Level = level,
+    pub server_oldest_seconds: Level = level => Max,
     /// Failed attempts to connect to a remote server, by cause.
     server_failures: Family<OneLabel, Counter> = family(&["cause"]),
     /// Relay ports (allocations) in use on the built-in TURN server.
@@ -206,11 +245,11 @@ metrics! {
     /// Open database connections, by pool.
     pool_open: Family<OneLabel, Level> = family(&["pool"]),
     /// Cluster members, by role.
-    cluster_members: Family<OneLabel, Level> = family(&["role"]),
+    cluster_members: Family<OneLabel, Level> = family(&["role"]) => Cluster,
     /// Cluster members that are up.
-    pub cluster_members_up: MemberLevel = family(&[]),
+    pub cluster_members_up: MemberLevel = family(&[]) => Cluster,
     /// Number of members that can fail at the same time without stopping the cluster.
-    pub cluster_deaths_borne: MemberLevel = family(&[]),
+    pub cluster_deaths_borne: MemberLevel = family(&[]) => Cluster,
     /// 1 if this member is the keeper, which runs components and any slots that are not spread. The sum over all members is 1.
     pub cluster_serves: MemberLevel = family(&[]),
     /// Account and room slots whose home is this member. The sum over all members is 4,096.
@@ -220,15 +259,61 @@ metrics! {
     /// 1 if this member is the Raft leader, otherwise 0.
     pub cluster_leads: MemberLevel = family(&[]),
     /// Cluster members that are up, but that this member cannot reach.
-    pub cluster_members_unheard: MemberLevel = family(&[]),
+    pub cluster_members_unheard: MemberLevel = family(&[]) => Max,
     /// Raft log entries that the slowest member has not written yet. Always 0 except on the leader.
-    pub cluster_behind_entries: MemberLevel = family(&[]),
+    pub cluster_behind_entries: MemberLevel = family(&[]) => Max,
     /// Size of the replicated cluster state (the Raft store), in bytes.
-    pub cluster_store_bytes: MemberLevel = family(&[]),
+    pub cluster_store_bytes: MemberLevel = family(&[]) => Cluster,
     /// Resident memory of the process, in bytes.
-    resident_bytes: Level = level,
+    resident_bytes: Sampled = sampled(&[]),
     /// File descriptors that the process has open.
-    open_files: Level = level,
+    open_files: Sampled = sampled(&[]),
+    /// CPU time that the process has used, in seconds.
+    cpu_seconds: Sampled = sampled_total(&[]),
+    /// CPU cores that the process may use.
+    cpu_cores: Sampled = sampled(&[]),
+    /// Space that is available in the file system of the data directory, in bytes.
+    pub disk_free_bytes: Sampled = sampled(&[]) => Min,
+    /// 1 if the database responds and messages can be stored, otherwise 0.
+    pub database_up: MemberLevel = family(&[]) => Min,
+    /// Time from reading a client's stanza until it is handled, in seconds, for every 16th stanza. This includes a message's commit.
+    pub stanza_seconds: ByKind<Histogram> = stanza_histograms,
+    /// Messages refused because the server could not store them: the write queue was full, or the commit failed.
+    pub messages_refused: Counter = counter,
+    /// Current use of a limit at which something is refused or dropped. For a limit per session or address, the highest use.
+    limit_used: Sampled = sampled(&["limit"]) => Max,
+    /// The value of each limit in `eider_limit_used`.
+    limit_max: Sampled = sampled(&["limit"]) => Min,
+    /// Current size of a cache, in the unit of its capacity. A full cache is normal.
+    cache_used: Sampled = sampled(&["cache"]),
+    /// Capacity of a cache.
+    cache_max: Sampled = sampled(&["cache"]),
+    /// Maximum database connections, by pool.
+    pub pool_max: Sampled = sampled(&["pool"]),
+    /// Queries that are waiting for a database connection, by pool.
+    pub pool_waiting: Sampled = sampled(&["pool"]),
+    /// Client sessions, by host.
+    host_sessions: Sampled = sampled(&["host"]),
+    /// Stanzas received from clients, by host and kind.
+    host_stanzas_in: Sampled = sampled_total(&["host", "kind"]),
+    /// Upload slots granted (XEP-0363), by host.
+    uploads: Sampled = sampled_total(&["host"]),
+    /// Total size of the files for which upload slots were granted, in bytes, by host.
+    upload_bytes: Sampled = sampled_total(&["host"]),
+    /// Items published to pubsub services and PEP nodes.
+    pub pubsub_publishes: Counter = counter,
+    /// Notifications sent by pubsub services and PEP nodes, counted once for each recipient.
+    pub pubsub_notifications: Counter = counter,
+    /// 1 if an external component is connected, otherwise 0. In a cluster, only the keeper reports it.
+    pub component_connected: Sampled = sampled(&["component"]) => Max,
+    /// Stanzas that are queued for an external component, or that it has not confirmed yet.
+    pub component_waiting_stanzas: Sampled = sampled(&["component"]),
+    /// Time until the first of a host's certificates expires, in seconds. It is negative after that.
+    pub certificate_remaining_seconds: Sampled = sampled(&["host"]) => Min,
+    /// Total validity period of the certificate in `eider_certificate_remaining_seconds`, in seconds.
+    pub certificate_lifetime_seconds: Sampled = sampled(&["host"]) => Min,
+    /// Slots that this member has taken over, by cause: `move` from a running member, or `takeover` of a slot without a home.
+    cluster_slot_moves: Family<OneLabel, Counter> = family(&["cause"]),
 }
 
 impl Default for Metrics {
@@ -314,21 +399,48 @@ impl Metrics {
             .set(count);
     }
 
-    /// Adds a function that sets levels just before they are shown.
+    /// Counts slots that have moved to this member.
+    pub fn slots_moved(&self, cause: &'static str, slots: usize) {
+        let counter = self.cluster_slot_moves.get_or_create(&[("cause", cause)]);
+        counter.inc_by(slots as u64);
+    }
+
+    /// Reports the use of a limit during a scrape. `name` is its option, if it has one. A `max` of 0 means no limit.
+    pub fn limit(&self, name: &str, used: impl TryInto<u64>, max: impl TryInto<u64>) {
+        if let (Ok(used), Ok(max @ 1..)) = (used.try_into(), max.try_into()) {
+            self.limit_used.set(&[name], used as f64);
+            self.limit_max.set(&[name], max as f64);
+        }
+    }
+
+    /// Reports the size of a cache during a scrape.
+    pub fn cache(&self, name: &str, used: u64, max: u64) {
+        self.cache_used.set(&[name], used as f64);
+        self.cache_max.set(&[name], max as f64);
+    }
+
+    /// Adds a function that sets levels and [`Sampled`] values just before they are shown.
     pub fn on_scrape(&self, sampler: impl Fn(&Metrics) + Send + Sync + 'static) {
         self.samplers.lock().push(Box::new(sampler));
     }
 
     /// The text of the exposition (OpenMetrics 1.0).
     pub fn render(&self) -> String {
-        for sampler in self.samplers.lock().iter() {
+        // Held to the end, so that another scrape does not clear what this one has read.
+        let samplers = self.samplers.lock();
+        self.families.sampled.iter().for_each(Sampled::clear);
+        for sampler in samplers.iter() {
             sampler(self);
         }
-        self.resident_bytes.set(resident_bytes());
-        self.open_files.set(open_files());
-        let mut text = String::with_capacity(8 * 1024);
-        encode(&mut text, &self.registry).expect("a String takes everything");
+        self.show_process();
+        let mut text = String::with_capacity(32 * 1024);
+        encode(&mut text, &self.families.registry).expect("a String takes everything");
         text
+    }
+
+    /// This member's current values, as a scrape would get them.
+    pub fn values(&self) -> Values {
+        Values::parse(self.member.get().cloned(), &self.render())
     }
 
     /// Records one commit of the archive.
@@ -338,170 +450,5 @@ impl Metrics {
     }
 }
 
-/// A documentation line as help text: the exposition adds the full stop.
-fn help(doc: &str) -> &str {
-    doc.trim().trim_end_matches('.')
-}
-
-const INTRODUCTION: &str = "\
-# Metrics
-
-These are all metrics at `/metrics`. [Monitoring](monitoring.md) shows how to scrape them, and suggests alerts.
-
-Each member of a cluster reports its own values, so scrape all members. `eider_cluster_*` exists only in a cluster. A metric with
-labels may be absent until its first event. A histogram has the usual `_bucket`, `_sum` and `_count` series.
-
-The page is generated by `eider config metrics`. To change it, edit `server/src/metrics.rs`.
-
-| Metric | Type | Labels | Description |
-|---|---|---|---|
-";
-
-/// The metrics reference as Markdown.
-pub fn reference() -> String {
-    format!("{INTRODUCTION}{}", Metrics::new().rows)
-}
-
-/// Creates and registers metrics, and writes a row of the reference for each.
-struct Maker {
-    registry: Registry,
-    rows: String,
-}
-
-impl Maker {
-    fn add<M: Metric + Clone>(&mut self, name: &str, help: &str, labels: &[&str], metric: M) -> M {
-        let kind = metric.metric_type();
-        let kind = kind.as_str();
-        let suffix = if kind == "counter" { "_total" } else { "" };
-        let labels: Vec<_> = labels.iter().map(|label| format!("`{label}`")).collect();
-        let labels = labels.join(", ");
-        let _ = writeln!(
-            self.rows,
-            "| `eider_{name}{suffix}` | {kind} | {labels} | {help}. |"
-        );
-        self.registry.register(name, help, metric.clone());
-        metric
-    }
-
-    fn counter(&mut self, name: &str, help: &str) -> Counter {
-        self.add(name, help, &[], Counter::default())
-    }
-
-    fn level(&mut self, name: &str, help: &str) -> Level {
-        self.add(name, help, &[], Level::default())
-    }
-
-    fn histogram(&mut self, name: &str, help: &str, first: f64, buckets: u16) -> Histogram {
-        let histogram = Histogram::new(exponential_buckets(first, 2.0, buckets));
-        self.add(name, help, &[], histogram)
-    }
-
-    fn family<L, M>(&mut self, name: &str, help: &str, labels: &[&str]) -> Family<L, M>
-    where
-        Family<L, M>: Metric + Clone + Default,
-    {
-        self.add(name, help, labels, Family::<L, M>::default())
-    }
-
-    fn stanzas(&mut self, name: &str, help: &str) -> StanzaCounters {
-        let by_kind: Family<OneLabel, Counter> = self.family(name, help, &["kind"]);
-        StanzaCounters {
-            message: by_kind.get_or_create_owned(&[("kind", "message")]),
-            presence: by_kind.get_or_create_owned(&[("kind", "presence")]),
-            iq: by_kind.get_or_create_owned(&[("kind", "iq")]),
-        }
-    }
-}
-
-/// Memory of the process that is in RAM, in bytes; 0 where the system does not say.
-pub fn resident_bytes() -> i64 {
-    let statm = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let pages: i64 = statm
-        .split(' ')
-        .nth(1)
-        .and_then(|p| p.parse().ok())
-        .unwrap_or(0);
-    pages * rustix::param::page_size() as i64
-}
-
-/// Files and sockets the process holds open; 0 where the system does not say.
-pub fn open_files() -> i64 {
-    std::fs::read_dir("/proc/self/fd").map_or(0, |dir| dir.count() as i64)
-}
-
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn shows_what_was_counted() {
-        let metrics = Metrics::new();
-        metrics.sessions.set(3);
-        metrics.stanzas_in.message.inc_by(7);
-        metrics.login("SCRAM-SHA-256", LoginOutcome::Success);
-        metrics.refused("roster_items");
-        metrics.commit(Duration::from_micros(900), 12);
-        metrics.on_scrape(|m| {
-            m.queue_bytes.set(5);
-        });
-        assert!(!metrics.render().contains("eider_cluster"), "of no member");
-        metrics.members("voter", 2);
-        metrics.cluster_serves.get_or_create(&[]).set(1);
-        let text = metrics.render();
-        for line in [
-            "eider_sessions 3",
-            "eider_stanzas_in_total{kind=\"message\"} 7",
-            "eider_logins_total{mechanism=\"SCRAM-SHA-256\",outcome=\"success\"} 1",
-            "eider_refused_total{limit=\"roster_items\"} 1",
-            "eider_commit_messages_count 1",
-            "eider_queue_bytes 5",
-            "eider_cluster_members{role=\"voter\"} 2",
-            "eider_cluster_serves{} 1",
-            "# HELP eider_sessions_started Sessions started.\n",
-        ] {
-            assert!(text.contains(line), "{line} is not in\n{text}");
-        }
-        assert!(text.ends_with("# EOF\n"));
-    }
-
-    #[test]
-    fn the_reference_has_the_labels_that_are_exported() {
-        let metrics = Metrics::new();
-        metrics.login("PLAIN", LoginOutcome::Success);
-        metrics.session_ended("closed");
-        metrics.refused("roster_items");
-        metrics.server_streams("incoming", "dialback").inc();
-        metrics.server_not_reached("dns");
-        metrics.pool("login").busy.inc();
-        metrics.members("voter", 2);
-        let (text, page) = (metrics.render(), reference());
-        let samples = text.lines().filter(|line| !line.starts_with('#'));
-        for (name, labels) in samples.filter_map(|line| line.split_once('{')) {
-            if name.ends_with("_bucket") {
-                continue;
-            }
-            let start = format!("| `{name}` |");
-            let row = page.lines().find(|row| row.starts_with(&start));
-            let column = row.expect(name).split('|').nth(3).unwrap();
-            for (label, _) in labels.split(',').filter_map(|pair| pair.split_once('=')) {
-                assert!(column.contains(&format!("`{label}`")), "{name}: {label}");
-            }
-        }
-    }
-
-    #[test]
-    fn reference_is_not_stale() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/metrics.md");
-        let written = std::fs::read_to_string(path).unwrap_or_default();
-        assert!(
-            written == reference(),
-            "docs/metrics.md is out of date; run: eider config metrics > docs/metrics.md"
-        );
-    }
-
-    #[test]
-    fn knows_its_own_memory() {
-        assert!(resident_bytes() > 100_000);
-        assert!(open_files() > 2);
-    }
-}
+mod tests;

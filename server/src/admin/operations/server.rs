@@ -89,7 +89,7 @@ impl Operation for ServerStatus {
             engine: config.storage.engine.to_string(),
             data_directory: directory.unwrap_or_else(|_| config.data_directory.clone()),
             sessions: live.accounts.sessions.count() as u64,
-            resident_bytes: resident_bytes().unsigned_abs(),
+            resident_bytes: resident_bytes().unwrap_or(0),
             files_max: getrlimit(Resource::Nofile).current,
             log_levels: live.log.levels(),
             wrong_passwords: stubborn.map(WrongPasswords::from).collect(),
