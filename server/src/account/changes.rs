@@ -497,7 +497,7 @@ async fn add(
     let now = crate::clock::timestamp();
     let (host, localpart) = (&account.host, &account.localpart);
     let made = storage
-        .account_create(host, localpart, &credentials, now)
+        .account_create(host, localpart, &credentials, now, &[])
         .await;
     made.map(drop).map_err(|e| match e {
         eider_storage::Error::Conflict(_) => Error::Exists(account.jid()),
@@ -514,7 +514,7 @@ async fn passwd(
     let id = id(storage, account).await?;
     let credentials = credentials(password, config.login.iterations).await?;
     storage.invitation_revoke_resets(id).await?;
-    let done = storage.account_set_keys(id, &credentials).await?;
+    let done = storage.account_set_keys(id, &credentials, &[]).await?;
     if done {
         Ok(())
     } else {
@@ -524,7 +524,7 @@ async fn passwd(
 
 async fn remove(storage: &dyn Storage, account: &Account) -> Result<(), Error> {
     let id = id(storage, account).await?;
-    let done = storage.account_remove(id).await?;
+    let done = storage.account_remove(id, &[]).await?;
     if done {
         Ok(())
     } else {
@@ -534,7 +534,7 @@ async fn remove(storage: &dyn Storage, account: &Account) -> Result<(), Error> {
 
 async fn enable(storage: &dyn Storage, account: &Account, on: bool) -> Result<(), Error> {
     let id = id(storage, account).await?;
-    let done = storage.account_set_disabled(id, !on).await?;
+    let done = storage.account_set_disabled(id, !on, &[]).await?;
     if done {
         Ok(())
     } else {

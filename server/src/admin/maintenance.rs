@@ -414,7 +414,7 @@ mod tests {
         };
         let storage = eider_storage::open(&config.storage_config()).await.unwrap();
         let none = Credentials::default();
-        let account = storage.account_create("localhost", "anna", &none, Timestamp(0));
+        let account = storage.account_create("localhost", "anna", &none, Timestamp(0), &[]);
         let anna = account.await.unwrap();
         (config, storage, anna)
     }

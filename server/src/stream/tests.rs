@@ -222,7 +222,10 @@ async fn the_address_behind_a_proxy_is_the_clients() {
 async fn a_changed_password_counts_at_once() {
     let server = Server::start(|_| {}).await;
     let keys = credentials("another");
-    let changed = server.parts.storage.account_set_keys(server.account, &keys);
+    let changed = server
+        .parts
+        .storage
+        .account_set_keys(server.account, &keys, &[]);
     assert_eq!(changed.await, Ok(true));
     let mut client = server.connect_tls().await;
     assert!(

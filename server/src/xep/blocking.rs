@@ -186,7 +186,7 @@ impl Blocking {
                 messages: said.messages,
             };
             let most = request.config.limits.abuse_reports;
-            match self.storage.report_add(&report, most).await {
+            match self.storage.report_add(&report, most, &[]).await {
                 Ok(()) => tracing::info!(%account, reported = report.reported, "abuse reported"),
                 Err(error) => tracing::warn!(%account, %error, "cannot store an abuse report"),
             }

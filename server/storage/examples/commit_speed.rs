@@ -142,7 +142,7 @@ async fn ours(name: &str, storage: &dyn Storage, pid: Option<u32>) {
     let now = Timestamp(1);
     for n in 0..ACCOUNTS {
         let (name, nobody) = (format!("u{n}"), Credentials::default());
-        let made = storage.account_create("localhost", &name, &nobody, now);
+        let made = storage.account_create("localhost", &name, &nobody, now, &[]);
         made.await.expect("creates an account");
     }
     let mut first = 0;

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use crate::{AccountId, ArchivePreferences, BlockList, Error, Timestamp, Watermark};
+use crate::{AccountId, ArchivePreferences, BlockList, Error, HookEvent, Timestamp, Watermark};
 
 /// Keys of one SCRAM mechanism (RFC 5802 §3). The password itself is never stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,6 +68,7 @@ pub trait Accounts {
         localpart: &str,
         credentials: &Credentials,
         now: Timestamp,
+        events: &[HookEvent],
     ) -> Result<AccountId, Error>;
 
     /// The account as a session's start needs it, disabled ones too. One statement.
@@ -88,15 +89,21 @@ pub trait Accounts {
         &self,
         id: AccountId,
         credentials: &Credentials,
+        events: &[HookEvent],
     ) -> Result<bool, Error>;
 
     /// Disables or enables. False: no such account.
-    async fn account_set_disabled(&self, id: AccountId, disabled: bool) -> Result<bool, Error>;
+    async fn account_set_disabled(
+        &self,
+        id: AccountId,
+        disabled: bool,
+        events: &[HookEvent],
+    ) -> Result<bool, Error>;
 
     /// Removes the account and everything of it: roster, archive, debts, preferences, its PEP nodes, saved sessions.
     /// False: no such account. The archive goes in bounded steps after the account itself is gone;
     /// where that is interrupted, [`crate::Maintenance::sweep`] finishes it.
-    async fn account_remove(&self, id: AccountId) -> Result<bool, Error>;
+    async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error>;
 
     /// Accounts of a host in localpart order after `after`, those whose localpart contains `search` (plain text), at
     /// most `limit`.

@@ -10,7 +10,7 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::{AccountId, Error, OutboxCleared, OutboxRow, PushDue, Timestamp};
+use crate::{AccountId, Error, HookEvent, OutboxCleared, OutboxRow, PushDue, Timestamp};
 
 /// A place in an owner's archive. Starts at 1; 0 means "no row" ([`Archive::archive_commit`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
@@ -156,6 +156,8 @@ pub struct Commit {
     pub tombstones: Vec<Tombstone>,
     /// Devices that may have to be woken for these messages.
     pub push_due: Vec<PushDue>,
+    /// Events about these messages, for hooks.
+    pub hook_events: Vec<HookEvent>,
 }
 
 impl Commit {
@@ -169,6 +171,7 @@ impl Commit {
             && self.outbox_removed.is_empty()
             && self.tombstones.is_empty()
             && self.push_due.is_empty()
+            && self.hook_events.is_empty()
     }
 }
 

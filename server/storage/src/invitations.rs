@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use crate::{AccountId, Credentials, Error, Timestamp};
+use crate::{AccountId, Credentials, Error, HookEvent, Timestamp};
 
 /// What an invitation's token allows. The numbers are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,6 +108,7 @@ pub trait Invitations {
         (host, localpart): (&str, &str),
         credentials: &Credentials,
         now: Timestamp,
+        events: &[HookEvent],
     ) -> Result<bool, Error>;
 
     /// Uses up a password reset link and replaces the account's keys, in one transaction. Returns false if the link is not usable
@@ -117,6 +118,7 @@ pub trait Invitations {
         id: &str,
         account: AccountId,
         credentials: &Credentials,
+        events: &[HookEvent],
     ) -> Result<bool, Error>;
 
     /// Uses up a contact invitation of `inviter` for a subscription request of `invitee`. Returns false if it is not usable.

@@ -15,6 +15,7 @@ mod copy;
 mod dsn;
 mod error;
 mod heads;
+mod hooks;
 mod invitations;
 mod ledger;
 mod maintenance;
@@ -51,6 +52,7 @@ pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
 pub use copy::{check_restorable, copy, restore};
 pub use dsn::split_dsn;
 pub use error::Error;
+pub use hooks::{HookBacklog, HookEvent, HookEvents};
 pub use invitations::{InvitationKind, InvitationRecord, Invitations, PendingContact};
 pub use maintenance::{
     Description, Finding, Maintenance, PoolState, Progress, TableCount, UpkeepTurn,
@@ -85,6 +87,7 @@ pub trait Storage:
     Accounts
     + Roster
     + Archive
+    + HookEvents
     + Invitations
     + Outbox
     + Preferences
@@ -108,6 +111,7 @@ impl<T> Storage for T where
     T: Accounts
         + Roster
         + Archive
+        + HookEvents
         + Invitations
         + Outbox
         + Preferences

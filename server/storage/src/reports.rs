@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use crate::{Error, Timestamp};
+use crate::{Error, HookEvent, Timestamp};
 
 /// One report.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,7 +28,12 @@ pub struct Report {
 #[async_trait]
 pub trait Reports {
     /// Keeps a report; of its host the newest `reports_max` stay.
-    async fn report_add(&self, report: &Report, reports_max: u32) -> Result<(), Error>;
+    async fn report_add(
+        &self,
+        report: &Report,
+        reports_max: u32,
+        events: &[HookEvent],
+    ) -> Result<(), Error>;
 
     /// The newest reports of a host, or of all, at most `limit`, the newest first.
     async fn report_list(&self, host: Option<&str>, limit: u32) -> Result<Vec<Report>, Error>;

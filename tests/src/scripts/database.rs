@@ -39,7 +39,7 @@ pub async fn keep_only_sha1(server: &Server, user: &str) -> Result<()> {
     let mut account = account.context("no such account")?;
     (account.credentials.sha256, account.credentials.sha512) = (None, None);
     storage
-        .account_set_keys(account.id, &account.credentials)
+        .account_set_keys(account.id, &account.credentials, &[])
         .await?;
     storage.close().await;
     Ok(())

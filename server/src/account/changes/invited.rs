@@ -74,13 +74,13 @@ pub(super) async fn change_stored(
                 crate::clock::timestamp(),
             );
             storage
-                .invitation_register(invitation, name, &keys, now)
+                .invitation_register(invitation, name, &keys, now, &[])
                 .await
         }
         Change::Password(password) => {
             let id = id(storage, account).await?;
             let keys = credentials(password, iterations).await?;
-            storage.invitation_reset(invitation, id, &keys).await
+            storage.invitation_reset(invitation, id, &keys, &[]).await
         }
         Change::Remove | Change::Enable(_) => Ok(false),
     };

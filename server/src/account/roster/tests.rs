@@ -35,7 +35,7 @@ async fn world() -> World {
     let config = eider_storage::Config::Sqlite(SqliteConfig::new(directory.join("test.db")));
     let storage = eider_storage::open(&config).await.expect("a new database");
     let nobody = Credentials::default();
-    let created = storage.account_create("capulet.lit", "juliet", &nobody, Timestamp(0));
+    let created = storage.account_create("capulet.lit", "juliet", &nobody, Timestamp(0), &[]);
     let account = created.await.expect("a new account");
     World {
         rosters: Rosters::new(storage, 100, Default::default()),

@@ -86,7 +86,7 @@ async fn paid_debts_are_written_while_messages_never_stop() {
     let config = eider_storage::Config::Sqlite(SqliteConfig::new(directory.join("test.db")));
     let storage = eider_storage::open(&config).await.expect("a new database");
     let nobody = eider_storage::Credentials::default();
-    let created = storage.account_create("h", "a", &nobody, eider_storage::Timestamp(0));
+    let created = storage.account_create("h", "a", &nobody, eider_storage::Timestamp(0), &[]);
     let load = Arc::new(EndlessLoad::default());
     let owner = created.await.expect("a new account");
     assert!(load.owner.set(owner).is_ok());

@@ -399,7 +399,9 @@ async fn who_may_not_log_in_is_told_after_the_proof() {
 
     let server = Server::start(|_| {}).await;
     let storage = &server.parts.storage;
-    let disabled = storage.account_set_disabled(server.account, true).await;
+    let disabled = storage
+        .account_set_disabled(server.account, true, &[])
+        .await;
     assert_eq!(disabled, Ok(true));
     let mut client = server.connect_tls().await;
     assert!(

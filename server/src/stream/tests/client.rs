@@ -77,7 +77,7 @@ impl Server {
         let storage = eider_storage::open(&eider_storage::Config::Sqlite(storage)).await;
         let storage = storage.expect("a new database");
         let keys = credentials(PASSWORD);
-        let created = storage.account_create("localhost", "juliet", &keys, Timestamp(0));
+        let created = storage.account_create("localhost", "juliet", &keys, Timestamp(0), &[]);
         let account = created.await.expect("a new account");
         let (tls, findings) = TlsContext::load(&config, clock::now()).expect("TLS");
         assert!(findings.is_empty(), "{findings:?}");

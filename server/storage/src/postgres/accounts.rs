@@ -5,14 +5,14 @@ use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
 use super::pool::{Lease, Statement};
-use super::{Postgres, flag, get, ids, scalar};
+use super::{Postgres, flag, get, hooks, ids, scalar};
 use crate::codec::{
     decode_archive_preferences, decode_credentials, decode_strings, decode_watermark,
     encode_credentials, told_by_newest_row,
 };
 use crate::{
-    AccountId, AccountSummary, Accounts, BlockList, Credentials, Error, LastActivity, LoginRecord,
-    PosRange, Timestamp,
+    AccountId, AccountSummary, Accounts, BlockList, Credentials, Error, HookEvent, LastActivity,
+    LoginRecord, PosRange, Timestamp,
 };
 
 /// Archive rows of a removed account deleted in one transaction.
@@ -92,9 +92,10 @@ impl Accounts for Postgres {
         localpart: &str,
         credentials: &Credentials,
         now: Timestamp,
+        events: &[HookEvent],
     ) -> Result<AccountId, Error> {
         let statement = create(host, localpart, credentials, now);
-        created(self.write(statement).await?.pop())
+        created(self.write_with(statement, events).await?)
     }
 
     async fn account_login(
@@ -129,20 +130,27 @@ impl Accounts for Postgres {
         &self,
         id: AccountId,
         credentials: &Credentials,
+        events: &[HookEvent],
     ) -> Result<bool, Error> {
-        Ok(!self.write(set_keys(id, credentials)).await?.is_empty())
+        let statement = set_keys(id, credentials);
+        Ok(self.write_with(statement, events).await?.is_some())
     }
 
-    async fn account_set_disabled(&self, id: AccountId, disabled: bool) -> Result<bool, Error> {
+    async fn account_set_disabled(
+        &self,
+        id: AccountId,
+        disabled: bool,
+        events: &[HookEvent],
+    ) -> Result<bool, Error> {
         let sql = "UPDATE account SET disabled = $2 WHERE id = $1 RETURNING id";
         let statement = sqlx::query(sql).bind(id.0).bind(i16::from(disabled));
-        Ok(!self.write(statement).await?.is_empty())
+        Ok(self.write_with(statement, events).await?.is_some())
     }
 
-    async fn account_remove(&self, id: AccountId) -> Result<bool, Error> {
+    async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error> {
         let mut lease = self.begin().await?;
         let result = remove(&mut lease, id).await;
-        let removed = lease.end(result).await?;
+        let removed = hooks::end_with(&mut lease, result, events).await?;
         drop(lease);
         if removed {
             // Until here the writer may have given positions to an account that was going: the steps take those rows too.

@@ -5,11 +5,11 @@ use sqlx::postgres::PgRow;
 
 use super::accounts::{create, created, set_keys};
 use super::pool::Lease;
-use super::{Postgres, get};
+use super::{Postgres, get, hooks};
 use crate::invitations::usable;
 use crate::{
-    AccountId, Credentials, Error, InvitationKind, InvitationRecord, Invitations, PendingContact,
-    Timestamp,
+    AccountId, Credentials, Error, HookEvent, InvitationKind, InvitationRecord, Invitations,
+    PendingContact, Timestamp,
 };
 
 macro_rules! select {
@@ -161,10 +161,11 @@ impl Invitations for Postgres {
         name: (&str, &str),
         credentials: &Credentials,
         now: Timestamp,
+        events: &[HookEvent],
     ) -> Result<bool, Error> {
         let mut lease = self.begin().await?;
         let result = register(&mut lease, id, name, credentials, now).await;
-        lease.end(result).await
+        hooks::end_with(&mut lease, result, events).await
     }
 
     async fn invitation_reset(
@@ -172,10 +173,11 @@ impl Invitations for Postgres {
         id: &str,
         account: AccountId,
         credentials: &Credentials,
+        events: &[HookEvent],
     ) -> Result<bool, Error> {
         let mut lease = self.begin().await?;
         let result = reset(&mut lease, id, account, credentials).await;
-        lease.end(result).await
+        hooks::end_with(&mut lease, result, events).await
     }
 
     async fn invitation_subscribe(

@@ -8,6 +8,7 @@ mod clients;
 mod connection;
 mod describe;
 mod fence;
+mod hooks;
 mod hosts;
 mod ids;
 mod invitations;

@@ -3,9 +3,9 @@
 use async_trait::async_trait;
 
 use super::pool::Lease;
-use super::{Postgres, get};
+use super::{Postgres, get, hooks};
 use crate::values::{joined, split};
-use crate::{Error, Report, Reports, Timestamp};
+use crate::{Error, HookEvent, Report, Reports, Timestamp};
 
 async fn add(lease: &mut Lease, new: &Report, reports_max: u32) -> Result<(), Error> {
     let sql =
@@ -32,10 +32,16 @@ async fn add(lease: &mut Lease, new: &Report, reports_max: u32) -> Result<(), Er
 
 #[async_trait]
 impl Reports for Postgres {
-    async fn report_add(&self, report: &Report, reports_max: u32) -> Result<(), Error> {
+    async fn report_add(
+        &self,
+        report: &Report,
+        reports_max: u32,
+        events: &[HookEvent],
+    ) -> Result<(), Error> {
         let mut lease = self.begin().await?;
         let result = add(&mut lease, report, reports_max).await;
-        lease.end(result).await
+        let added = result.map(|()| true);
+        hooks::end_with(&mut lease, added, events).await.map(drop)
     }
 
     async fn report_list(&self, host: Option<&str>, limit: u32) -> Result<Vec<Report>, Error> {

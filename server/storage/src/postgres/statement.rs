@@ -53,6 +53,7 @@ pub(super) fn build(
     outbox::add(&mut builder, batch, cleared)?;
     add_tombstones(&mut builder, batch)?;
     super::push::add(&mut builder, &batch.push_due)?;
+    super::hooks::add(&mut builder, &batch.hook_events)?;
     if builder.parts.is_empty() {
         return Ok(None);
     }

@@ -231,7 +231,7 @@ pub(crate) async fn sequences(lease: &mut Lease) -> Result<Vec<i64>, Error> {
     Ok(greatest)
 }
 
-/// Ids from now on are above these, and above those of the messages that are there.
+/// Ids from now on are above these, and above those of the messages and hook events that are there.
 pub(crate) async fn set_sequences(lease: &mut Lease, greatest: &[i64]) -> Result<(), Error> {
     for (table, greatest) in SEQUENCES.iter().zip(greatest) {
         // Not below where they begin: numbers of rooms do above those of accounts.
@@ -241,6 +241,8 @@ pub(crate) async fn set_sequences(lease: &mut Lease, greatest: &[i64]) -> Result
         let statement = sqlx::query(AssertSqlSafe(sql)).bind(*greatest);
         lease.optional(statement).await?;
     }
+    let sql = "SELECT setval('hook_event_id_seq', greatest((SELECT max(id) FROM hook_event), last_value)) FROM hook_event_id_seq";
+    lease.optional(sqlx::query(sql)).await?;
     let sql = "SELECT setval('message_block', greatest((SELECT coalesce(max(id), 0) / $1 + 1 FROM message),
                (SELECT last_value FROM message_block)))";
     lease

@@ -5,14 +5,14 @@ use rusqlite::{Connection, Row, params};
 
 use super::archive_commit::delete_row;
 use super::pubsub_changes::forget;
-use super::{Sqlite, all, blob, execute, optional};
+use super::{Sqlite, all, blob, execute, hooks, optional};
 use crate::codec::{
     decode_archive_preferences, decode_credentials, decode_strings, decode_watermark,
     encode_credentials, told_by_newest_row,
 };
 use crate::{
-    AccountId, AccountSummary, Accounts, BlockList, Credentials, Error, LastActivity, LoginRecord,
-    Position, Timestamp,
+    AccountId, AccountSummary, Accounts, BlockList, Credentials, Error, HookEvent, LastActivity,
+    LoginRecord, Position, Timestamp,
 };
 
 /// Archive rows of a removed account deleted in one transaction.
@@ -100,14 +100,19 @@ impl Accounts for Sqlite {
         localpart: &str,
         credentials: &Credentials,
         now: Timestamp,
+        events: &[HookEvent],
     ) -> Result<AccountId, Error> {
         let (host, localpart, keys) = (
             host.to_owned(),
             localpart.to_owned(),
             encode_credentials(credentials),
         );
-        self.write(move |c| create(c, (&host, &localpart), &keys, now))
-            .await
+        let events = events.to_vec();
+        self.write(move |c| {
+            let id = create(c, (&host, &localpart), &keys, now)?;
+            hooks::insert(c, &events).map(|()| id)
+        })
+        .await
     }
 
     async fn account_login(
@@ -142,23 +147,35 @@ impl Accounts for Sqlite {
         &self,
         id: AccountId,
         credentials: &Credentials,
+        events: &[HookEvent],
     ) -> Result<bool, Error> {
         let keys = encode_credentials(credentials);
-        self.write(move |c| set_keys(c, id, &keys)).await
-    }
-
-    async fn account_set_disabled(&self, id: AccountId, disabled: bool) -> Result<bool, Error> {
-        let sql = "UPDATE account SET disabled = ?2 WHERE id = ?1";
-        self.write(move |c| Ok(execute(c, sql, params![id.0, disabled])? > 0))
+        let events = events.to_vec();
+        self.write(move |c| hooks::insert_if(c, set_keys(c, id, &keys)?, &events))
             .await
     }
 
-    async fn account_remove(&self, id: AccountId) -> Result<bool, Error> {
+    async fn account_set_disabled(
+        &self,
+        id: AccountId,
+        disabled: bool,
+        events: &[HookEvent],
+    ) -> Result<bool, Error> {
+        let sql = "UPDATE account SET disabled = ?2 WHERE id = ?1";
+        let events = events.to_vec();
+        self.write(move |c| {
+            hooks::insert_if(c, execute(c, sql, params![id.0, disabled])? > 0, &events)
+        })
+        .await
+    }
+
+    async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error> {
+        let events = events.to_vec();
         let removed = self
             .writer
             .run(move |connection, state| {
                 state.heads.forget(id);
-                remove(connection, id)
+                hooks::insert_if(connection, remove(connection, id)?, &events)
             })
             .await?;
         if removed {

@@ -45,6 +45,7 @@ pub(super) fn commit(
     }
     outbox::write(connection, batch)?;
     super::push::mark(connection, &batch.push_due)?;
+    super::hooks::insert(connection, &batch.hook_events)?;
     for tombstone in &batch.tombstones {
         bury(connection, tombstone)?;
     }

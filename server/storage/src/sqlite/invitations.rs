@@ -4,12 +4,12 @@ use async_trait::async_trait;
 use rusqlite::{Connection, Params, params};
 
 use super::accounts::{create, set_keys};
-use super::{Sqlite, all, execute, optional};
+use super::{Sqlite, all, execute, hooks, optional};
 use crate::codec::encode_credentials;
 use crate::invitations::usable;
 use crate::{
-    AccountId, Credentials, Error, InvitationKind, InvitationRecord, Invitations, PendingContact,
-    Timestamp,
+    AccountId, Credentials, Error, HookEvent, InvitationKind, InvitationRecord, Invitations,
+    PendingContact, Timestamp,
 };
 
 fn select(
@@ -113,9 +113,10 @@ impl Invitations for Sqlite {
         (host, localpart): (&str, &str),
         credentials: &Credentials,
         now: Timestamp,
+        events: &[HookEvent],
     ) -> Result<bool, Error> {
         let (id, host, localpart) = (id.to_owned(), host.to_owned(), localpart.to_owned());
-        let keys = encode_credentials(credentials);
+        let (keys, events) = (encode_credentials(credentials), events.to_vec());
         let sql = concat!(
             "UPDATE invitation SET state = CASE WHEN inviter IS NULL THEN 3 ELSE 1 END,
              contact = CASE WHEN inviter IS NOT NULL THEN ?3 || '@' || ?2 END
@@ -126,7 +127,8 @@ impl Invitations for Sqlite {
             if execute(connection, sql, [&id, &host, &localpart])? == 0 {
                 return Ok(false);
             }
-            create(connection, (&host, &localpart), &keys, now).map(|_| true)
+            create(connection, (&host, &localpart), &keys, now)?;
+            hooks::insert(connection, &events).map(|()| true)
         })
         .await
     }
@@ -136,14 +138,20 @@ impl Invitations for Sqlite {
         id: &str,
         account: AccountId,
         credentials: &Credentials,
+        events: &[HookEvent],
     ) -> Result<bool, Error> {
-        let (id, keys) = (id.to_owned(), encode_credentials(credentials));
+        let (id, keys, events) = (
+            id.to_owned(),
+            encode_credentials(credentials),
+            events.to_vec(),
+        );
         let sql = concat!(
             "DELETE FROM invitation WHERE id = ?1 AND kind = 2 AND account = ?2 AND ",
             usable!()
         );
         self.write(move |c| {
-            Ok(execute(c, sql, params![id, account.0])? > 0 && set_keys(c, account, &keys)?)
+            let is_usable = execute(c, sql, params![id, account.0])? > 0;
+            hooks::insert_if(c, is_usable && set_keys(c, account, &keys)?, &events)
         })
         .await
     }

@@ -23,6 +23,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0015_clients.sql"),
     include_str!("../../migrations/sqlite/0016_invitations.sql"),
     include_str!("../../migrations/sqlite/0017_push.sql"),
+    include_str!("../../migrations/sqlite/0018_hook_events.sql"),
 ];
 
 /// The newest migration known.

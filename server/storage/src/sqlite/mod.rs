@@ -5,6 +5,7 @@ mod archive;
 mod archive_commit;
 mod archive_query;
 mod clients;
+mod hooks;
 mod invitations;
 pub(crate) mod maintenance;
 pub(crate) mod migrate;

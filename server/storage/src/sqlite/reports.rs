@@ -3,14 +3,19 @@
 use async_trait::async_trait;
 use rusqlite::params;
 
-use super::{Sqlite, all, execute};
+use super::{Sqlite, all, execute, hooks};
 use crate::values::{joined, split};
-use crate::{Error, Report, Reports, Timestamp};
+use crate::{Error, HookEvent, Report, Reports, Timestamp};
 
 #[async_trait]
 impl Reports for Sqlite {
-    async fn report_add(&self, report: &Report, reports_max: u32) -> Result<(), Error> {
-        let new = report.clone();
+    async fn report_add(
+        &self,
+        report: &Report,
+        reports_max: u32,
+        events: &[HookEvent],
+    ) -> Result<(), Error> {
+        let (new, events) = (report.clone(), events.to_vec());
         self.write(move |connection| {
             let sql = "INSERT INTO abuse_report (id, host, at, reporter, reported, reason, content, messages)
                        VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
@@ -19,6 +24,7 @@ impl Reports for Sqlite {
                 new.id, new.host, new.at.0, new.reporter, new.reported, new.reason, new.text, messages
             ];
             execute(connection, sql, values)?;
+            hooks::insert(connection, &events)?;
             let sql = "DELETE FROM abuse_report WHERE id IN
                        (SELECT id FROM abuse_report WHERE host = ?1 ORDER BY at DESC LIMIT -1 OFFSET ?2)";
             execute(connection, sql, params![new.host, reports_max]).map(drop)

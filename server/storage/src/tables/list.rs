@@ -334,6 +334,19 @@ pub(crate) const TABLES: &[Table] = &[
         ],
     },
     Table {
+        name: "hook_event",
+        key: 1,
+        columns: &[
+            ("id", Integer),
+            ("queue", Text),
+            ("at", Integer),
+            ("size", Integer),
+            ("event", Text),
+            ("subject", Text),
+            ("body", Bytes),
+        ],
+    },
+    Table {
         name: "session_record",
         key: 2,
         columns: &[

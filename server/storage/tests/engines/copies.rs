@@ -42,7 +42,7 @@ async fn filled(config: &Config, messages: i64) -> (AccountId, AccountId) {
             .await
             .expect("commits");
     }
-    s.account_remove(gone).await.expect("removes");
+    s.account_remove(gone, &[]).await.expect("removes");
     s.close().await;
     (alice, gone)
 }

@@ -147,7 +147,7 @@ async fn account(
 ) -> Result<()> {
     let now = Timestamp::from_system(SystemTime::now());
     let id = storage
-        .account_create(plan.host, &localpart(index), &credentials, now)
+        .account_create(plan.host, &localpart(index), &credentials, now, &[])
         .await?;
     for contact in plan.rosters.contacts(index, plan.accounts) {
         let jid = format!("{}@{}", localpart(contact), plan.host);

@@ -10,11 +10,11 @@ pub async fn account_life(bench: &mut Bench) {
     let s = &bench.storage;
     let id = account(s, "alice").await;
     let again = s
-        .account_create("example.org", "alice", &keys(9), NOW)
+        .account_create("example.org", "alice", &keys(9), NOW, &[])
         .await;
     assert!(matches!(again, Err(Error::Conflict(_))));
     assert_ne!(
-        s.account_create("example.net", "alice", &keys(1), NOW)
+        s.account_create("example.net", "alice", &keys(1), NOW, &[])
             .await
             .unwrap(),
         id
@@ -24,7 +24,7 @@ pub async fn account_life(bench: &mut Bench) {
         Some(id)
     );
     assert_eq!(s.account_id("example.org", "nobody").await.unwrap(), None);
-    assert!(s.account_set_keys(id, &keys(5)).await.unwrap());
+    assert!(s.account_set_keys(id, &keys(5), &[]).await.unwrap());
     assert_eq!(
         s.account_login("example.org", "alice")
             .await
@@ -33,11 +33,11 @@ pub async fn account_life(bench: &mut Bench) {
             .credentials,
         keys(5)
     );
-    assert!(s.account_set_disabled(id, true).await.unwrap());
+    assert!(s.account_set_disabled(id, true, &[]).await.unwrap());
     assert!(s.account_by_id(id).await.unwrap().unwrap().disabled);
-    assert!(s.account_remove(id).await.unwrap());
-    assert!(!s.account_remove(id).await.unwrap());
-    assert!(!s.account_set_keys(id, &keys(5)).await.unwrap());
+    assert!(s.account_remove(id, &[]).await.unwrap());
+    assert!(!s.account_remove(id, &[]).await.unwrap());
+    assert!(!s.account_set_keys(id, &keys(5), &[]).await.unwrap());
     assert_eq!(s.account_login("example.org", "alice").await.unwrap(), None);
     let next = account(s, "alice").await;
     assert!(next > id, "an id is never used again");
@@ -210,7 +210,7 @@ pub async fn removal_takes_everything(bench: &mut Bench) {
         expires_at: at(100),
     };
     s.sessions_save(&[session]).await.unwrap();
-    assert!(s.account_remove(alice).await.unwrap());
+    assert!(s.account_remove(alice, &[]).await.unwrap());
     assert_eq!(s.roster_items(alice).await.unwrap().items.len(), 0);
     assert_eq!(s.vcard_get(alice).await.unwrap(), None);
     assert_eq!(

@@ -51,7 +51,7 @@ pub async fn clients_are_kept_updated_and_forgotten(bench: &mut Bench) {
     assert_eq!(s.client_remove(alice, "a").await.unwrap(), None);
 
     s.client_add(alice, &client("d", 7), 2).await.unwrap();
-    s.account_remove(alice).await.unwrap();
+    s.account_remove(alice, &[]).await.unwrap();
     assert_eq!(s.client_list(alice).await.unwrap(), []);
 }
 

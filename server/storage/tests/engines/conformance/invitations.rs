@@ -35,7 +35,8 @@ async fn add(s: &Arc<dyn Storage>, new: &InvitationRecord) {
 }
 
 async fn register(s: &Arc<dyn Storage>, id: &str, name: &str) -> Result<bool, Error> {
-    s.invitation_register(id, (HOST, name), &keys(7), NOW).await
+    s.invitation_register(id, (HOST, name), &keys(7), NOW, &[])
+        .await
 }
 
 pub async fn an_invitation_creates_one_account(bench: &mut Bench) {
@@ -102,7 +103,9 @@ pub async fn an_invitation_can_fix_the_name(bench: &mut Bench) {
     assert_eq!(list(Some(HOST), at(60)).await, []);
     assert!(!register(s, "i", "eve").await.unwrap());
     let other_host = ("example.net", "bob");
-    let created = s.invitation_register("i", other_host, &keys(7), NOW).await;
+    let created = s
+        .invitation_register("i", other_host, &keys(7), NOW, &[])
+        .await;
     assert!(!created.unwrap());
     assert!(register(s, "i", "bob").await.unwrap());
     assert!(!reserves("bob", NOW).await);
@@ -137,14 +140,14 @@ pub async fn invitations_depend_on_their_account(bench: &mut Bench) {
     let alice = account(s, "alice").await;
     add(s, &invitation("i", alice)).await;
     add(s, &reset("r", alice)).await;
-    s.account_set_disabled(alice, true).await.unwrap();
+    s.account_set_disabled(alice, true, &[]).await.unwrap();
     assert_eq!(s.invitation_get("i").await.unwrap(), None);
     assert!(!register(s, "i", "bob").await.unwrap());
     assert!(!s.invitation_subscribe("i", alice, "b@far").await.unwrap());
-    assert!(!s.invitation_reset("r", alice, &keys(7)).await.unwrap());
-    s.account_set_disabled(alice, false).await.unwrap();
+    assert!(!s.invitation_reset("r", alice, &keys(7), &[]).await.unwrap());
+    s.account_set_disabled(alice, false, &[]).await.unwrap();
     assert!(s.invitation_get("i").await.unwrap().is_some());
-    s.account_remove(alice).await.unwrap();
+    s.account_remove(alice, &[]).await.unwrap();
     assert_eq!(s.invitation_list(None, NOW, 9).await.unwrap(), []);
 }
 
@@ -158,13 +161,17 @@ pub async fn a_token_works_once_and_only_for_its_purpose(bench: &mut Bench) {
     ] {
         add(s, &new).await;
     }
-    assert!(!s.invitation_reset("i", alice, &keys(7)).await.unwrap());
+    assert!(!s.invitation_reset("i", alice, &keys(7), &[]).await.unwrap());
     assert!(!s.invitation_subscribe("r", alice, "b@far").await.unwrap());
     assert!(!register(s, "r", "alice").await.unwrap());
-    assert!(s.invitation_reset("r", alice, &keys(8)).await.unwrap());
-    assert!(!s.invitation_reset("r", alice, &keys(9)).await.unwrap());
+    assert!(s.invitation_reset("r", alice, &keys(8), &[]).await.unwrap());
+    assert!(!s.invitation_reset("r", alice, &keys(9), &[]).await.unwrap());
     s.invitation_revoke_resets(alice).await.unwrap();
-    assert!(!s.invitation_reset("old", alice, &keys(9)).await.unwrap());
+    assert!(
+        !s.invitation_reset("old", alice, &keys(9), &[])
+            .await
+            .unwrap()
+    );
     let login = s.account_by_id(alice).await.unwrap();
     assert_eq!(login.unwrap().credentials, keys(8));
     assert!(s.invitation_subscribe("i", alice, "b@far").await.unwrap());
@@ -188,7 +195,7 @@ pub async fn calls_of_a_stranger(
     add(s, &invitation("i", alice)).await;
     add(s, &reset("r", alice)).await;
     let has_room = s.invitation_add(&invitation("eves", eve), 1).await.unwrap();
-    let is_reset = s.invitation_reset("r", eve, &keys(9)).await.unwrap();
+    let is_reset = s.invitation_reset("r", eve, &keys(9), &[]).await.unwrap();
     let is_used = s.invitation_subscribe("i", eve, "b@far").await.unwrap();
     s.invitation_revoke_resets(eve).await.unwrap();
     let is_left = s.invitation_get("r").await.unwrap().is_some();

@@ -85,7 +85,8 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
     let phone = push::registration(-1);
     s.push_register(alice, &phone, 9).await.unwrap();
     s.push_due_set(&[push::due(alice, -1, 0)]).await.unwrap();
-    s.report_add(&reports::report(1), 9).await.unwrap();
+    let events = [hooks::event("crm", "1")];
+    s.report_add(&reports::report(1), 9, &events).await.unwrap();
     let shown = [sessions::record(
         alice,
         "phone",

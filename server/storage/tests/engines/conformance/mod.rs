@@ -4,6 +4,7 @@ pub mod accounts;
 pub mod archive;
 pub mod clients;
 pub mod debts;
+pub mod hooks;
 pub mod invitations;
 pub mod maintenance;
 mod nobodys;
@@ -65,7 +66,7 @@ pub fn keys(seed: u8) -> Credentials {
 
 pub async fn account(storage: &Arc<dyn Storage>, localpart: &str) -> AccountId {
     storage
-        .account_create("example.org", localpart, &keys(1), NOW)
+        .account_create("example.org", localpart, &keys(1), NOW, &[])
         .await
         .expect("creates an account")
 }
@@ -193,6 +194,7 @@ macro_rules! conformance {
             pubsub_events::events_are_bounded_and_told_in_turn, pubsub_events::subscribers_are_told_in_pages,
             push::push_registrations_are_replaced_and_limited, push::the_newest_push_marker_stays,
             push::accounts_with_push_are_listed_once,
+            hooks::events_wait_in_order, hooks::events_are_written_only_with_their_change,
             reports::the_newest_reports_stay,
             clients::clients_are_kept_updated_and_forgotten,
             clients::keys_are_upgraded_only_if_unchanged,

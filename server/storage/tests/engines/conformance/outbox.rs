@@ -159,7 +159,7 @@ pub async fn outbox_outlives_the_archive(bench: &mut Bench) {
         commit.rows.push(row(owner, 0, "x@near.example", SENT, NOW));
         s.archive_commit(commit).await.unwrap();
     }
-    s.account_remove(alice).await.unwrap();
+    s.account_remove(alice, &[]).await.unwrap();
     let commit = Commit {
         tombstones: vec![tombstone(bob, 2)],
         ..Commit::default()

@@ -487,7 +487,7 @@ pub async fn relations_go_with_their_account(bench: &mut Bench) {
     ] {
         subscribe(jid).await;
     }
-    s.account_remove(alice).await.unwrap();
+    s.account_remove(alice, &[]).await.unwrap();
     // Nor has who comes next what the last sessions did.
     subscribe("alice@example.org/r").await;
     s.pubsub_forget("alice@example.org").await.unwrap();

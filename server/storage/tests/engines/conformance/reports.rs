@@ -24,9 +24,9 @@ pub async fn the_newest_reports_stay(bench: &mut Bench) {
         messages: Vec::new(),
         ..report(0)
     };
-    s.report_add(&other, 2).await.unwrap();
+    s.report_add(&other, 2, &[]).await.unwrap();
     for n in 1..=3 {
-        s.report_add(&report(n), 2).await.unwrap();
+        s.report_add(&report(n), 2, &[]).await.unwrap();
     }
     let list = async |host, limit| s.report_list(host, limit).await.unwrap();
     assert_eq!(list(Some("example.org"), 9).await, [report(3), report(2)]);

@@ -227,7 +227,7 @@ pub async fn accounts_and_rooms(bench: &mut Bench) {
     let refused = more("alice@example.org", 1).await;
     assert!(matches!(refused, Err(Error::Full(_))), "{refused:?}");
     more("bob@example.org", 1).await.unwrap();
-    assert!(s.account_remove(alice).await.unwrap());
+    assert!(s.account_remove(alice, &[]).await.unwrap());
     assert_eq!(there(s, "a").await.1, []);
     assert_eq!(there(s, "b").await.1.len(), 1);
 }

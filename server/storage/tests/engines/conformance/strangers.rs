@@ -22,6 +22,7 @@ const TRAITS: &[&str] = &[
     include_str!("../../../src/accounts.rs"),
     include_str!("../../../src/archive.rs"),
     include_str!("../../../src/clients.rs"),
+    include_str!("../../../src/hooks.rs"),
     include_str!("../../../src/invitations.rs"),
     include_str!("../../../src/maintenance.rs"),
     include_str!("../../../src/outbox.rs"),
@@ -295,11 +296,11 @@ async fn account_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) 
     table.cell("account_by_id", none);
     table.cell(
         "account_set_keys",
-        s.account_set_keys(eve, &keys(9)).await.unwrap(),
+        s.account_set_keys(eve, &keys(9), &[]).await.unwrap(),
     );
     table.cell(
         "account_set_disabled",
-        s.account_set_disabled(eve, true).await.unwrap(),
+        s.account_set_disabled(eve, true, &[]).await.unwrap(),
     );
     let last = LastActivity {
         at: at(9),
@@ -493,7 +494,7 @@ pub async fn every_call(bench: &mut Bench) {
     };
     s.sessions_save(&[session]).await.unwrap();
     table.cell("sessions_save", true);
-    table.cell("account_remove", s.account_remove(eve).await.unwrap());
+    table.cell("account_remove", s.account_remove(eve, &[]).await.unwrap());
     while s.sweep(Timestamp(0)).await.unwrap() > 0 {}
     assert_eq!(everything(s, alice).await, before);
     let saved = super::sessions::take_all(s.as_ref()).await;

@@ -149,7 +149,7 @@ pub async fn files_go_with_their_account(bench: &mut Bench) {
         .await
         .unwrap();
     stored(s, &file(bob, "c", 1, 0)).await;
-    assert!(s.account_remove(alice).await.unwrap());
+    assert!(s.account_remove(alice, &[]).await.unwrap());
     assert_eq!(s.upload_get("b").await.unwrap(), None);
     // Whatever time it is.
     let ended = s.upload_ended(Timestamp(0), 9).await.unwrap();

@@ -1,0 +1,55 @@
+//! Events that wait for a hook to accept them.
+//!
+//! An event is written in the transaction of the change that it describes: by [`Commit::hook_events`](crate::Commit), or through
+//! the `events` argument of a method. If the change is not made, neither is the event written.
+
+use async_trait::async_trait;
+use bytes::Bytes;
+
+use crate::{Error, Timestamp};
+
+/// One event for one hook.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HookEvent {
+    /// The queue of the hook.
+    pub queue: String,
+    /// The id by which the hook recognises a repetition.
+    pub id: String,
+    /// The address whose events must stay in order.
+    pub subject: String,
+    pub at: Timestamp,
+    /// The event as it is sent.
+    pub body: Bytes,
+}
+
+/// The events that wait in one queue.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HookBacklog {
+    pub queue: String,
+    pub events: u64,
+    /// The size of their bodies.
+    pub bytes: u64,
+    pub oldest: Timestamp,
+}
+
+/// Storage of the events that hooks have not accepted yet.
+#[async_trait]
+pub trait HookEvents {
+    /// The oldest events of a queue with their row numbers, in order: at most `limit`, and no more than fit in `bytes_max` unless
+    /// there is only one. A transaction that commits late can add a lower number, so always read from the start.
+    async fn hook_events(
+        &self,
+        queue: &str,
+        limit: u32,
+        bytes_max: u64,
+    ) -> Result<Vec<(i64, HookEvent)>, Error>;
+
+    /// Deletes the events of a queue that have these row numbers.
+    async fn hook_events_remove(&self, queue: &str, numbers: &[i64]) -> Result<(), Error>;
+
+    /// Deletes the `count` oldest events of a queue. Returns how many there were.
+    async fn hook_events_drop(&self, queue: &str, count: u32) -> Result<u64, Error>;
+
+    /// The totals of each queue that is not empty.
+    async fn hook_backlogs(&self) -> Result<Vec<HookBacklog>, Error>;
+}

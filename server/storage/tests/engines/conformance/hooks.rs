@@ -1,0 +1,87 @@
+//! Events for hooks.
+
+use eider_storage::{HookBacklog, HookEvent};
+
+use super::*;
+
+pub fn event(queue: &str, id: &str) -> HookEvent {
+    HookEvent {
+        queue: queue.to_owned(),
+        id: id.to_owned(),
+        subject: "alice@example.org".to_owned(),
+        at: NOW,
+        body: Bytes::from_static(b"0123456789"),
+    }
+}
+
+async fn ids(s: &Arc<dyn Storage>, queue: &str, limit: u32, bytes_max: u64) -> Vec<String> {
+    let page = s.hook_events(queue, limit, bytes_max).await.unwrap();
+    page.into_iter().map(|(_, event)| event.id).collect()
+}
+
+pub async fn events_wait_in_order(bench: &mut Bench) {
+    let alice = account(&bench.storage, "alice").await;
+    let mut commit = single("hello", vec![row(alice, 0, "b@x", OWED, NOW)]);
+    commit.hook_events = ["d", "c", "b", "a"].map(|id| event("crm", id)).into();
+    commit.hook_events.push(event("log", "d"));
+    bench.storage.archive_commit(commit).await.unwrap();
+    bench.reopen().await;
+    let s = &bench.storage;
+    assert_eq!(ids(s, "crm", 3, 99).await, ["d", "c", "b"]);
+    assert_eq!(ids(s, "crm", 9, 29).await, ["d", "c"]);
+    assert_eq!(ids(s, "crm", 9, 1).await, ["d"]);
+
+    let page = s.hook_events("crm", 9, 99).await.unwrap();
+    assert_eq!(page[0].1, event("crm", "d"));
+    s.hook_events_remove("log", &[page[0].0]).await.unwrap();
+    s.hook_events_remove("crm", &[page[1].0]).await.unwrap();
+    assert_eq!(ids(s, "crm", 9, 99).await, ["d", "b", "a"]);
+    assert_eq!(s.hook_events_drop("crm", 1).await.unwrap(), 1);
+    assert_eq!(s.hook_events_drop("log", 5).await.unwrap(), 1);
+    assert_eq!(ids(s, "crm", 9, 99).await, ["b", "a"]);
+    let backlog = HookBacklog {
+        queue: "crm".to_owned(),
+        events: 2,
+        bytes: 20,
+        oldest: NOW,
+    };
+    assert_eq!(s.hook_backlogs().await.unwrap(), [backlog]);
+}
+
+pub async fn events_are_written_only_with_their_change(bench: &mut Bench) {
+    let (s, keys, host) = (&bench.storage, keys(1), "example.org");
+    let with = |id: &str| [event("crm", id)];
+    let alice = s
+        .account_create(host, "alice", &keys, NOW, &with("created"))
+        .await
+        .unwrap();
+    s.account_create(host, "alice", &keys, NOW, &with("exists"))
+        .await
+        .unwrap_err();
+    s.invitation_add(&invitations::invitation("i", alice), 9)
+        .await
+        .unwrap();
+    // The second round finds neither the account nor the invitation.
+    for is_there in [true, false] {
+        let done = [
+            s.invitation_register("i", (host, "bob"), &keys, NOW, &with("invited"))
+                .await,
+            s.account_set_keys(alice, &keys, &with("keys")).await,
+            s.account_set_disabled(alice, true, &with("disabled")).await,
+            s.account_remove(alice, &with("removed")).await,
+        ];
+        assert_eq!(done.map(Result::unwrap), [is_there; 4]);
+    }
+    assert!(
+        !s.invitation_reset("i", alice, &keys, &with("reset"))
+            .await
+            .unwrap()
+    );
+    s.report_add(&reports::report(1), 9, &with("report"))
+        .await
+        .unwrap();
+    let written = [
+        "created", "invited", "keys", "disabled", "removed", "report",
+    ];
+    assert_eq!(ids(s, "crm", 99, 999).await, written);
+}
