@@ -2,6 +2,7 @@
 //! `docs/metrics.md` are generated from the declarations here.
 
 pub mod charts;
+pub mod conditions;
 mod families;
 mod hosts;
 mod process;
@@ -248,6 +249,8 @@ metrics! {
     cluster_members: Family<OneLabel, Level> = family(&["role"]) => Cluster,
     /// Cluster members that are up.
     pub cluster_members_up: MemberLevel = family(&[]) => Cluster,
+    /// 1 if the member with this id is up, otherwise 0. A member that has been removed is absent.
+    pub cluster_member_up: Sampled = sampled(&["member"]) => Cluster,
     /// Number of members that can fail at the same time without stopping the cluster.
     pub cluster_deaths_borne: MemberLevel = family(&[]) => Cluster,
     /// 1 if this member is the keeper, which runs components and any slots that are not spread. The sum over all members is 1.

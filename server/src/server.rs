@@ -32,7 +32,7 @@ use crate::admin::commands::{
 };
 use crate::admin::log::LogControl;
 use crate::admin::reload::Reloader;
-use crate::admin::{components, health, maintenance, socket};
+use crate::admin::{alerts, components, health, maintenance, socket};
 use crate::c2s::bind;
 use crate::calls::Calls;
 use crate::cluster::member;
@@ -96,6 +96,7 @@ pub(crate) struct Begun {
     pub(crate) lifecycle: Lifecycle,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) calls: Arc<Calls>,
+    alerts: Arc<alerts::Board>,
     pub(crate) tracer: Tracer,
     pub(crate) log: LogControl,
     pub(crate) program: String,
@@ -129,6 +130,11 @@ async fn begin(start: Start) -> Result<Begun, Error> {
     let directory = take(&config.data_directory)?;
     let metrics = Arc::new(Metrics::new());
     let (commands, waiting) = watch::channel(Answers::Nothing);
+    tokio::spawn(alerts::run(
+        waiting.clone(),
+        metrics.clone(),
+        lifecycle.clone(),
+    ));
     tokio::spawn(open_control(&config)?.serve(waiting, lifecycle.clone()));
     // Open these before the database, so that probes can report that the server is starting.
     let probes = probes::serve(&config, &metrics, &lifecycle).await?;
@@ -137,6 +143,7 @@ async fn begin(start: Start) -> Result<Begun, Error> {
         lifecycle,
         metrics,
         calls: Arc::default(),
+        alerts: Arc::default(),
         tracer: Tracer::new(),
         log,
         program: start.program,
@@ -274,6 +281,7 @@ impl Begun {
         let live = Live {
             accounts: core.extensions.changes.clone(),
             notices: core.extensions.notices.clone(),
+            alerts: self.alerts.clone(),
             actor: core.parts.router.clone(),
             attempts: attempts.clone(),
             tls: tls.clone(),

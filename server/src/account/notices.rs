@@ -123,6 +123,15 @@ impl Notices {
         reached
     }
 
+    /// Sends a text to an account's available sessions on this member, and returns whether it reached one.
+    pub fn tell(&self, account: &str, text: &str) -> bool {
+        let mut reached = false;
+        for session in self.sessions.of(account) {
+            reached |= session.priority().is_some() && send(&session, text);
+        }
+        reached
+    }
+
     /// Whether a refresh is due. Only one caller gets true.
     fn claim_refresh(&self) -> bool {
         let mut refreshed = self.refreshed.lock();

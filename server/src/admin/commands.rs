@@ -10,6 +10,7 @@ use eider_storage::Storage;
 use serde_json::Value;
 use tokio::sync::mpsc;
 
+use super::alerts::Board;
 use super::log::LogControl;
 use super::operations::cluster::ClusterRecover;
 use super::operations::{Caller, Context, Placement, Request, authorize};
@@ -34,6 +35,8 @@ pub struct Live {
     pub accounts: AccountChanges,
     /// Its messages of the day and welcome messages.
     pub notices: Arc<Notices>,
+    /// Its alerts and fullest limits.
+    pub alerts: Arc<Board>,
     /// Sends stanzas in the name of its accounts and hosts.
     pub actor: Arc<dyn Actor>,
     /// Tries to log in to it.

@@ -5,6 +5,7 @@ pub mod about;
 pub mod accounts;
 mod acting;
 pub mod ad_hoc;
+pub mod alerts;
 pub mod calls;
 pub mod certificates;
 pub mod check;

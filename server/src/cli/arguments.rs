@@ -90,6 +90,12 @@ enum Command {
     Config(cli::config::Config),
     /// Show the status of the running server
     Status,
+    /// List the current alerts
+    #[command(subcommand)]
+    Alert(cli::alert::Alert),
+    /// Show how much of each limit is in use
+    #[command(subcommand)]
+    Limit(cli::alert::Limit),
     /// Reload the configuration and certificates, like SIGHUP
     Reload,
     /// Write a verified backup of the database; the server may be running
@@ -128,7 +134,10 @@ impl Command {
         match self {
             Command::Serve | Command::Init(_) | Command::Dev(_) => false,
             Command::Idle | Command::Completions { .. } | Command::Man { .. } => false,
-            Command::Config(command) => matches!(command, cli::config::Config::Check { .. }),
+            Command::Config(command) => matches!(
+                command,
+                cli::config::Config::Check { .. } | cli::config::Config::PrometheusRules
+            ),
             _ => true,
         }
     }
@@ -185,6 +194,8 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Send(command) => cli::send::run(global, command).await,
             Command::Push(command) => cli::push::run(global, command).await,
             Command::Upload(command) => cli::upload::run(global, command).await,
+            Command::Alert(command) => cli::alert::run(global, command).await,
+            Command::Limit(command) => cli::alert::run_limit(global, command).await,
             Command::Report(command) => cli::report::run(global, command).await,
             Command::Federation(command) => cli::federation::run(global, command).await,
             Command::Component(command) => cli::component::run(global, command).await,

@@ -3,6 +3,7 @@
 use clap::Subcommand;
 
 use super::{Global, manual, output};
+use crate::admin::alerts::{grafana, prometheus};
 use crate::admin::protocol::Failure;
 use crate::config::render;
 use crate::xep::published;
@@ -24,6 +25,10 @@ pub enum Config {
     Specs,
     /// Print the metrics reference as Markdown
     Metrics,
+    /// Print alerting rules for Prometheus, with the thresholds and durations of the configuration
+    PrometheusRules,
+    /// Print a Grafana dashboard as JSON
+    GrafanaDashboard,
     /// Print the supported RFCs and XEPs as a DOAP file
     Doap,
     /// Validate the configuration, and list the options that differ from their defaults
@@ -49,6 +54,10 @@ pub fn run(global: &Global, command: &Config) -> Result<(), Failure> {
         Config::Schema => output::text(crate::config::json_schema()),
         Config::Commands => output::text(manual::markdown()),
         Config::Metrics => output::text(crate::metrics::reference()),
+        Config::PrometheusRules => {
+            output::text(prometheus::rules(&global.load_without_files()?.alerts));
+        }
+        Config::GrafanaDashboard => output::text(grafana::dashboard()),
         Config::Specs => output::text(published::table()),
         Config::Doap => output::text(published::doap()),
         Config::Check { no_files } => check(global, *no_files)?,

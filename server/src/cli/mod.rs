@@ -1,6 +1,7 @@
 //! The command line, with one file per subcommand. A command sends a request to the running server over the control socket.
 //! If no server is running and the request needs only the database, the command opens the database itself.
 
+mod alert;
 mod arguments;
 pub mod backup;
 pub mod certificate;

@@ -6,6 +6,7 @@
 pub mod access;
 pub mod acme;
 mod advice;
+pub mod alerts;
 mod aliases;
 pub mod archive;
 pub mod calls;
@@ -53,6 +54,7 @@ use schema::section;
 pub use crate::aws::secrets::REFERENCE as SECRET_REFERENCE;
 pub use access::{Access, AccessRule, Action};
 pub use acme::{Acme, DnsService, Proof};
+pub use alerts::Alerts;
 pub use aliases::key_list;
 pub use archive::Archive;
 pub use calls::Calls;
@@ -161,6 +163,9 @@ section! {
         pub registration: Registration = Registration::default(),
         /// Invitation links (XEP-0401) and password reset links. Each host's `invitations` option says who may invite.
         pub invitations: Invitations = Invitations::default(),
+        /// Alerts about conditions such as a database outage or a full disk. They go to the log, to hooks for the event `alert`,
+        /// and to `recipients`.
+        pub alerts: Alerts = Alerts::default(),
         /// The log, which goes to standard error. It never contains message bodies or secrets.
         pub logging: Logging = Logging::default(),
         /// Switches for old clients and for strict readings of the specifications.

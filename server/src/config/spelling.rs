@@ -13,6 +13,7 @@ impl Config {
             host.anonymous_domains.iter_mut().for_each(domain);
             host.admins.iter_mut().for_each(account);
         }
+        self.alerts.recipients.iter_mut().for_each(account);
         self.public_name.iter_mut().for_each(domain);
         self.tls.default_host.iter_mut().for_each(domain);
         for rule in &mut self.access.rules {

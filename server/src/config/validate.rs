@@ -23,6 +23,7 @@ pub(super) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     login(config, &mut found);
     super::invitations::validate(config, &mut found);
     super::push::validate(config, &mut found);
+    super::alerts::validate(config, &mut found);
     limits(config, &mut found);
     streams(config, &mut found);
     access(config, &mut found);

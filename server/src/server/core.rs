@@ -401,6 +401,7 @@ async fn build_dispatcher(
         pep: extensions.pep.clone(),
         changes: extensions.changes.clone(),
         notices: extensions.notices.clone(),
+        answers: ground.answers.clone(),
         mirrors: Arc::default(),
         anonymous: Anonymous::default(),
         reloader: ground.reloader.clone(),

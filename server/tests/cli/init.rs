@@ -44,6 +44,7 @@ fn init_writes_a_configuration_and_names_the_records_and_ports() {
     let text = std::fs::read_to_string(&place.config).unwrap();
     for setting in [
         "admins = [\"anna@example.org\"]",
+        "recipients = [\"anna@example.org\"]",
         "agree_terms = true",
         "retention_days = 30",
     ] {

@@ -30,6 +30,7 @@ macro_rules! inputs {
     )+};
 }
 
+pub mod alerts;
 mod caller;
 pub mod certificates;
 pub mod cluster;
@@ -71,6 +72,7 @@ use super::protocol::Failure;
 /// Every built-in operation.
 pub fn table() -> impl Iterator<Item = &'static Entry> {
     const TOPICS: &[&[Entry]] = &[
+        alerts::OPERATIONS,
         certificates::OPERATIONS,
         cluster::OPERATIONS,
         components::OPERATIONS,

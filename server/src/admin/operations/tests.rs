@@ -13,6 +13,8 @@ const REQUESTS: &str = r#"status {"request":"status"}
 reload {"request":"reload"}
 database {"request":"database"}
 calls {"request":"calls"}
+alert-list {"request":"alert-list"}
+limit-list {"request":"limit-list","limit":5}
 backup {"request":"backup","target":"/b"}
 log-show {"request":"log","level":null,"module":null,"for_seconds":null}
 log-set {"request":"log","level":"debug","module":"eider","for_seconds":5}

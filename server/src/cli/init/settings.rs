@@ -72,6 +72,7 @@ pub(super) fn render(
     // It is always written, because the default depends on the working directory.
     let default = if is_system { SYSTEM_DATA } else { DEFAULT_DATA };
     set(&mut table, DATA_DIRECTORY, default.into());
+    set(&mut table, "alerts.recipients", vec![admin].into());
     table.extend(kept);
     if let Some(directory) = data_directory {
         set(&mut table, DATA_DIRECTORY, path_value(&directory));

@@ -107,6 +107,11 @@ impl MemberCommands {
             metrics.members(role(of), members.count() as i64);
         }
         let seen = self.seen(status);
+        for one in &seen.members {
+            if one.role != role(Role::Removed) {
+                metrics.cluster_member_up.set(&[&one.member], one.up.into());
+            }
+        }
         let up = seen.members.iter().filter(|member| member.up).count();
         let behind = seen.members.iter().filter_map(|member| member.behind).max();
         let own = record::of(&self.store, status.member).unwrap_or_default();

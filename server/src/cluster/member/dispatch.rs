@@ -15,6 +15,7 @@ use crate::account::federation::RemoteDomains;
 use crate::account::notices::Notices;
 use crate::account::roster::Rosters;
 use crate::admin::reload::Reloader;
+use crate::admin::socket::Starting;
 use crate::c2s::anonymous::Anonymous;
 use crate::c2s::mirrors::Mirrors;
 use crate::c2s::session::SessionParts;
@@ -41,6 +42,7 @@ pub(crate) struct Dispatcher {
     pub pep: Arc<Pep>,
     pub changes: AccountChanges,
     pub notices: Arc<Notices>,
+    pub answers: Starting,
     pub mirrors: Arc<Mirrors>,
     pub anonymous: Anonymous,
     pub reloader: Option<Arc<Reloader>>,

@@ -300,6 +300,12 @@ protocol::messages! {
 
     /// Sends a text to a host's available sessions on a run. The reply is their number.
     48 => Announce { host: String, text: String } -> Json<u64>;
+
+    /// Asks for a run's alerts, limits and measured values. The reply is a `Report` of `admin/alerts/`.
+    49 => AlertReport {} -> Json<serde_json::Value>;
+
+    /// Sends a text to an account's available sessions on a run, without the database. The reply is whether it reached one.
+    50 => Headline { account: String, text: String } -> Json<bool>;
 }
 
 /// Encodes a message or a reply with postcard.

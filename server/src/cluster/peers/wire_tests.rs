@@ -360,6 +360,9 @@ fn federation(lines: &mut Lines) {
     lines.acked(messages::NoticesChanged {});
     let (host, text) = ("h".to_owned(), "t".to_owned());
     lines.add(messages::Announce { host, text }, [7]);
+    lines.add(messages::AlertReport {}, [serde_json::json!({})]);
+    let (account, text) = ("a@h".to_owned(), "t".to_owned());
+    lines.add(messages::Headline { account, text }, [true]);
     let message = messages::Federation {
         request: FederationRequest::List,
     };

@@ -327,6 +327,18 @@ impl Handle<Dispatcher> for messages::Announce {
     }
 }
 
+impl Handle<Dispatcher> for messages::AlertReport {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(crate::admin::alerts::answer(&home.answers));
+    }
+}
+
+impl Handle<Dispatcher> for messages::Headline {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.notices.tell(&self.account, &self.text));
+    }
+}
+
 impl Handle<Dispatcher> for messages::BanList {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let (list, changes) = ((&*self.reader, &*self.list), (&*self.added, &*self.gone));
