@@ -16,6 +16,7 @@ mod dsn;
 mod error;
 mod heads;
 mod hooks;
+mod idempotency;
 mod invitations;
 mod ledger;
 mod maintenance;
@@ -53,6 +54,7 @@ pub use copy::{check_restorable, copy, restore};
 pub use dsn::split_dsn;
 pub use error::Error;
 pub use hooks::{HookBacklog, HookEvent, HookEvents};
+pub use idempotency::{Attempt, EarlierAttempt, Idempotency};
 pub use invitations::{InvitationKind, InvitationRecord, Invitations, PendingContact};
 pub use maintenance::{
     Description, Finding, Maintenance, PoolState, Progress, TableCount, UpkeepTurn,
@@ -88,6 +90,7 @@ pub trait Storage:
     + Roster
     + Archive
     + HookEvents
+    + Idempotency
     + Invitations
     + Outbox
     + Preferences
@@ -112,6 +115,7 @@ impl<T> Storage for T where
         + Roster
         + Archive
         + HookEvents
+        + Idempotency
         + Invitations
         + Outbox
         + Preferences

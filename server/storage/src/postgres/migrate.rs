@@ -25,6 +25,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0016_invitations.sql"),
     include_str!("../../migrations/postgres/0017_push.sql"),
     include_str!("../../migrations/postgres/0018_hook_events.sql"),
+    include_str!("../../migrations/postgres/0019_idempotency_keys.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.

@@ -10,6 +10,7 @@ mod describe;
 mod fence;
 mod hooks;
 mod hosts;
+mod idempotency;
 mod ids;
 mod invitations;
 mod latency;

@@ -24,6 +24,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0016_invitations.sql"),
     include_str!("../../migrations/sqlite/0017_push.sql"),
     include_str!("../../migrations/sqlite/0018_hook_events.sql"),
+    include_str!("../../migrations/sqlite/0019_idempotency_keys.sql"),
 ];
 
 /// The newest migration known.

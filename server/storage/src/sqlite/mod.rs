@@ -6,6 +6,7 @@ mod archive_commit;
 mod archive_query;
 mod clients;
 mod hooks;
+mod idempotency;
 mod invitations;
 pub(crate) mod maintenance;
 pub(crate) mod migrate;

@@ -83,6 +83,17 @@ pub(crate) const TABLES: &[Table] = &[
         ],
     },
     Table {
+        name: "idempotency_key",
+        key: 2,
+        columns: &[
+            ("caller", Text),
+            ("id", Bytes),
+            ("request", Bytes),
+            ("started_at", Integer),
+            ("response", Bytes),
+        ],
+    },
+    Table {
         name: "private_xml",
         key: 3,
         columns: &[

@@ -5,6 +5,7 @@ pub mod archive;
 pub mod clients;
 pub mod debts;
 pub mod hooks;
+pub mod idempotency;
 pub mod invitations;
 pub mod maintenance;
 mod nobodys;
@@ -174,6 +175,7 @@ macro_rules! conformance {
             invitations::an_invitation_creates_one_account, invitations::an_invitation_can_fix_the_name,
             invitations::invitations_of_an_inviter_are_limited, invitations::invitations_depend_on_their_account,
             invitations::a_token_works_once_and_only_for_its_purpose,
+            idempotency::a_key_belongs_to_its_first_attempt, idempotency::old_idempotency_keys_are_deleted,
             roster::roster_life, roster::roster_versions, roster::roster_expectations, roster::pending_requests,
             preferences::blocking, preferences::private_and_vcard, preferences::archive_preferences,
             archive::positions_are_dense, archive::positions_survive, archive::time_is_monotone, archive::a_clock_that_was_ahead, archive::pages, archive::pages_of_bytes,

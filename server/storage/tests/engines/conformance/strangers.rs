@@ -23,6 +23,7 @@ const TRAITS: &[&str] = &[
     include_str!("../../../src/archive.rs"),
     include_str!("../../../src/clients.rs"),
     include_str!("../../../src/hooks.rs"),
+    include_str!("../../../src/idempotency.rs"),
     include_str!("../../../src/invitations.rs"),
     include_str!("../../../src/maintenance.rs"),
     include_str!("../../../src/outbox.rs"),

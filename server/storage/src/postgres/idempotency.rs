@@ -1,0 +1,88 @@
+//! Idempotency keys on PostgreSQL.
+
+use async_trait::async_trait;
+
+use super::pool::Lease;
+use super::{Postgres, get};
+use crate::{Attempt, EarlierAttempt, Error, Idempotency, Timestamp};
+
+async fn begin(
+    lease: &mut Lease,
+    new: &Attempt,
+    expired_before: Timestamp,
+) -> Result<Option<EarlierAttempt>, Error> {
+    // A conflict locks the row even if it is not updated, so the second statement finds it.
+    let sql =
+        "INSERT INTO idempotency_key (caller, id, request, started_at) VALUES ($1, $2, $3, $4)
+               ON CONFLICT (caller, id) DO UPDATE SET request = $3, started_at = $4, response = NULL
+               WHERE idempotency_key.started_at < $5";
+    let statement = sqlx::query(sql)
+        .bind(&new.caller)
+        .bind(&new.id)
+        .bind(&new.request)
+        .bind(new.started_at.0)
+        .bind(expired_before.0);
+    if lease.execute(statement).await? > 0 {
+        return Ok(None);
+    }
+    let sql =
+        "SELECT request, started_at, response FROM idempotency_key WHERE caller = $1 AND id = $2";
+    let statement = sqlx::query(sql).bind(&new.caller).bind(&new.id);
+    let row = lease.optional(statement).await?;
+    let row = row.ok_or(Error::Conflict("the idempotency key"))?;
+    Ok(Some(EarlierAttempt {
+        request: get(&row, 0)?,
+        started_at: Timestamp(get(&row, 1)?),
+        response: get(&row, 2)?,
+    }))
+}
+
+async fn finish(
+    lease: &mut Lease,
+    own: &Attempt,
+    response: &[u8],
+    keys_max: u32,
+) -> Result<(), Error> {
+    let sql = "UPDATE idempotency_key SET response = $4 WHERE caller = $1 AND id = $2 AND started_at = $3";
+    let statement = sqlx::query(sql)
+        .bind(&own.caller)
+        .bind(&own.id)
+        .bind(own.started_at.0)
+        .bind(response);
+    lease.execute(statement).await?;
+    let sql = "DELETE FROM idempotency_key WHERE caller = $1 AND started_at <=
+               (SELECT started_at FROM idempotency_key WHERE caller = $1 ORDER BY started_at DESC LIMIT 1 OFFSET $2)";
+    let statement = sqlx::query(sql).bind(&own.caller).bind(i64::from(keys_max));
+    lease.execute(statement).await.map(drop)
+}
+
+#[async_trait]
+impl Idempotency for Postgres {
+    async fn idempotency_begin(
+        &self,
+        attempt: &Attempt,
+        expired_before: Timestamp,
+    ) -> Result<Option<EarlierAttempt>, Error> {
+        let mut lease = self.begin().await?;
+        let result = begin(&mut lease, attempt, expired_before).await;
+        lease.end(result).await
+    }
+
+    async fn idempotency_finish(
+        &self,
+        attempt: &Attempt,
+        response: &[u8],
+        keys_max: u32,
+    ) -> Result<(), Error> {
+        let mut lease = self.begin().await?;
+        let result = finish(&mut lease, attempt, response, keys_max).await;
+        lease.end(result).await
+    }
+
+    async fn idempotency_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
+        let sql = "DELETE FROM idempotency_key WHERE started_at < $1 AND (caller, id) IN
+                   (SELECT caller, id FROM idempotency_key WHERE started_at < $1 LIMIT $2) RETURNING caller";
+        let statement = sqlx::query(sql).bind(before.0).bind(i64::from(limit));
+        Ok(self.write(statement).await?.len() as u64)
+    }
+}

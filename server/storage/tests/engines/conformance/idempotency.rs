@@ -1,0 +1,53 @@
+//! Idempotency keys on either engine.
+
+use eider_storage::{Attempt, EarlierAttempt};
+
+use super::*;
+
+pub fn attempt(caller: &str, key: u8, seconds: i64) -> Attempt {
+    Attempt {
+        caller: caller.into(),
+        id: vec![key],
+        request: seconds.to_be_bytes().to_vec(),
+        started_at: at(seconds),
+    }
+}
+
+pub async fn a_key_belongs_to_its_first_attempt(bench: &mut Bench) {
+    let s = &bench.storage;
+    let begin = async |new: &Attempt, expired| s.idempotency_begin(new, at(expired)).await.unwrap();
+    let (first, second) = (attempt("a", 1, 1), attempt("a", 1, 2));
+    let mut earlier = EarlierAttempt {
+        request: first.request.clone(),
+        started_at: at(1),
+        response: None,
+    };
+    assert_eq!(begin(&first, 0).await, None);
+    assert_eq!(begin(&second, 0).await.as_ref(), Some(&earlier));
+    assert_eq!(begin(&attempt("b", 1, 2), 0).await, None);
+    s.idempotency_finish(&first, b"done", 9).await.unwrap();
+    earlier.response = Some(b"done".to_vec());
+    assert_eq!(begin(&second, 0).await, Some(earlier));
+
+    // After the expiry, the key is free, and the first attempt can no longer write to it.
+    assert_eq!(begin(&second, 2).await, None);
+    s.idempotency_finish(&first, b"late", 9).await.unwrap();
+    assert_eq!(begin(&first, 0).await.unwrap().response, None);
+
+    let racing = attempt("a", 2, 3);
+    let (one, other) = tokio::join!(begin(&racing, 0), begin(&racing, 0));
+    assert_ne!(one.is_some(), other.is_some());
+}
+
+pub async fn old_idempotency_keys_are_deleted(bench: &mut Bench) {
+    let s = &bench.storage;
+    for (caller, key) in [("b", 0), ("a", 1), ("a", 2), ("a", 3)] {
+        let new = attempt(caller, key, key.into());
+        s.idempotency_begin(&new, at(0)).await.unwrap();
+        s.idempotency_finish(&new, b"done", 2).await.unwrap();
+    }
+    // The limit has removed the oldest key of "a", and none of "b".
+    assert_eq!(s.idempotency_sweep(at(2), 9).await.unwrap(), 1);
+    assert_eq!(s.idempotency_sweep(at(9), 1).await.unwrap(), 1);
+    assert_eq!(s.idempotency_sweep(at(9), 9).await.unwrap(), 1);
+}
