@@ -139,6 +139,8 @@ async fn once(
         );
         let swept = sweep_invitations(storage, now).await;
         rows += done("deleting expired invitations", swept);
+        let swept = super::api::sweep_keys(storage, now).await;
+        rows += done("deleting expired idempotency keys", swept);
     }
     for host in &config.hosts {
         let keep = keep(config, host, now);

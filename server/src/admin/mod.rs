@@ -6,6 +6,7 @@ pub mod accounts;
 mod acting;
 pub mod ad_hoc;
 pub mod alerts;
+pub mod api;
 pub mod calls;
 pub mod certificates;
 pub mod check;
