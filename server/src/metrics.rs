@@ -4,6 +4,7 @@
 pub mod charts;
 pub mod conditions;
 mod families;
+pub mod history;
 mod hosts;
 mod process;
 mod sampled;
@@ -131,6 +132,8 @@ macro_rules! metrics {
             $( #[doc = $doc] $vis $field: $ty, )*
             /// This member's id. It stays empty on a single server.
             pub member: OnceLock<String>,
+            /// The recent values of the charts.
+            pub recent: history::Recent,
             hosts: hosts::Hosts,
             samplers: Mutex<Vec<Sampler>>,
             families: Families,
@@ -147,6 +150,7 @@ macro_rules! metrics {
                 Self {
                     $( $field, )*
                     member: OnceLock::new(),
+                    recent: history::Recent::default(),
                     hosts: hosts::Hosts::default(),
                     samplers: Mutex::default(),
                     families,
@@ -443,7 +447,8 @@ impl Metrics {
 
     /// This member's current values, as a scrape would get them.
     pub fn values(&self) -> Values {
-        Values::parse(self.member.get().cloned(), &self.render())
+        let text = self.render();
+        Values::parse(self.member.get().cloned(), &text)
     }
 
     /// Records one commit of the archive.

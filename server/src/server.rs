@@ -31,6 +31,7 @@ use crate::admin::commands::{
     Answers, ClusterCommands, CommandForwarder, Commands, ConfigSource, Live,
 };
 use crate::admin::log::LogControl;
+use crate::admin::metrics::recorder;
 use crate::admin::reload::Reloader;
 use crate::admin::{alerts, components, health, maintenance, socket};
 use crate::c2s::bind;
@@ -260,6 +261,10 @@ pub(crate) async fn build(
         core.parts.writer.depth(),
     );
     health::show_pools(&begun.metrics, storage.clone());
+    let stop = begun.lifecycle.soft_stop().clone();
+    // The drain waits for this task, so that its last rows are stored before the database closes.
+    let recording = recorder::run(begun.metrics.clone(), storage.clone(), stop);
+    begun.lifecycle.tasks().spawn(recording);
     Ok(core)
 }
 
@@ -288,6 +293,7 @@ impl Begun {
             files: files.cloned(),
             calls: self.calls.clone(),
             reloader: self.reloader.clone(),
+            metrics: self.metrics.clone(),
             log: self.log.clone(),
             tracer: self.tracer.clone(),
             lifecycle: self.lifecycle.clone(),

@@ -23,6 +23,7 @@ use crate::calls::Calls;
 use crate::config::{Config, ConfigWatch};
 use crate::gateways::Components;
 use crate::lifecycle::Lifecycle;
+use crate::metrics::Metrics;
 use crate::s2s::Federation;
 use crate::services::acting::Actor;
 use crate::tls::TlsContext;
@@ -49,6 +50,8 @@ pub struct Live {
     pub files: Option<Arc<Files>>,
     /// Its STUN and TURN service.
     pub calls: Arc<Calls>,
+    /// Its metrics.
+    pub metrics: Arc<Metrics>,
     /// Its log.
     pub log: LogControl,
     /// Its traces.

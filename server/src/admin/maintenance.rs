@@ -141,6 +141,7 @@ async fn once(
         rows += done("deleting expired invitations", swept);
         let swept = super::api::sweep_keys(storage, now).await;
         rows += done("deleting expired idempotency keys", swept);
+        rows += done("deleting old metrics", expire_metrics(storage, now).await);
     }
     for host in &config.hosts {
         let keep = keep(config, host, now);
@@ -233,6 +234,18 @@ async fn sweep_invitations(storage: &dyn Storage, now: Timestamp) -> Result<u64,
         match storage.invitation_sweep(before, ROWS_PER_STEP).await? {
             0 => return Ok(rows),
             swept => rows += swept,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Deletes the stored metrics that are too old for any chart.
+async fn expire_metrics(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
+    let mut rows = 0;
+    loop {
+        match super::metrics::recorder::expire(storage, now, ROWS_PER_STEP).await? {
+            0 => return Ok(rows),
+            expired => rows += expired,
         }
         tokio::time::sleep(PAUSE).await;
     }

@@ -20,6 +20,7 @@ pub mod http;
 pub mod invitations;
 pub mod log;
 pub mod maintenance;
+pub mod metrics;
 pub mod operations;
 pub mod paging;
 pub mod protocol;

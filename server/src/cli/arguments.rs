@@ -96,6 +96,9 @@ enum Command {
     /// Show how much of each limit is in use
     #[command(subcommand)]
     Limit(cli::alert::Limit),
+    /// Show metrics and their history
+    #[command(subcommand)]
+    Metric(cli::metric::Metric),
     /// Reload the configuration and certificates, like SIGHUP
     Reload,
     /// Write a verified backup of the database; the server may be running
@@ -197,6 +200,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Alert(command) => cli::alert::run(global, command).await,
             Command::Limit(command) => cli::alert::run_limit(global, command).await,
             Command::Report(command) => cli::report::run(global, command).await,
+            Command::Metric(command) => cli::metric::run(global, command).await,
             Command::Federation(command) => cli::federation::run(global, command).await,
             Command::Component(command) => cli::component::run(global, command).await,
             Command::Certificate(command) => cli::certificate::run(global, command).await,

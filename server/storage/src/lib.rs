@@ -20,6 +20,7 @@ mod idempotency;
 mod invitations;
 mod ledger;
 mod maintenance;
+mod metric_history;
 mod outbox;
 mod password;
 mod postgres;
@@ -59,6 +60,7 @@ pub use invitations::{InvitationKind, InvitationRecord, Invitations, PendingCont
 pub use maintenance::{
     Description, Finding, Maintenance, PoolState, Progress, TableCount, UpkeepTurn,
 };
+pub use metric_history::{MetricRow, MetricRows};
 pub use outbox::{Outbox, OutboxCleared, OutboxKept, OutboxRow};
 pub use password::Password;
 pub use postgres::members::{Founded, Members};
@@ -92,6 +94,7 @@ pub trait Storage:
     + HookEvents
     + Idempotency
     + Invitations
+    + MetricRows
     + Outbox
     + Preferences
     + Pubsub
@@ -117,6 +120,7 @@ impl<T> Storage for T where
         + HookEvents
         + Idempotency
         + Invitations
+        + MetricRows
         + Outbox
         + Preferences
         + Pubsub

@@ -41,6 +41,7 @@ pub mod devices;
 pub mod federation;
 pub mod invitations;
 pub mod messages;
+pub mod metrics;
 pub mod notices;
 pub mod pubsub;
 pub mod reports;
@@ -80,6 +81,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         federation::OPERATIONS,
         invitations::OPERATIONS,
         messages::OPERATIONS,
+        metrics::OPERATIONS,
         notices::OPERATIONS,
         pubsub::OPERATIONS,
         reports::OPERATIONS,

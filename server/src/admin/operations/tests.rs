@@ -57,6 +57,8 @@ room-destroy {"request":"room","wanted":"destroy","room":"r@conference.one.examp
 pubsub-list {"request":"pubsub","wanted":"list","host":"one.example"}
 pubsub-show {"request":"pubsub","wanted":"show","service":"pubsub.one.example","node":"n"}
 pubsub-delete {"request":"pubsub","wanted":"delete","service":"pubsub.one.example","node":"n"}
+metric-list {"request":"metric-list","names":["eider_sessions"]}
+metric-history {"request":"metric-history","charts":["sessions"],"seconds":600,"member":"1"}
 report-list {"request":"report-list","host":"one.example","limit":5}
 federation-list {"request":"federation","wanted":"list"}
 federation-test {"request":"federation","wanted":"test","domain":"far.example","from":"localhost"}

@@ -102,6 +102,7 @@ impl MemberCommands {
     }
 
     fn measure(&self, status: &Status, metrics: &Metrics) {
+        metrics.member.get_or_init(|| status.member.to_string());
         for of in ROLES {
             let members = status.members.iter().filter(|member| member.role == of);
             metrics.members(role(of), members.count() as i64);

@@ -14,6 +14,7 @@ use super::payload;
 use super::protocol::{self, Route};
 use super::reply::{Json, Verdict};
 use crate::cluster::slots::{Slot, Slots};
+use crate::metrics::history::{Period, Row};
 
 /// Describes a session to other homes, which represent it as a remote session.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -306,6 +307,12 @@ protocol::messages! {
 
     /// Sends a text to an account's available sessions on a run, without the database. The reply is whether it reached one.
     50 => Headline { account: String, text: String } -> Json<bool>;
+
+    /// Asks for a run's member id and the text of its `/metrics`.
+    51 => Scrape {} -> Json<(Option<String>, String)>;
+
+    /// Asks for a run's member id and the history of these series that it has in memory.
+    52 => RecentMetrics { keys: Vec<String>, period: Period } -> Json<(Option<String>, Vec<Row>)>;
 }
 
 /// Encodes a message or a reply with postcard.

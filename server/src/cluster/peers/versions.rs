@@ -1,6 +1,8 @@
 //! Whether a rolling upgrade is under way, for features whose data an older member would damage.
 
-use super::Peers;
+use super::protocol::PeerMessage;
+use super::{Outcome, Peers};
+use crate::cluster::slots::Run;
 
 impl Peers {
     /// Sets the function that answers [`Peers::has_older_member`]. Only the first call has an effect.
@@ -18,5 +20,17 @@ impl Peers {
             .as_ref()
             .and_then(|shared| shared.version_check.get());
         check.is_some_and(|check| check())
+    }
+
+    /// Like [`Peers::ask_all_by_run`], for a message that an older member does not know. While there is one, nothing is sent, and
+    /// all runs count as silent.
+    pub async fn ask_all_once_upgraded<M: PeerMessage>(
+        &self,
+        message: &M,
+    ) -> Vec<(Run, Outcome<M>)> {
+        match self.has_older_member() {
+            true => self.others().into_iter().map(|run| (run, None)).collect(),
+            false => self.ask_all_by_run(message).await,
+        }
     }
 }

@@ -15,6 +15,7 @@ use super::payload::*;
 use super::protocol::{DecodeError, PeerMessage};
 use super::reply::{Reply, ReplyKind, Verdict};
 use crate::cluster::slots::Slot;
+use crate::metrics::history::{Period, Row};
 
 /// The lines of `wire.txt`, as this version encodes them.
 #[derive(Default)]
@@ -410,6 +411,18 @@ fn sessions(lines: &mut Lines) {
     lines.acked(messages::Anonymous { session: moving() });
     let message = messages::Talkers {};
     lines.add(message, [vec![("a@h".into(), 1.5)]]);
+    lines.add(messages::Scrape {}, [(Some("m".into()), "a 1".into())]);
+    let (keys, period) = (vec!["k".to_owned()], Period::covering(10, 30, 10));
+    let (start, seconds, values) = (10, 9, vec![Some(1.5), None]);
+    let reply = (
+        None,
+        vec![Row {
+            start,
+            seconds,
+            values,
+        }],
+    );
+    lines.add(messages::RecentMetrics { keys, period }, [reply]);
 }
 
 fn jid(text: &str) -> Jid {

@@ -17,6 +17,7 @@ mod latency;
 mod lock;
 mod maintenance;
 pub(crate) mod members;
+mod metric_history;
 pub(crate) mod migrate;
 mod outbox;
 pub(crate) mod pool;

@@ -25,6 +25,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0017_push.sql"),
     include_str!("../../migrations/sqlite/0018_hook_events.sql"),
     include_str!("../../migrations/sqlite/0019_idempotency_keys.sql"),
+    include_str!("../../migrations/sqlite/0020_metric_history.sql"),
 ];
 
 /// The newest migration known.

@@ -9,6 +9,7 @@ mod hooks;
 mod idempotency;
 mod invitations;
 pub(crate) mod maintenance;
+mod metric_history;
 pub(crate) mod migrate;
 mod outbox;
 mod preferences;

@@ -358,6 +358,17 @@ pub(crate) const TABLES: &[Table] = &[
         ],
     },
     Table {
+        name: "metric_history",
+        key: 3,
+        columns: &[
+            ("step", Integer),
+            ("at", Integer),
+            ("member", Text),
+            ("seconds", Integer),
+            ("content", Text),
+        ],
+    },
+    Table {
         name: "session_record",
         key: 2,
         columns: &[

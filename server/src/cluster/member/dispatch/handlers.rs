@@ -440,6 +440,24 @@ impl Handle<Dispatcher> for messages::Talkers {
     }
 }
 
+impl Handle<Dispatcher> for messages::Scrape {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let metrics = home.parts.metrics.clone();
+        spawn_handler(receipt, async move {
+            let text = metrics.render();
+            Some((metrics.member.get().cloned(), text))
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::RecentMetrics {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let metrics = &home.parts.metrics;
+        let rows = metrics.recent.rows(&self.keys, self.period);
+        receipt.answer((metrics.member.get().cloned(), rows));
+    }
+}
+
 impl Handle<Dispatcher> for messages::OccupantChanged {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         let rooms = home.parts.router.rooms();

@@ -84,6 +84,8 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
     };
     s.upload_reserve(&upload, limits).await.unwrap();
     rooms::make(s, "coven", "alice@example.org").await;
+    let measured = [metric_history::row(300, 1, "a")];
+    s.metric_rows_put(&measured).await.unwrap();
     let phone = push::registration(-1);
     s.push_register(alice, &phone, 9).await.unwrap();
     s.push_due_set(&[push::due(alice, -1, 0)]).await.unwrap();

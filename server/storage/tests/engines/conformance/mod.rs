@@ -8,6 +8,7 @@ pub mod hooks;
 pub mod idempotency;
 pub mod invitations;
 pub mod maintenance;
+pub mod metric_history;
 mod nobodys;
 pub mod outbox;
 pub mod preferences;
@@ -197,6 +198,7 @@ macro_rules! conformance {
             push::push_registrations_are_replaced_and_limited, push::the_newest_push_marker_stays,
             push::accounts_with_push_are_listed_once,
             hooks::events_wait_in_order, hooks::events_are_written_only_with_their_change,
+            metric_history::rows_are_replaced_read_newest_first_and_expired,
             reports::the_newest_reports_stay,
             clients::clients_are_kept_updated_and_forgotten,
             clients::keys_are_upgraded_only_if_unchanged,

@@ -26,6 +26,7 @@ const TRAITS: &[&str] = &[
     include_str!("../../../src/idempotency.rs"),
     include_str!("../../../src/invitations.rs"),
     include_str!("../../../src/maintenance.rs"),
+    include_str!("../../../src/metric_history.rs"),
     include_str!("../../../src/outbox.rs"),
     include_str!("../../../src/preferences.rs"),
     include_str!("../../../src/pubsub.rs"),
