@@ -196,7 +196,7 @@ impl Commands {
         let may_be_elsewhere = match declaration.placement {
             Placement::Here => false,
             Placement::SessionOrKeeper => caller.session().is_none(),
-            Placement::Keeper | Placement::Home => true,
+            Placement::Keeper | Placement::Home | Placement::Member => true,
         };
         if may_be_elsewhere
             && let Some(home) = &self.home
@@ -243,6 +243,12 @@ pub fn not_running() -> Failure {
     Failure::new(FailureKind::NotRunning, "the server is not running").hint(
         "start it with `eider serve`; if it is running, pass its configuration with --config FILE",
     )
+}
+
+/// The failure of a request that needs a cluster.
+pub fn not_a_member() -> Failure {
+    Failure::new(FailureKind::Failed, "this server is not a cluster member")
+        .hint("to form a cluster, set cluster.join_secret on every machine")
 }
 
 /// The failure of `work` that needs a stopped server, for example "restoring a backup".

@@ -172,6 +172,9 @@ impl fmt::Debug for Password {
 /// How the server is.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Status {
+    /// Its id in the cluster; `None` on a single server, and from older versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member: Option<String>,
     /// `starting`, `ready`, `degraded`, `draining`, `stopped`.
     pub state: String,
     /// What is missing where the state is `degraded`.
@@ -277,6 +280,9 @@ pub struct Reloaded {
     /// What is wrong though the configuration is valid, as a certificate that cannot be read.
     #[serde(default)]
     pub findings: Vec<String>,
+    /// The configuration file that the server read, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
 }
 
 /// One table of the database.

@@ -73,6 +73,11 @@ impl Reloader {
         Some(config.ok()?.storage.password?.reveal().to_owned())
     }
 
+    /// Where the configuration is read from.
+    pub fn sources(&self) -> &Sources {
+        &self.sources
+    }
+
     /// The configuration that is valid now.
     pub fn current(&self) -> Arc<Config> {
         self.config.borrow().clone()

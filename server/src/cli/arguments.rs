@@ -89,7 +89,7 @@ enum Command {
     #[command(subcommand)]
     Config(cli::config::Config),
     /// Show the status of the running server
-    Status,
+    Status(cli::member::OnMember),
     /// List the current alerts
     #[command(subcommand)]
     Alert(cli::alert::Alert),
@@ -100,7 +100,7 @@ enum Command {
     #[command(subcommand)]
     Metric(cli::metric::Metric),
     /// Reload the configuration and certificates, like SIGHUP
-    Reload,
+    Reload(cli::member::OnMember),
     /// Write a verified backup of the database; the server may be running
     Backup(cli::backup::Backup),
     /// Restore a backup into an empty database; the server must be stopped
@@ -207,8 +207,8 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Check(command) => cli::check::run(global, command).await,
             Command::Cluster(command) => cli::cluster::run(global, command).await,
             Command::Dev(command) => cli::dev::run(global, command).await,
-            Command::Status => cli::status::run(global).await,
-            Command::Reload => cli::status::reload(global).await,
+            Command::Status(member) => cli::status::run(global, member).await,
+            Command::Reload(member) => cli::status::reload(global, member).await,
             Command::Backup(command) => cli::backup::run(global, command).await,
             Command::Restore(command) => cli::restore::run(global, command).await,
             Command::Storage(command) => cli::storage::run(global, command).await,

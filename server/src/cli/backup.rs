@@ -184,7 +184,7 @@ fn cannot_write(target: &Path, error: &io::Error) -> Failure {
 /// # Errors
 /// Where one answers.
 pub async fn stopped(config: &Config, work: &str) -> Result<(), Failure> {
-    let request = Request::new(ServerStatus {});
+    let request = Request::new(ServerStatus { member: None });
     match ControlClient::start(&config.control_socket(), &request).await {
         Ok(None) => Ok(()),
         _ => Err(running(work)),

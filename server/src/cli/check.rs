@@ -1,25 +1,17 @@
 //! `eider check`: runs the checks in `admin/check/` and prints their findings, the most severe first.
 
 use std::net::{IpAddr, SocketAddr};
-use std::time::UNIX_EPOCH;
 
 use clap::Args;
 
+use super::member::OnMember;
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::check::{
-    Finding, Severity, acme, calls, certificates, cluster, configuration, database, dns, listeners,
-    logins, page, services, system, uploads, web,
-};
-use crate::admin::operations::certificates::CertificateList;
-use crate::admin::operations::cluster::ClusterShow;
-use crate::admin::operations::server::{CallsShow, DatabaseShow, ServerStatus};
-use crate::admin::operations::uploads::UploadSlot;
-use crate::admin::operations::users::UserList;
-use crate::admin::protocol::{AccountInfo, DatabaseInfo, Failure, FailureKind};
-use crate::clock;
-use crate::config::{Config, Error};
-use crate::dns::Dns;
+use crate::admin::check::run::{Options, Server, all};
+use crate::admin::check::{FindingInfo, Severity, configuration, page};
+use crate::admin::operations::{self, Operation};
+use crate::admin::protocol::{Failure, FailureKind};
+use crate::config::Error;
 
 /// Where DNS servers listen.
 const DNS_PORT: u16 = 53;
@@ -33,11 +25,19 @@ pub struct Check {
     /// Query this DNS server instead of the system's resolver, for example 192.0.2.53 or 127.0.0.1:5353
     ///
     /// Use it to check records that have not propagated yet, or names in a private zone.
-    #[arg(long, value_name = "ADDRESS", value_parser = dns_server, conflicts_with = "no_dns")]
+    #[arg(long, value_name = "ADDRESS", value_parser = dns_server, conflicts_with_all = ["no_dns", "member"])]
     dns_server: Option<SocketAddr>,
     /// Print the list of all possible findings as Markdown, instead of checking
     #[arg(long)]
     page: bool,
+    #[command(flatten)]
+    member: OnMember,
+}
+
+impl Server for Global {
+    async fn ask<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
+        ask(self, operation).await
+    }
 }
 
 /// An address with or without port.
@@ -57,167 +57,26 @@ pub async fn run(global: &Global, check: Check) -> Result<(), Failure> {
         output::text(format_args!("{}", page::page()));
         return Ok(());
     }
+    let (member, no_dns) = (check.member.id(global).await?, check.no_dns);
+    if member.is_some() {
+        let request = operations::check::Check { member, no_dns };
+        return report(global, &ask(global, request).await?);
+    }
+    let options = Options {
+        file: global.config.as_deref(),
+        no_dns,
+        dns_server: check.dns_server,
+    };
     let findings = match global.sources().load() {
-        Ok(config) => all(global, &config, &check).await,
+        Ok(config) => all(global, &config, &options).await,
         Err(Error::Problems(problems)) => configuration::invalid(&problems),
         Err(e) => return Err(Failure::new(FailureKind::Configuration, e.to_string())),
     };
-    report(global, findings)
+    report(global, &FindingInfo::sorted(findings))
 }
 
-async fn all(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
-    let mut findings = configuration::check(config, global.config.as_deref());
-    findings.extend(cluster::check_configuration(config));
-    let status = match ask(global, ServerStatus {}).await {
-        Ok(status) => Some(status),
-        Err(failure) if failure.kind == FailureKind::NotRunning => None,
-        // It has not started, and waits for the database, or a member for others.
-        Err(failure) if failure.kind == FailureKind::Database => {
-            findings.push(match config.cluster.is_on() {
-                true => cluster::waits(&failure),
-                false => database::unreachable(&failure),
-            });
-            return findings;
-        }
-        Err(failure) => {
-            findings.push(listeners::unasked(&failure));
-            return findings;
-        }
-    };
-    let running = status.is_some();
-    let now = clock::now();
-    let seconds = now.duration_since(UNIX_EPOCH).unwrap_or_default();
-    let seconds = seconds.as_secs().cast_signed();
-    findings.extend(listeners::check(config, running, seconds).await);
-    // Without an answer it has just stopped, or is of an older version.
-    let shown = match running {
-        true => ask(global, CertificateList {}).await,
-        false => Ok(Vec::new()),
-    };
-    let shown = shown.unwrap_or_default();
-    let ordered = shown
-        .iter()
-        .filter(|one| one.from.as_deref() == Some("ordered"));
-    let ordered: Vec<_> = ordered.map(|one| one.name.clone()).collect();
-    findings.extend(certificates::check(config, seconds, &ordered));
-    findings.extend(services::check_certificates(config, now, &ordered));
-    findings.extend(acme::check_orders(&shown));
-    findings.extend(status.iter().flat_map(logins::check));
-    if running && config.cluster.is_on() {
-        // Without an answer it has just stopped, or runs with another configuration: both are told elsewhere.
-        if let Ok(status) = ask(global, ClusterShow { seen_here: false }).await {
-            findings.extend(cluster::check(&status).await);
-        }
-    }
-    if running && config.calls.is_on() {
-        findings.extend(call_findings(global, config, check).await);
-    }
-    if !check.no_dns {
-        match Dns::new(check.dns_server) {
-            Ok(dns) => {
-                findings.extend(dns::check(&dns, config).await);
-                findings.extend(services::check_dns(&dns, config).await);
-                findings.extend(acme::check(&dns, config, &shown).await);
-                if running {
-                    findings.extend(web::check(&dns, config, seconds).await);
-                    findings.extend(file_findings(global, &dns, config, seconds).await);
-                    findings.extend(uploads::check_versioning(config).await);
-                }
-            }
-            Err(reason) => findings.extend(dns::unreachable(config, &reason)),
-        }
-    }
-    let mut of_database = database_findings(global, config).await;
-    of_database.retain(|one| !findings.contains(one));
-    findings.extend(of_database);
-    findings.extend(system::check(config, now, status.as_ref()));
-    findings
-}
-
-async fn call_findings(global: &Global, config: &Config, check: &Check) -> Vec<Finding> {
-    // Without an answer, the server has just stopped, or is of an older version.
-    let Ok(info) = ask(global, CallsShow {}).await else {
-        return Vec::new();
-    };
-    let mut findings = Vec::from_iter(calls::check_address(config, &info));
-    if let Some(dns) = Dns::new(check.dns_server).ok().filter(|_| !check.no_dns) {
-        findings.extend(calls::check_relay(&dns, config, &info).await);
-    }
-    findings
-}
-
-/// Sends a file to each host that takes some and that the DNS knows.
-async fn file_findings(global: &Global, dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    let hosts = config
-        .hosts
-        .iter()
-        .filter(|host| config.takes_uploads(host));
-    for host in hosts.map(|host| &host.name) {
-        let request = UploadSlot { host: host.clone() };
-        let found = match ask(global, request).await {
-            Ok(slot) => uploads::check(dns, config, (host, &slot), now).await,
-            // Without an account nobody sends files.
-            Err(failure) if failure.kind == FailureKind::NotFound => None,
-            Err(failure) => Some(uploads::not_served(config, &failure)),
-        };
-        // A bucket that refuses does so for all hosts.
-        if let Some(found) = found.filter(|found| !findings.contains(found)) {
-            findings.push(found);
-        }
-    }
-    findings
-}
-
-async fn database_findings(global: &Global, config: &Config) -> Vec<Finding> {
-    let info: DatabaseInfo = match ask(global, DatabaseShow {}).await {
-        Ok(info) => info,
-        // The server creates it when it starts.
-        Err(failure) if failure.kind == FailureKind::NotFound => return Vec::new(),
-        Err(failure) => return vec![database::unreachable(&failure)],
-    };
-    let mut findings = database::check(&info, config.storage.standby);
-    let request = UserList {
-        host: None,
-        search: None,
-        after: None,
-        // One more shows whether the list is complete.
-        limit: database::ACCOUNTS_MAX + 1,
-    };
-    let accounts: Vec<AccountInfo> = match ask(global, request).await {
-        Ok(accounts) => accounts,
-        // The database has answered: it is their home that does not.
-        Err(failure) if failure.kind == FailureKind::Failed && config.cluster.is_on() => {
-            findings.push(cluster::nobody_serves());
-            return findings;
-        }
-        Err(failure) => return vec![database::unreachable(&failure)],
-    };
-    let count = |host: &str| {
-        accounts
-            .iter()
-            .filter(|a| a.account.split_once('@').is_some_and(|(_, of)| of == host))
-            .count()
-    };
-    let hosts = config.hosts.iter();
-    findings.extend(hosts.filter_map(|h| database::check_complete(&h.name, count(&h.name))));
-    let hosts = config
-        .hosts
-        .iter()
-        .filter(|h| !h.anonymous && count(&h.name) == 0);
-    let empty: Vec<_> = hosts.map(|h| h.name.clone()).collect();
-    let disabled: Vec<_> = accounts
-        .iter()
-        .filter(|a| !a.enabled)
-        .map(|a| a.account.clone())
-        .collect();
-    findings.extend(database::check_accounts(&empty, &disabled));
-    findings
-}
-
-fn report(global: &Global, mut findings: Vec<Finding>) -> Result<(), Failure> {
-    findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-    for finding in &findings {
+fn report(global: &Global, findings: &[FindingInfo]) -> Result<(), Failure> {
+    for finding in findings {
         match global.json {
             true => output::json(finding),
             false => output::line(format_args!("{}", finding.line())),

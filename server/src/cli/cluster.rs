@@ -8,6 +8,7 @@ use raft_store::random::SystemRandom;
 use raft_store::transport::JoinSecret;
 
 use super::backup::stopped;
+use super::member::OnMember;
 use super::request::{ask, own_data_directory};
 use super::{Global, output};
 use crate::admin::operations::cluster::{
@@ -28,8 +29,8 @@ pub enum Cluster {
     Status,
     /// Generate a join secret; all members must be configured with the same one
     Secret,
-    /// Hand this member's slots, clients and leadership over to the others, then stop it
-    Drain,
+    /// Hand a member's slots, clients and leadership over to the others, then stop it
+    Drain(OnMember),
     /// Remove a member permanently
     ///
     /// If its server is started again, it joins as a new member.
@@ -110,9 +111,15 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
             }
         }
         Cluster::Secret => output::line(JoinSecret::mint(&SystemRandom).text()),
-        Cluster::Drain => {
-            ask(global, ClusterDrain {}).await?;
-            output::line("this member is handing its work over to the others, and will then stop");
+        Cluster::Drain(member) => {
+            let member = member.id(global).await?;
+            let who = member
+                .as_ref()
+                .map_or("this member".to_owned(), |id| format!("member {id}"));
+            ask(global, ClusterDrain { member }).await?;
+            output::line(format_args!(
+                "{who} is handing its work over to the others, and will then stop"
+            ));
         }
         Cluster::Remove { member } => {
             let done = match member {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
+use super::member::OnMember;
 use super::request::ask;
 use super::{Global, output, span};
 use crate::admin::operations::server::{LogSet, LogShow};
@@ -20,6 +21,8 @@ pub struct Log {
     /// Undo the change after this time, for example 30s, 10m or 2h; by default it lasts until the next restart
     #[arg(long = "for", value_name = "TIME", value_parser = span)]
     lasting: Option<Duration>,
+    #[command(flatten)]
+    member: OnMember,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -50,16 +53,18 @@ impl From<LevelWord> for Level {
 /// # Errors
 /// Where no server runs.
 pub async fn run(global: &Global, log: Log) -> Result<(), Failure> {
+    let member = log.member.id(global).await?;
     let levels: Levels = match log.level {
         Some(level) => {
             let request = LogSet {
                 level: Level::from(level),
                 module: log.module,
                 for_seconds: log.lasting.map(|l| l.as_secs()),
+                member,
             };
             ask(global, request).await?
         }
-        None => ask(global, LogShow {}).await?,
+        None => ask(global, LogShow { member }).await?,
     };
     if global.json {
         output::json(&levels);

@@ -19,6 +19,7 @@ mod invite;
 mod locate;
 pub mod log;
 mod manual;
+pub mod member;
 pub mod metric;
 pub mod output;
 pub mod password;

@@ -1,5 +1,6 @@
 //! `eider status` shows the state of the running server. `eider reload` makes it read its configuration and certificates again.
 
+use super::member::OnMember;
 use super::request::ask;
 use super::{Global, output};
 use crate::admin::operations::server::{Reload, ServerStatus};
@@ -9,8 +10,9 @@ use crate::admin::protocol::{Failure, FailureKind, Reloaded, Status};
 ///
 /// # Errors
 /// Where no server runs.
-pub async fn run(global: &Global) -> Result<(), Failure> {
-    let status: Status = ask(global, ServerStatus {}).await?;
+pub async fn run(global: &Global, member: OnMember) -> Result<(), Failure> {
+    let member = member.id(global).await?;
+    let status: Status = ask(global, ServerStatus { member }).await?;
     if global.json {
         output::json(&status);
         return Ok(());
@@ -20,6 +22,9 @@ pub async fn run(global: &Global) -> Result<(), Failure> {
         None => status.state.clone(),
     };
     output::line(format_args!("state       {state}"));
+    if let Some(member) = &status.member {
+        output::line(format_args!("member      {member}"));
+    }
     output::line(format_args!(
         "version     {}, process {}",
         status.version, status.process_id
@@ -54,8 +59,18 @@ pub async fn run(global: &Global) -> Result<(), Failure> {
 /// # Errors
 /// Where no server runs or the configuration has problems; the old one stays then. `Findings` where something else was
 /// found wrong, as a certificate.
-pub async fn reload(global: &Global) -> Result<(), Failure> {
-    let reloaded: Reloaded = ask(global, Reload {}).await?;
+pub async fn reload(global: &Global, member: OnMember) -> Result<(), Failure> {
+    let member = member.id(global).await?;
+    let given = global.config.as_deref().filter(|_| member.is_none());
+    let reloaded: Reloaded = ask(global, Reload { member }).await?;
+    if let Some((given, read)) = given.zip(reloaded.file.as_deref())
+        && std::fs::canonicalize(given).ok() != std::fs::canonicalize(read).ok()
+    {
+        output::warn(format_args!(
+            "the server has read its own file {read}, not {}",
+            given.display()
+        ));
+    }
     if global.json {
         output::json(&reloaded);
         return found(&reloaded);

@@ -390,6 +390,8 @@ impl Member {
     pub fn answer(&self) {
         let Some(core) = self.core() else { return };
         let home = AtHome {
+            config: self.begun.reloader.watch(),
+            members: self.operating.clone(),
             election: self.election.clone(),
             peers: self.peers.clone(),
             keeps: core.hosts().is_some(),

@@ -7,10 +7,9 @@ use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::data_forms::Form;
 use parking_lot::Mutex;
-use tokio::sync::mpsc;
 
 use crate::admin::commands::{Answers, Commands};
-use crate::admin::operations::{self, Caller, Operation};
+use crate::admin::operations::{Caller, Operation};
 use crate::admin::protocol::{Failure, FailureKind, Reply};
 use crate::admin::socket::Starting;
 use crate::xep::Request;
@@ -75,28 +74,14 @@ impl Client {
     }
 
     pub(super) async fn ask<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
-        let (sender, mut replies) = mpsc::channel(4);
-        let (commands, caller) = (self.commands.clone(), self.caller.clone());
-        let request = operations::Request::new(operation);
-        // The sender is dropped with this future, which ends the loop below.
-        let work = async move { commands.run(caller, request, &sender).await };
-        let read = async {
-            let mut last = Err(Failure::new(
-                FailureKind::Failed,
-                "the request got no reply",
-            ));
-            while let Some(reply) = replies.recv().await {
-                match reply {
-                    Reply::Done { result } => last = Ok(result),
-                    Reply::Failed { failure } => last = Err(failure),
-                    Reply::Progress { silent, .. } => self.silent.lock().extend(silent),
-                    Reply::Event { .. } => {}
-                }
+        let note = |reply| {
+            if let Reply::Progress { silent, .. } = reply {
+                self.silent.lock().extend(silent);
             }
-            last
         };
-        let ((), last) = tokio::join!(work, read);
-        serde_json::from_value(last?).map_err(|e| Failure::new(FailureKind::Failed, e.to_string()))
+        self.commands
+            .call(self.caller.clone(), operation, note)
+            .await
     }
 
     /// A sentence about the members that did not answer, if there were any.

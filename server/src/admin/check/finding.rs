@@ -2,11 +2,14 @@
 
 use std::fmt::Display;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// How bad a finding is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, utoipa::ToSchema,
+)]
 #[serde(rename_all = "lowercase")]
+#[schema(as = FindingSeverity)]
 pub enum Severity {
     /// Worth knowing; nothing has to be done.
     Note,
@@ -121,6 +124,46 @@ pub struct Finding {
 }
 
 impl Finding {
+    /// See [`FindingInfo::line`].
+    pub fn line(&self) -> String {
+        FindingInfo::from(self.clone()).line()
+    }
+}
+
+/// A finding as it is reported. It may come from a member of another version, which knows other kinds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct FindingInfo {
+    /// The stable identifier for scripts.
+    pub id: String,
+    /// How bad it is.
+    pub severity: Severity,
+    /// What is wrong.
+    pub what: String,
+    /// The effect on users or on the server.
+    pub effect: String,
+    /// How to fix it.
+    pub remedy: String,
+}
+
+impl From<Finding> for FindingInfo {
+    fn from(finding: Finding) -> Self {
+        Self {
+            id: finding.id.to_owned(),
+            severity: finding.severity,
+            what: finding.what,
+            effect: finding.effect,
+            remedy: finding.remedy,
+        }
+    }
+}
+
+impl FindingInfo {
+    /// Converts findings, and puts the most severe first.
+    pub fn sorted(mut findings: Vec<Finding>) -> Vec<Self> {
+        findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+        findings.into_iter().map(Self::from).collect()
+    }
+
     /// The finding as one line of output. The fix comes last and has no full stop, because it may end in a DNS record to paste.
     pub fn line(&self) -> String {
         let mark = match self.severity {

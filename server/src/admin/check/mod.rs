@@ -17,13 +17,14 @@ pub mod logins;
 pub mod page;
 mod permissions;
 pub mod push;
+pub(crate) mod run;
 mod same_config;
 pub mod services;
 pub mod system;
 pub mod uploads;
 pub mod web;
 
-pub use finding::{Finding, Kind, Severity, Symptom};
+pub use finding::{Finding, FindingInfo, Kind, Severity, Symptom};
 
 /// Every kind of finding, area by area.
 pub fn kinds() -> Vec<&'static Kind> {

@@ -3,9 +3,10 @@
 use async_trait::async_trait;
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Operation};
-use crate::admin::commands::{ClusterCommands, running};
-use crate::admin::protocol::{ClusterStatus, Failure, FailureKind, NameHome, Talker};
+use super::{Context, Declaration, Entry, Operation, Placement};
+use crate::admin::commands::{ClusterCommands, not_a_member, running};
+use crate::admin::protocol::{ClusterStatus, Failure, NameHome, Talker};
+use crate::config::Config;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ClusterShow>(),
@@ -49,8 +50,11 @@ inputs! {
     /// Lists the names that cause the most traffic between members.
     pub struct ClusterBusiest {}
 
-    /// Hands this member's work over to the others, and stops it.
-    pub struct ClusterDrain {}
+    /// Hands a member's work over to the others, and stops it.
+    pub struct ClusterDrain {
+        /// The id of the cluster member; by default, the one that receives the request.
+        pub member: Option<String>,
+    }
 
     /// Saves the cluster's state to a file in the data directory, and returns its path.
     pub struct ClusterSave {}
@@ -130,7 +134,16 @@ impl Operation for ClusterBusiest {
 #[async_trait]
 impl Operation for ClusterDrain {
     type Output = ();
-    const DECLARATION: Declaration = Declaration::changes("cluster", "cluster-drain");
+    const DECLARATION: Declaration =
+        Declaration::changes("cluster", "cluster-drain").on(Placement::Member);
+
+    fn place(&self, _: &Config) -> Option<&str> {
+        self.member.as_deref()
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "member": self.member })
+    }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         cluster(context)?;
@@ -168,11 +181,6 @@ impl Operation for ClusterRecover {
 }
 
 fn cluster(context: &Context) -> Result<&dyn ClusterCommands, Failure> {
-    match &context.live()?.cluster {
-        Some(cluster) => Ok(&**cluster),
-        None => {
-            let failure = Failure::new(FailureKind::Failed, "this server is not a cluster member");
-            Err(failure.hint("to form a cluster, set cluster.join_secret on every machine"))
-        }
-    }
+    let cluster = context.live()?.cluster.as_ref().ok_or_else(not_a_member)?;
+    Ok(&**cluster)
 }

@@ -7,7 +7,7 @@ use eider_storage::{AccountId, Storage};
 use super::Caller;
 use crate::account::changes::{self, Account, AccountChanges};
 use crate::admin::accounts;
-use crate::admin::commands::{Commands, Live, Replies, not_running};
+use crate::admin::commands::{Commands, Live, Replies, not_a_member, not_running};
 use crate::admin::protocol::{Failure, FailureKind, Reply};
 use crate::admin::sessions::SILENT_MEMBERS;
 use crate::config::Config;
@@ -36,6 +36,18 @@ impl Context {
     /// If it is stopped.
     pub fn live(&self) -> Result<&Live, Failure> {
         self.commands.live.as_ref().ok_or_else(not_running)
+    }
+
+    /// The running server, for an operation with [`Placement::Member`](super::Placement::Member).
+    ///
+    /// # Errors
+    /// If it is stopped, or if the request names a member and there is no cluster.
+    pub fn member(&self, id: Option<&str>) -> Result<&Live, Failure> {
+        let live = self.live()?;
+        if id.is_some() && live.cluster.is_none() {
+            return Err(not_a_member());
+        }
+        Ok(live)
     }
 
     /// Changes accounts and rooms, whether or not the server is running.

@@ -23,8 +23,10 @@ pub enum Placement {
     /// The member with the caller's session, or the keeper if there is no session. The operation itself reaches the homes that
     /// it needs. It runs beside the session so that it can answer before it closes that session.
     SessionOrKeeper,
-    /// The home of the first address that it concerns.
+    /// The home of the account or room that [`Operation::place`](super::Operation::place) returns.
     Home,
+    /// The member whose id [`Operation::place`](super::Operation::place) returns, or else the one that received the request.
+    Member,
 }
 
 /// What must be available for an operation.

@@ -31,8 +31,10 @@ macro_rules! inputs {
 }
 
 pub mod alerts;
+mod call;
 mod caller;
 pub mod certificates;
+pub mod check;
 pub mod cluster;
 pub mod components;
 mod context;
@@ -69,12 +71,14 @@ pub use self::context::Context;
 pub use self::declaration::{Declaration, FrontEnd, Needs, Paging, Placement, Tag};
 pub use self::request::{Entry, Invocation, Request, Schemas, schema_of};
 use super::protocol::Failure;
+use crate::config::Config;
 
 /// Every built-in operation.
 pub fn table() -> impl Iterator<Item = &'static Entry> {
     const TOPICS: &[&[Entry]] = &[
         alerts::OPERATIONS,
         certificates::OPERATIONS,
+        check::OPERATIONS,
         cluster::OPERATIONS,
         components::OPERATIONS,
         devices::OPERATIONS,
@@ -117,6 +121,12 @@ pub trait Operation: Input {
     /// each. If there are none, it concerns the whole server, and such a caller is refused.
     fn concerns(&self) -> Vec<&str> {
         Vec::new()
+    }
+
+    /// The address for [`Placement::Home`], or the member's id for [`Placement::Member`]; by default, the first address that
+    /// it concerns.
+    fn place(&self, _config: &Config) -> Option<&str> {
+        self.concerns().first().copied()
     }
 
     /// The arguments for the audit log, which must not include a secret. Only what is named here may be recorded.

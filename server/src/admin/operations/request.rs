@@ -11,6 +11,7 @@ use utoipa::openapi::{RefOr, Schema};
 use super::{Context, Declaration, Operation, table};
 use crate::admin::commands::json;
 use crate::admin::protocol::Failure;
+use crate::config::Config;
 
 /// An [`Operation`] without its types. Dispatch uses nothing else, so an operation that is only known at run time can implement
 /// this directly.
@@ -21,6 +22,11 @@ pub trait Invocation: Send + Sync {
 
     /// The result of [`Operation::concerns`].
     fn addresses(&self) -> Vec<&str>;
+
+    /// The result of [`Operation::place`].
+    fn destination(&self, _config: &Config) -> Option<&str> {
+        self.addresses().first().copied()
+    }
 
     /// The result of [`Operation::audit`].
     fn audited_arguments(&self) -> Value;
@@ -46,6 +52,10 @@ impl<O: Operation> Invocation for O {
 
     fn addresses(&self) -> Vec<&str> {
         self.concerns()
+    }
+
+    fn destination(&self, config: &Config) -> Option<&str> {
+        self.place(config)
     }
 
     fn audited_arguments(&self) -> Value {

@@ -8,14 +8,14 @@ use async_trait::async_trait;
 use rustix::process::{Resource, getrlimit};
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Needs, Operation};
+use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::access::Stubborn;
 use crate::admin::calls::{self, CallsInfo};
 use crate::admin::commands::new_file;
 use crate::admin::protocol::{
     DatabaseInfo, Failure, FailureKind, Levels, Reloaded, Reply, Status, Tables, WrongPasswords,
 };
-use crate::config::Level;
+use crate::config::{Config, Level};
 use crate::metrics::resident_bytes;
 
 pub(super) const OPERATIONS: &[Entry] = &[
@@ -30,13 +30,22 @@ pub(super) const OPERATIONS: &[Entry] = &[
 
 inputs! {
     /// Shows the state of the running server.
-    pub struct ServerStatus {}
+    pub struct ServerStatus {
+        /// The id of the cluster member; by default, the one that receives the request.
+        pub member: Option<String>,
+    }
 
     /// Reads the configuration and the certificates again.
-    pub struct Reload {}
+    pub struct Reload {
+        /// The id of the cluster member; by default, the one that receives the request.
+        pub member: Option<String>,
+    }
 
     /// Shows the log levels.
-    pub struct LogShow {}
+    pub struct LogShow {
+        /// The id of the cluster member; by default, the one that receives the request.
+        pub member: Option<String>,
+    }
 
     /// Changes a log level.
     pub struct LogSet {
@@ -46,6 +55,8 @@ inputs! {
         pub module: Option<String>,
         /// For how long; by default, until the next restart.
         pub for_seconds: Option<u64>,
+        /// The id of the cluster member; by default, the one that receives the request.
+        pub member: Option<String>,
     }
 
     /// Describes the database.
@@ -65,10 +76,18 @@ inputs! {
 #[async_trait]
 impl Operation for ServerStatus {
     type Output = Status;
-    const DECLARATION: Declaration = Declaration::reads("server", "status");
+    const DECLARATION: Declaration = Declaration::reads("server", "status").on(Placement::Member);
+
+    fn place(&self, _: &Config) -> Option<&str> {
+        self.member.as_deref()
+    }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let live = context.live()?;
+        let live = context.member(self.member.as_deref())?;
+        let seen = match &live.cluster {
+            Some(cluster) => cluster.status(true).await.ok(),
+            None => None,
+        };
         let config = &context.config;
         let readiness = live.lifecycle.readiness().borrow().clone();
         let directory = std::path::absolute(&config.data_directory);
@@ -79,6 +98,7 @@ impl Operation for ServerStatus {
             .into_iter()
             .find(|pool| pool.name == "reader");
         Ok(Status {
+            member: seen.map(|seen| seen.member),
             state: readiness.as_str().to_owned(),
             reason: readiness.reason().map(str::to_owned),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -101,15 +121,31 @@ impl Operation for ServerStatus {
 #[async_trait]
 impl Operation for Reload {
     type Output = Reloaded;
-    const DECLARATION: Declaration = Declaration::changes("server", "reload");
+    const DECLARATION: Declaration = Declaration::changes("server", "reload").on(Placement::Member);
+
+    fn place(&self, _: &Config) -> Option<&str> {
+        self.member.as_deref()
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "member": self.member })
+    }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let reload = context.live()?.reloader.reload();
-        let reload = reload.map_err(|e| Failure::new(FailureKind::Configuration, e.to_string()))?;
+        let reloader = &context.member(self.member.as_deref())?.reloader;
+        let file = reloader
+            .sources()
+            .file
+            .as_ref()
+            .and_then(|file| std::path::absolute(file).ok());
+        let reload = reloader
+            .reload()
+            .map_err(|e| Failure::new(FailureKind::Configuration, e.to_string()))?;
         Ok(Reloaded {
             applied: reload.changes.applied,
             restart: reload.changes.restart,
             findings: reload.findings,
+            file: file.map(|file| file.display().to_string()),
         })
     }
 }
@@ -117,10 +153,16 @@ impl Operation for Reload {
 #[async_trait]
 impl Operation for LogShow {
     type Output = Levels;
-    const DECLARATION: Declaration = Declaration::reads("server", "log-show").tagged("log");
+    const DECLARATION: Declaration = Declaration::reads("server", "log-show")
+        .tagged("log")
+        .on(Placement::Member);
+
+    fn place(&self, _: &Config) -> Option<&str> {
+        self.member.as_deref()
+    }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let levels = context.live()?.log.levels();
+        let levels = context.member(self.member.as_deref())?.log.levels();
         Ok(Levels { levels })
     }
 }
@@ -128,15 +170,20 @@ impl Operation for LogShow {
 #[async_trait]
 impl Operation for LogSet {
     type Output = Levels;
-    const DECLARATION: Declaration =
-        Declaration::changes("server", "log-set").tagged_with("log", "level");
+    const DECLARATION: Declaration = Declaration::changes("server", "log-set")
+        .tagged_with("log", "level")
+        .on(Placement::Member);
+
+    fn place(&self, _: &Config) -> Option<&str> {
+        self.member.as_deref()
+    }
 
     fn audit(&self) -> Value {
-        json!({ "level": self.level, "module": self.module, "for_seconds": self.for_seconds })
+        json!({ "level": self.level, "module": self.module, "for_seconds": self.for_seconds, "member": self.member })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let log = &context.live()?.log;
+        let log = &context.member(self.member.as_deref())?.log;
         let duration = self.for_seconds.map(Duration::from_secs);
         log.set(self.level, self.module.as_deref(), duration);
         let levels = log.levels();

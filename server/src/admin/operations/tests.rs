@@ -11,6 +11,8 @@ use crate::config::{Config, Host};
 /// Operations with a request as other versions send it. Every secret is `hunter2`.
 const REQUESTS: &str = r#"status {"request":"status"}
 reload {"request":"reload"}
+status {"request":"status","member":"1"}
+check {"request":"check","member":"1","no_dns":true}
 database {"request":"database"}
 calls {"request":"calls"}
 alert-list {"request":"alert-list"}

@@ -156,6 +156,21 @@ impl MemberCommands {
         self.links().into_iter().find(|link| link.peer == run)
     }
 
+    /// The link to the member with this id, or `None` if that is this member.
+    pub(super) fn link_to(&self, id: &str) -> Result<Option<Arc<Link>>, Failure> {
+        let (id, status) = (member_id(id)?, self.store.status().map_err(failure)?);
+        if id == status.member {
+            return Ok(None);
+        }
+        let Some(member) = status.members.iter().find(|one| one.member == id) else {
+            let what = format!("this cluster has no member {id}");
+            return Err(Failure::new(FailureKind::NotFound, what).hint("eider cluster status"));
+        };
+        let link = self.link(member);
+        link.map(Some)
+            .ok_or_else(|| failure(format!("member {id} is down or cannot be reached")))
+    }
+
     /// The ways to all others.
     pub(super) fn links(&self) -> Vec<Arc<Link>> {
         let election = self.election.get();

@@ -48,7 +48,7 @@ impl MemberCommands {
 
     /// Has a member end. Who does not listen is taken out as it is.
     async fn drain(&self, link: &Arc<Link>) {
-        ask(link, ClusterDrain {}).await;
+        ask(link, ClusterDrain { member: None }).await;
         let deadline = Instant::now() + DRAIN;
         let is_there = || self.links().iter().any(|known| known.peer == link.peer);
         while is_there() && Instant::now() < deadline {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::{BufMut, Bytes, BytesMut};
-use eider_xmpp::jid::BareJid;
+use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::{Stanza, error_reply};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -16,6 +16,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
+use super::commands::MemberCommands;
 use crate::access::Policy;
 use crate::admin::commands::{CommandForwarder, Replies};
 use crate::admin::operations::{Placement, Request};
@@ -133,8 +134,10 @@ pub async fn register(registration: &dyn BeforeLogin, said: &[u8], mut asker: Wi
     asker.close();
 }
 
-/// Asks the keeper what administrators want of accounts and sessions, and the home of an account what that alone sees.
+/// Forwards an operation to the keeper, a home or a named member.
 pub struct AtHome {
+    pub config: ConfigWatch,
+    pub members: Arc<MemberCommands>,
     pub election: Known,
     pub peers: Peers,
     /// Whether this member is the keeper.
@@ -144,7 +147,7 @@ pub struct AtHome {
 impl AtHome {
     /// A wire to the home of an account; `None` where that is this member.
     fn to_home(&self, account: &str) -> Option<Option<WireEnd>> {
-        let slot = self.peers.slot(BareJid::parse(account).ok()?.as_str());
+        let slot = self.peers.slot(Jid::parse(account).ok()?.bare_str());
         let home = self.peers.views()?.borrow().home(slot);
         let link = self.election.get().and_then(|election| election.link(home));
         (!self.peers.is_own(home)).then(|| link.map(|link| link.open(purpose(COMMAND, &[]))))
@@ -154,11 +157,18 @@ impl AtHome {
 #[async_trait]
 impl CommandForwarder for AtHome {
     async fn ask(&self, request: &Request, replies: &Replies) -> bool {
+        let config = self.config.borrow().clone();
+        let place = request.0.destination(&config);
         let way = match request.declaration().placement {
-            Placement::Home => {
-                let name = request.0.addresses().into_iter().next();
-                name.and_then(|name| self.to_home(name))
-            }
+            Placement::Home => place.and_then(|name| self.to_home(name)),
+            Placement::Member => match place.map_or(Ok(None), |id| self.members.link_to(id)) {
+                Ok(link) => link.map(|link| Some(link.open(purpose(COMMAND, &[])))),
+                Err(failure) => {
+                    // The asker may be gone.
+                    let _ = replies.send(Reply::Failed { failure }).await;
+                    return true;
+                }
+            },
             Placement::Keeper | Placement::SessionOrKeeper if !self.keeps => {
                 Some(wire(&self.election, COMMAND, &[]).await)
             }
@@ -193,7 +203,9 @@ pub async fn command(mut member: WireEnd, request: &Request, replies: &Replies) 
             () = replies.closed() => return true,
         };
         let reply = reply.and_then(|line| serde_json::from_str::<Reply>(&line).ok());
-        let Some(reply) = reply else { return false };
+        let Some(reply) = reply.map(explain_older) else {
+            return false;
+        };
         let is_last = matches!(reply, Reply::Done { .. } | Reply::Failed { .. });
         sent = replies.send(reply).await.is_ok();
         if is_last {
@@ -201,6 +213,26 @@ pub async fn command(mut member: WireEnd, request: &Request, replies: &Replies) 
         }
     }
     false
+}
+
+/// Replaces the reply of a member that does not know an operation. Such a member has done nothing.
+fn explain_older(reply: Reply) -> Reply {
+    const UNKNOWN: [&str; 2] = [
+        "the server does not understand this",
+        "the server cannot parse the request",
+    ];
+    let is_unknown = |failure: &Failure| {
+        failure.kind == FailureKind::Usage
+            && UNKNOWN.iter().any(|text| failure.what.starts_with(text))
+    };
+    match reply {
+        Reply::Failed { failure } if is_unknown(&failure) => {
+            let what = "the member that handles this command runs an older version; finish the upgrade of the cluster first";
+            let failure = Failure::new(FailureKind::Failed, what).hint("eider cluster status");
+            Reply::Failed { failure }
+        }
+        reply => reply,
+    }
 }
 
 /// The members among which a request's session may be: a balancer knows nothing of sessions.
@@ -255,6 +287,18 @@ mod tests {
         );
         assert_eq!([REGISTRATION, COMMAND, BOSH], *b"rab");
         assert_eq!([COMPONENT, SERVER, SERVER_HANDED], *b"ksS");
+    }
+
+    #[test]
+    fn an_operation_that_an_older_member_does_not_know_asks_for_the_upgrade() {
+        let explained = |what: &str| {
+            let failure = Failure::new(FailureKind::Usage, what);
+            format!("{:?}", explain_older(Reply::Failed { failure }))
+        };
+        // The reply of 5b4d526.
+        let unknown = "the server does not understand this: unknown variant `message-send`";
+        assert!(explained(unknown).contains("finish the upgrade"));
+        assert!(explained("the message is empty").contains("the message is empty"));
     }
 
     #[test]
