@@ -51,7 +51,7 @@ enum Command {
     /// Show or replace the vCard of an account
     #[command(subcommand)]
     Vcard(cli::vcard::Vcard),
-    /// Send a chat message to a user
+    /// Send a message to a user or a room
     Send(cli::send::Message),
     /// Test push notifications
     #[command(subcommand)]

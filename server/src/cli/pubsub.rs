@@ -32,15 +32,15 @@ pub enum Pubsub {
     },
     /// Publish an item in the name of an account
     Publish {
-        /// The service, for example pubsub.example.org
+        /// The service, for example pubsub.example.org, or an account for one of its own nodes (PEP)
         service: String,
         /// The name of the node
         node: String,
         /// The payload as one XML element, or - to read it from standard input
         xml: String,
-        /// The publishing account, which needs the right to publish to the node
+        /// The publishing account, which needs the right to publish to the node; for PEP, the default is its owner
         #[arg(long, value_name = "ACCOUNT")]
-        from: String,
+        from: Option<String>,
         /// The id of the item, which replaces an item with the same id; by default, a random one
         #[arg(long)]
         id: Option<String>,

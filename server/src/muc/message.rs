@@ -133,6 +133,29 @@ impl Room {
         Ok(())
     }
 
+    /// An operator's message. Roles, affiliations and rate limits do not apply, but it cannot use somebody else's nickname.
+    pub(super) fn posted(&self, ask: &Ask, out: &mut Effects) -> Result<(), StanzaError> {
+        if !self.config.is_open {
+            let text = "the room's owner has not configured it yet";
+            return Err(refuse(StanzaCondition::ItemNotFound).text(text));
+        }
+        let address = ask.stanza.to();
+        let key = address.and_then(Jid::resource).and_then(nick::key);
+        let invisible = || refuse(StanzaCondition::JidMalformed).text("the nickname is invisible");
+        let (address, key) = address.zip(key).ok_or_else(invisible)?;
+        self.check_nick(ask, &key)?;
+        let id = self.occupant_id(&ask.from.bare);
+        let said = ask.stanza.rewrite().from(address.clone()).no_to();
+        let said = said.append(&id).build();
+        let is_kept = self.may_keep() && hints::is_kept(&said);
+        if is_kept {
+            self.end_anonymous_period(out);
+        }
+        out.0
+            .push(Effect::Commit(said, ask.from.full.clone(), is_kept));
+        Ok(())
+    }
+
     fn set_subject(
         &self,
         ask: &Ask,

@@ -256,8 +256,14 @@ impl Task {
     /// What is answered where there is no room: who wants to enter makes one (§7.2.11).
     pub(super) async fn without_room(&mut self, event: Event) -> Effects {
         let mut out = Effects::default();
-        let Event::Received(ask, own) = event else {
-            return out;
+        let (ask, own) = match event {
+            Event::Received(ask, own) => (ask, own),
+            Event::Posted(ask) => {
+                let missing = StanzaError::new(StanzaCondition::ItemNotFound);
+                out.refuse(&ask, &missing.text("the room does not exist"));
+                return out;
+            }
+            _ => return out,
         };
         if ask.stanza.kind() != Kind::Presence {
             let missing = || StanzaError::new(StanzaCondition::ItemNotFound);

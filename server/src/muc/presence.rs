@@ -221,7 +221,7 @@ impl Room {
     }
 
     /// §7.2.8: a nick that another account has or has reserved.
-    fn check_nick(&self, ask: &Ask, key: &str) -> Result<(), StanzaError> {
+    pub(super) fn check_nick(&self, ask: &Ask, key: &str) -> Result<(), StanzaError> {
         let account = ask.from.bare.as_str();
         let holder = self.affiliations.holder(key);
         let there = self.occupants.get(key).map(|there| there.account.as_str());

@@ -63,6 +63,8 @@ pub enum Event {
     Banned(Arc<Hashes>, Arc<str>),
     /// An operator destroys or changes the room.
     Ordered(RoomOrder),
+    /// An operator sends a message under the nickname that it is addressed to, without joining.
+    Posted(Ask),
     /// The host's group chat service was disabled.
     SwitchedOff,
     /// A periodic timer expired.
@@ -314,6 +316,11 @@ impl Room {
                     reason: gone.reason.clone(),
                 };
                 self.destroy(None, Some(gone), destroy, &mut out);
+            }
+            Event::Posted(ask) => {
+                if let Err(error) = self.posted(&ask, &mut out) {
+                    out.refuse(&ask, &error);
+                }
             }
             Event::SwitchedOff => self.switched_off(&mut out),
             Event::Tick => self.tick(now, &mut out),

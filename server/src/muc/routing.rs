@@ -3,14 +3,15 @@
 use std::sync::{Arc, Weak};
 
 use eider_storage::{RoomGone, Timestamp};
-use eider_xmpp::jid::BareJid;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{Stanza, error_reply};
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use super::delivery;
-use super::room::Event;
+use super::room::{Ask, Event};
 use super::service::{Rooms, Shared};
 use super::task::{Job, What};
 use crate::account::presence::{RoomChange, RoomOrder, RoomPresence};
@@ -72,6 +73,36 @@ impl Rooms {
         for room in self.0.loaded(|_| true) {
             let what = What::Event(Event::AccountGone(account.clone()));
             self.0.tell(&room, Job { what, done: None }).await;
+        }
+    }
+
+    /// Has a room on this member store and broadcast an operator's message, which is addressed to the nickname that it is to
+    /// come from. If the room refuses it, `from` gets the error.
+    ///
+    /// # Errors
+    /// If the room is not on this member, or the message is not known to be stored.
+    pub async fn post(&self, from: &Arc<SessionHandle>, stanza: Stanza) -> Result<(), StanzaError> {
+        let later = |text: &str| {
+            let error = StanzaError::new(StanzaCondition::ResourceConstraint);
+            error.kind(ErrorType::Wait).text(text)
+        };
+        let room = stanza.to().map(Jid::bare);
+        let room = room.ok_or_else(|| StanzaError::new(StanzaCondition::BadRequest))?;
+        let peers = &self.0.sessions.peers;
+        let stay = peers.stay(peers.slot(room.as_str()));
+        let stay = stay.ok_or_else(|| later("the room is moving to another member"))?;
+        let (done, answer) = oneshot::channel();
+        let from = from.clone();
+        let job = Job {
+            what: What::Event(Event::Posted(Ask { from, stanza })),
+            done: Some(done),
+        };
+        self.0.tell(&room, job).await;
+        drop(stay);
+        match answer.await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(_)) => Err(later("the message could not be stored")),
+            Err(_) => Err(unconfirmed()),
         }
     }
 

@@ -380,7 +380,9 @@ impl Task {
                     self.note_departure(&ask.from);
                 }
                 What::Event(Event::Lost(client)) => self.note_departure(&client),
-                What::Event(Event::Received(ask, _)) => out.refuse(&ask, &error),
+                What::Event(Event::Received(ask, _) | Event::Posted(ask)) => {
+                    out.refuse(&ask, &error)
+                }
                 // Its first transmission may be in the archive.
                 What::MaybeResent(ask, ..) => out.refuse(&ask, &unconfirmed()),
                 // The client may have missed something that no other job would make the room send, so this is retried.
@@ -556,7 +558,7 @@ fn spawn_job(
 /// The error reply for an event that arrives after the service was disabled.
 fn refused(event: &Event) -> Effects {
     let mut out = Effects::default();
-    if let Event::Received(ask, _) = event {
+    if let Event::Received(ask, _) | Event::Posted(ask) = event {
         let error = StanzaError::new(StanzaCondition::RemoteServerNotFound);
         out.refuse(ask, &error);
     }

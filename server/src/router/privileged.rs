@@ -9,7 +9,7 @@ use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::privilege;
-use eider_xmpp::stanza::{Kind, Stanza, error_reply, iq_result};
+use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply, iq_result};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
@@ -279,6 +279,14 @@ impl Router {
 #[async_trait]
 impl Actor for Router {
     async fn act(&self, sender: &BareJid, stanza: &Stanza) -> Result<(), StanzaError> {
+        if stanza.kind() == Kind::Message && stanza.message_type() == MessageType::Groupchat {
+            let heard = Arc::<CapturedReply>::default();
+            let acting = self.acting(sender, &heard).await?;
+            self.rooms.post(&acting, stanza.clone()).await?;
+            let refusal = heard.0.lock().take();
+            let error = refusal.and_then(|refusal| refusal.child("error", ns::CLIENT));
+            return error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)));
+        }
         if sender.localpart().is_none() {
             return self
                 .post

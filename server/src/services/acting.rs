@@ -11,6 +11,8 @@ pub trait Actor: Send + Sync {
     /// Sends a message or an IQ request from an account whose home is this member, or a message from a host. Returns when the
     /// message is stored or the request is answered.
     ///
+    /// A groupchat message is addressed to the sender's nickname in a room whose home is this member, and needs no occupant.
+    ///
     /// # Errors
     /// The error that the sender would get.
     async fn act(&self, sender: &BareJid, stanza: &Stanza) -> Result<(), StanzaError>;

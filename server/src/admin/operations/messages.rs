@@ -2,26 +2,31 @@
 
 use async_trait::async_trait;
 use eider_xmpp::element::Element;
+use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Placement};
-use crate::admin::acting;
 use crate::admin::protocol::{Failure, FailureKind};
+use crate::admin::{acting, rooms};
+use crate::config::{Config, Feature};
 use crate::xep::pep::token;
 
 pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<MessageSend>()];
 
 inputs! {
-    /// Sends a chat message to a user. It is archived, and kept for an offline user, like any other.
+    /// Sends a message to a user or a room. It is archived and delivered like any other.
     pub struct MessageSend {
-        /// The recipient.
+        /// The user or the room.
         pub to: String,
         /// The text.
         pub body: String,
-        /// The sending account. The default is the recipient's host, which reaches only its own users.
+        /// The sending account. The default is the recipient's host, which reaches only its own users and rooms. The sender of
+        /// a message to a room must belong to the room's host, and need not be in the room.
         pub from: Option<String>,
+        /// The sender's nickname in a room; by default, its user name, or the name of the host.
+        pub nick: Option<String>,
     }
 }
 
@@ -35,8 +40,14 @@ impl Operation for MessageSend {
         vec![self.from.as_deref().unwrap_or(&self.to)]
     }
 
+    fn place(&self, config: &Config) -> Option<&str> {
+        let is_room = Jid::parse(&self.to).is_ok_and(|to| host_of_room(config, &to).is_some());
+        let from = self.from.as_deref().filter(|_| !is_room);
+        Some(from.unwrap_or(&self.to))
+    }
+
     fn audit(&self) -> Value {
-        json!({ "to": self.to, "from": self.from })
+        json!({ "to": self.to, "from": self.from, "nick": self.nick })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
@@ -44,24 +55,13 @@ impl Operation for MessageSend {
         if self.body.is_empty() {
             return Err(Failure::new(FailureKind::Usage, "the message is empty"));
         }
-        let hosts = &context.config.hosts;
-        if to.is_bare() && hosts.iter().any(|host| host.rooms_domain() == to.domain()) {
-            let what = format!(
-                "{} is a room, and messages can only be sent to users",
-                to.as_str()
-            );
-            return Err(Failure::new(FailureKind::Usage, what));
-        }
-        let sender = match &self.from {
-            Some(from) => acting::account(context, from).await?,
-            None => {
-                let recipient = acting::any_account(context, to.bare_str()).await?;
-                acting::address(recipient.domain())?.bare()
-            }
+        let (kind, (sender, to)) = match host_of_room(&context.config, &to) {
+            Some(host) => ("groupchat", self.in_room(context, host).await?),
+            None => ("chat", (self.sender(context, &to).await?, to)),
         };
         let id = token();
         let message = Element::new("message", ns::CLIENT)
-            .with_attr("type", "chat")
+            .with_attr("type", kind)
             .with_attr("id", id.as_str())
             .with_attr("to", to.as_str())
             .with_child(Element::new("body", ns::CLIENT).with_text(&self.body));
@@ -73,6 +73,56 @@ impl Operation for MessageSend {
         );
         Ok(Sent { id })
     }
+}
+
+impl MessageSend {
+    /// The sender of a message to a user.
+    async fn sender(&self, context: &Context, to: &Jid) -> Result<BareJid, Failure> {
+        if self.nick.is_some() {
+            let what = format!(
+                "{} is not a room, so the sender cannot have a nickname",
+                self.to
+            );
+            return Err(Failure::new(FailureKind::Usage, what));
+        }
+        if let Some(from) = &self.from {
+            return acting::account(context, from).await;
+        }
+        if context.config.host(to.domain()).is_none() {
+            let what = format!("{} is not a user or a room of this server", self.to);
+            let hint = "to send it to another server or a gateway, add --from ACCOUNT";
+            return Err(Failure::new(FailureKind::NotFound, what).hint(hint));
+        }
+        let recipient = acting::any_account(context, to.bare_str()).await?;
+        Ok(acting::address(recipient.domain())?.bare())
+    }
+
+    /// The sender of a message to a room of `host`, and its address in the room. The room's rules do not apply, so the caller's
+    /// right to the sender must also cover the room.
+    async fn in_room(&self, context: &Context, host: &str) -> Result<(BareJid, Jid), Failure> {
+        let room = rooms::named(&self.to, &context.config)?;
+        let sender = match &self.from {
+            Some(from) => acting::account(context, from).await?,
+            None => acting::address(host)?.bare(),
+        };
+        if sender.domain() != host {
+            let what = format!("{sender} does not belong to the host of {room}");
+            return Err(Failure::new(FailureKind::Usage, what));
+        }
+        let nick = self.nick.as_deref().or(sender.localpart()).unwrap_or(host);
+        let occupant = room.with_resource(nick).map_err(|_| {
+            let what = format!("{nick:?} is not a valid nickname");
+            Failure::new(FailureKind::Usage, what)
+        })?;
+        Ok((sender, occupant.to_jid()))
+    }
+}
+
+/// The host whose group chat service has this bare address.
+fn host_of_room<'a>(config: &'a Config, address: &Jid) -> Option<&'a str> {
+    let mut hosts = config.hosts.iter().filter(|host| host.has(Feature::Rooms));
+    let host = hosts.find(|host| address.is_bare() && host.rooms_domain() == address.domain())?;
+    Some(host.name.as_str())
 }
 
 /// A message that the server has accepted.

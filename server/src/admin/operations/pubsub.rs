@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
 use crate::admin::acting;
 use crate::admin::paging::Page;
-use crate::admin::protocol::Failure;
+use crate::admin::protocol::{Failure, FailureKind};
 use crate::admin::pubsub::{self, NodeInfo};
 use crate::xep::pep::token;
 
@@ -49,9 +49,9 @@ inputs! {
 
     /// Publishes an item in the name of an account, which needs the right to do so.
     pub struct PubsubPublish {
-        /// The publishing account.
-        pub from: String,
-        /// The service's domain.
+        /// The publishing account; by default, the account in `service`.
+        pub from: Option<String>,
+        /// The service's domain, or the bare JID of the account for one of its own nodes (PEP).
         pub service: String,
         /// The node's name.
         pub node: String,
@@ -140,7 +140,10 @@ impl Operation for PubsubPublish {
         Declaration::changes("pubsub", "pubsub-publish").on(Placement::Home);
 
     fn concerns(&self) -> Vec<&str> {
-        vec![self.from.as_str(), self.service.as_str()]
+        vec![
+            self.from.as_deref().unwrap_or(&self.service),
+            self.service.as_str(),
+        ]
     }
 
     fn audit(&self) -> Value {
@@ -148,8 +151,19 @@ impl Operation for PubsubPublish {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let service = pubsub::named(&self.service, &context.config)?;
-        let publisher = acting::account(context, &self.from).await?;
+        let is_pep = acting::address(&self.service)?.localpart().is_some();
+        let service = match is_pep {
+            true => acting::account(context, &self.service).await?,
+            false => pubsub::named(&self.service, &context.config)?,
+        };
+        let publisher = match &self.from {
+            Some(from) => acting::account(context, from).await?,
+            None if is_pep => service.clone(),
+            None => {
+                let what = format!("publishing to {service} needs an account");
+                return Err(Failure::new(FailureKind::Usage, what).hint("add --from ACCOUNT"));
+            }
+        };
         let payload = acting::element(&self.xml, ns::PUBSUB)?;
         let (node, id) = (self.node, self.id.unwrap_or_else(token));
         let item = Element::new("item", ns::PUBSUB).with_attr("id", id.as_str());
