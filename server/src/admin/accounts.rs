@@ -83,7 +83,10 @@ pub async fn list(
                 found.len(),
                 found.last().map(|last| last.localpart.as_str()),
             );
-            all.extend(found.into_iter().map(info));
+            let found = found
+                .into_iter()
+                .filter(|one| page.includes(&one.localpart));
+            all.extend(found.map(info));
         }
     }
     Ok(all)

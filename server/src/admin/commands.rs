@@ -85,11 +85,11 @@ pub trait ClusterCommands: Send + Sync {
     /// The members that are the homes of these names now.
     fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure>;
 
-    /// The id of the member whose process is `run`, if that is still alive.
+    /// The id of the member whose process is `run`, unless it has started another since.
     fn member_of(&self, run: u64) -> Option<String>;
 
-    /// The names that make most traffic between homes, the busiest first.
-    async fn busiest(&self) -> Result<Vec<Talker>, Failure>;
+    /// The names that cause the most traffic between homes, the busiest first. `others` are the rates on the other members.
+    fn busiest(&self, others: Vec<(String, f64)>) -> Result<Vec<Talker>, Failure>;
 
     /// Saves what the members agree on; the file.
     async fn save(&self) -> Result<PathBuf, Failure>;

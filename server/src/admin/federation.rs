@@ -3,9 +3,10 @@
 
 use eider_xmpp::jid::prepare_domain;
 
+use super::operations::Context;
 use super::protocol::{Failure, FailureKind};
+use crate::cluster::peers::messages;
 pub use crate::cluster::peers::payload::{Done, FederationRequest};
-use crate::cluster::peers::{Peers, messages};
 use crate::config::Config;
 use crate::s2s::Federation;
 use crate::s2s::status::PairInfo;
@@ -22,22 +23,26 @@ pub fn local(federation: &Federation, wanted: &FederationRequest) -> Done {
     done
 }
 
-/// Has every member do it.
+/// Carries out a request on every member, and tells the caller which did not answer.
 ///
 /// # Errors
-/// One that may have streams has not answered.
+/// If a member did not answer a request that changes something.
 pub async fn on_all_members(
+    context: &Context,
     federation: &Federation,
-    peers: &Peers,
     wanted: FederationRequest,
 ) -> Result<Done, Failure> {
     let mut all = local(federation, &wanted);
     let message = messages::Federation { request: wanted };
-    for reply in peers.ask_homes_of_domains(&message).await {
-        let done = reply.ok_or_else(|| {
-            let what = "a member that is the home of remote domains did not answer";
-            Failure::new(FailureKind::Failed, what).hint("eider cluster status")
-        })?;
+    let peers = &context.live()?.accounts.sessions.peers;
+    let outcomes = peers.ask_homes_of_domains(&message).await;
+    let asked = outcomes.len();
+    let answers = context.answers(outcomes).await;
+    if answers.len() < asked && message.request != FederationRequest::List {
+        let what = "a member that is the home of remote domains did not answer";
+        return Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"));
+    }
+    for done in answers {
         all.pairs.extend(done.pairs);
         all.count += done.count;
     }

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 
 use super::accounts::{self, date};
 use super::commands::Commands;
+use super::paging::cursor;
 use super::protocol::{Failure, FailureKind};
 use crate::access::Policy;
 use crate::account::invitations::{Error, Invitations, Kind, NewInvitation};
@@ -31,6 +32,9 @@ pub struct InvitationInfo {
     pub inviter: Option<String>,
     /// When it expires: `2026-03-01T12:00:00Z`.
     pub expires: String,
+    /// In a list, the value of `after` that continues it after this invitation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
 }
 
 /// A new invitation with its links, which cannot be shown again later.
@@ -78,6 +82,7 @@ impl Commands {
                 name: created.name,
                 inviter: created.inviter.map(|inviter| inviter.as_str().to_owned()),
                 expires: date(created.expires),
+                cursor: None,
             },
             link: created.link,
             uri: created.uri,
@@ -139,6 +144,7 @@ fn kind_name(kind: Kind) -> String {
 
 pub(super) fn info(record: InvitationRecord) -> InvitationInfo {
     InvitationInfo {
+        cursor: Some(cursor(record.created_at, &record.id)),
         id: record.id,
         kind: kind_name(record.kind),
         host: record.host,

@@ -4,6 +4,7 @@ use eider_storage::Storage;
 use serde::{Deserialize, Serialize};
 
 use super::accounts::date;
+use super::paging::{cursor, parse_cursor};
 use super::protocol::Failure;
 
 /// One report.
@@ -21,6 +22,9 @@ pub struct ReportInfo {
     pub text: String,
     /// Ids of the messages, in the archive of who has reported them.
     pub messages: Vec<String>,
+    /// The value of `after` that continues the list after this report.
+    #[serde(default)]
+    pub cursor: String,
 }
 
 /// The newest reports of a host, or of all.
@@ -30,12 +34,15 @@ pub struct ReportInfo {
 pub async fn list(
     storage: &dyn Storage,
     host: Option<&str>,
+    after: Option<&str>,
     limit: u32,
 ) -> Result<Vec<ReportInfo>, Failure> {
-    let found = storage.report_list(host, limit).await?;
+    let after = after.map(parse_cursor).transpose()?;
+    let found = storage.report_list(host, after, limit).await?;
     let info = |report: eider_storage::Report| {
         let reason = report.reason.strip_prefix("urn:xmpp:reporting:");
         ReportInfo {
+            cursor: cursor(report.at, &report.id),
             at: date(report.at),
             reporter: report.reporter,
             reported: report.reported,

@@ -36,6 +36,17 @@ pub struct RoomInfo {
     pub banned: Vec<String>,
 }
 
+/// The affiliation of a user or a domain with a room.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct AffiliationInfo {
+    /// A bare JID or a domain.
+    pub jid: String,
+    /// `owner`, `admin`, `member` or `outcast`.
+    pub affiliation: String,
+    /// The nickname that is reserved for it.
+    pub nick: Option<String>,
+}
+
 /// Parses the address of a room of a host that is served.
 ///
 /// # Errors
@@ -100,14 +111,38 @@ fn info(room: &RoomRecord, service: &str, affiliations: &[RoomAffiliation]) -> R
 /// # Errors
 /// `NotFound`; what the database says.
 pub async fn show(storage: &dyn Storage, room: &BareJid) -> Result<RoomInfo, Failure> {
+    let (record, affiliations) = find(storage, room).await?;
+    Ok(info(&record, room.domain(), &affiliations))
+}
+
+/// A room's affiliations in the order of their addresses.
+///
+/// # Errors
+/// If there is no such room, or the query fails.
+pub async fn affiliations(
+    storage: &dyn Storage,
+    room: &BareJid,
+) -> Result<Vec<AffiliationInfo>, Failure> {
+    let (_, mut all) = find(storage, room).await?;
+    all.retain(|one| one.affiliation != "none");
+    let info = |one: RoomAffiliation| AffiliationInfo {
+        jid: one.jid,
+        affiliation: one.affiliation,
+        nick: one.nick,
+    };
+    Ok(all.into_iter().map(info).collect())
+}
+
+async fn find(
+    storage: &dyn Storage,
+    room: &BareJid,
+) -> Result<(RoomRecord, Vec<RoomAffiliation>), Failure> {
     let name = room.localpart().unwrap_or_default();
     let found = storage
         .room_find(room.domain(), name, clock::timestamp())
         .await?;
     match found {
-        Some(RoomFound::Room(record, affiliations, _)) => {
-            Ok(info(&record, room.domain(), &affiliations))
-        }
+        Some(RoomFound::Room(record, affiliations, _)) => Ok((record, affiliations)),
         _ => Err(
             Failure::new(FailureKind::NotFound, format!("there is no room {room}"))
                 .hint("eider room list"),
@@ -160,7 +195,8 @@ pub async fn list(
                 .room_list(&service, RoomsListed::All, page.after.as_deref(), rows)
                 .await?;
             page.advance(found.len(), found.last().map(|last| last.name.as_str()));
-            all.extend(found.iter().map(|room| info(room, &service, &[])));
+            let found = found.iter().filter(|room| page.includes(&room.name));
+            all.extend(found.map(|room| info(room, &service, &[])));
         }
     }
     Ok(all)

@@ -5,27 +5,60 @@ use std::time::UNIX_EPOCH;
 
 use super::operations::Context;
 use crate::clock;
-use crate::cluster::peers::messages;
+use crate::cluster::peers::messages::{self, SessionPage};
 pub use crate::cluster::peers::payload::SessionInfo;
 use crate::sessions::{SessionHandle, Sessions};
 
 /// Labels the progress reply that names the members missing from a result. Older versions would reject a new kind of reply.
 pub const SILENT_MEMBERS: &str = "cluster members that did not answer";
 
-/// All sessions, or those of one account (bare JID), ordered by JID: of all homes that answer.
-pub async fn list(
-    context: &Context,
-    sessions: &Sessions,
-    account: Option<&str>,
-) -> Vec<SessionInfo> {
-    let mut infos = local(sessions, account);
+/// The sessions of one account (bare JID) on all members that answer, ordered by JID.
+pub async fn of_account(context: &Context, sessions: &Sessions, account: &str) -> Vec<SessionInfo> {
     let request = messages::Sessions {
-        account: account.map(str::to_owned),
+        account: Some(account.to_owned()),
     };
     let outcomes = sessions.peers.ask_all_by_run(&request).await;
+    let mut infos = local(sessions, Some(account));
     infos.extend(context.answers(outcomes).await.into_iter().flatten());
     infos.sort_by(|a, b| a.jid.cmp(&b.jid));
     infos
+}
+
+/// One page of the sessions on all members that answer, ordered by JID.
+pub async fn page(context: &Context, sessions: &Sessions, page: &SessionPage) -> Vec<SessionInfo> {
+    let peers = &sessions.peers;
+    let outcomes = if peers.has_older_member() {
+        let all = messages::Sessions { account: None };
+        peers.ask_all_by_run(&all).await
+    } else {
+        peers.ask_all_by_run(page).await
+    };
+    let mut infos = local_page(sessions, page);
+    let others = context.answers(outcomes).await.into_iter().flatten();
+    infos.extend(others.filter(|info| includes(page, &info.jid)));
+    infos.sort_by(|a, b| a.jid.cmp(&b.jid));
+    // A session that is moving can be on two members.
+    infos.dedup_by(|a, b| a.jid == b.jid);
+    infos.truncate(page.limit as usize);
+    infos
+}
+
+/// This member's part of a page, in any order.
+pub fn local_page(sessions: &Sessions, page: &SessionPage) -> Vec<SessionInfo> {
+    let (mut handles, limit) = (sessions.all(), page.limit as usize);
+    handles.retain(|handle| includes(page, handle.full.as_str()));
+    if handles.len() > limit {
+        handles.select_nth_unstable_by(limit, |a, b| a.full.as_str().cmp(b.full.as_str()));
+        handles.truncate(limit);
+    }
+    handles.iter().map(|handle| info(handle)).collect()
+}
+
+fn includes(page: &SessionPage, jid: &str) -> bool {
+    let bare = jid.split('/').next().unwrap_or_default();
+    let domain = bare.rsplit('@').next().unwrap_or_default();
+    page.host.as_deref().is_none_or(|host| host == domain)
+        && page.after.as_deref().is_none_or(|after| jid > after)
 }
 
 /// The sessions on this member.

@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 
+use super::page::Page;
 use super::request::ask;
 use super::{Global, output};
 use crate::admin::certificates::CertificateInfo;
@@ -12,7 +13,13 @@ use crate::admin::protocol::{Count, Failure};
 #[derive(Debug, Subcommand)]
 pub enum Certificate {
     /// List the certificates that the server presents, and any problems with ACME orders
-    List,
+    List {
+        /// List only the names of this host
+        #[arg(long)]
+        host: Option<String>,
+        #[command(flatten)]
+        page: Page,
+    },
     /// Order new certificates from the ACME CA now, for example after you fixed a DNS record
     Renew {
         /// Renew only this host's certificate
@@ -26,9 +33,10 @@ pub enum Certificate {
 /// Why it was not done.
 pub async fn run(global: &Global, command: Certificate) -> Result<(), Failure> {
     match command {
-        Certificate::List => {
-            let all: Vec<CertificateInfo> = ask(global, CertificateList {}).await?;
-            list(global, &all);
+        Certificate::List { host, page } => {
+            let (after, limit) = page.request();
+            let all = ask(global, CertificateList { host, after, limit }).await?;
+            list(global, &page.cut(all, "names", |one| &one.name));
         }
         Certificate::Renew { host } => {
             let hosts: Count = ask(global, CertificateRenew { host }).await?;

@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 
+use super::page::Page;
 use super::request::ask;
 use super::{Global, output};
 use crate::admin::clients::ClientInfo;
@@ -15,6 +16,8 @@ pub enum Client {
     List {
         /// The account, such as anna@example.org
         account: String,
+        #[command(flatten)]
+        page: Page,
     },
     /// End a device's token, push notifications and session
     Revoke {
@@ -31,7 +34,19 @@ pub enum Client {
 /// If there is no such account or client, or the server fails.
 pub async fn run(global: &Global, command: Client) -> Result<(), Failure> {
     let (clients, revoked) = match command {
-        Client::List { account } => (ask(global, ClientList { account }).await?, None),
+        Client::List { account, page } => {
+            let (after, limit) = page.request();
+            let clients = ask(
+                global,
+                ClientList {
+                    account,
+                    after,
+                    limit,
+                },
+            )
+            .await?;
+            (page.cut(clients, "clients", |client| &client.id), None)
+        }
         Client::Revoke { account, id } => {
             let request = ClientRevoke {
                 account: account.clone(),

@@ -2,6 +2,7 @@
 
 use clap::{Subcommand, ValueEnum};
 
+use super::page::Page;
 use super::password::PasswordSource;
 use super::request::ask;
 use super::{Global, output};
@@ -14,7 +15,10 @@ use crate::config::Balancing;
 #[derive(Debug, Subcommand)]
 pub enum Component {
     /// List components with their connections and queued stanzas
-    List,
+    List {
+        #[command(flatten)]
+        page: Page,
+    },
     /// Allow a component to connect (XEP-0114); prompts for its password, the shared secret
     Add {
         /// The component's domain, for example irc.example.org
@@ -69,7 +73,11 @@ impl From<BalancingArg> for Balancing {
 /// Why it was not done.
 pub async fn run(global: &Global, command: Component) -> Result<(), Failure> {
     let (found, done) = match command {
-        Component::List => (ask(global, ComponentList {}).await?, None),
+        Component::List { page } => {
+            let (after, limit) = page.request();
+            let all = ask(global, ComponentList { after, limit }).await?;
+            (page.cut(all, "components", |one| &one.component), None)
+        }
         Component::Add {
             name,
             password,

@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 
+use super::page::Page;
 use super::request::ask;
 use super::{Global, output};
 use crate::admin::operations::federation::{
@@ -14,7 +15,10 @@ use crate::s2s::status::{PairInfo, Step};
 #[derive(Debug, Subcommand)]
 pub enum Federation {
     /// List remote domains with their streams and queued stanzas
-    List,
+    List {
+        #[command(flatten)]
+        page: Page,
+    },
     /// Test federation with a domain step by step, from the DNS lookup to a reply, and show which step fails
     Test {
         /// The remote domain, for example example.net
@@ -41,8 +45,12 @@ pub enum Federation {
 /// Why it was not done, or that a test found something.
 pub async fn run(global: &Global, command: Federation) -> Result<(), Failure> {
     match command {
-        Federation::List => {
-            let pairs: Vec<PairInfo> = ask(global, FederationList {}).await?;
+        Federation::List { page } => {
+            let (after, limit) = page.request();
+            let pairs = ask(global, FederationList { after, limit }).await?;
+            let pairs = page.cut(pairs, "domains", |pair| {
+                pair.cursor.as_deref().unwrap_or_default()
+            });
             list(global, &pairs);
             Ok(())
         }

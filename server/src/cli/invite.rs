@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use qrcode::QrCode;
 use qrcode::render::unicode::Dense1x2;
 
+use super::page::Page;
 use super::request::ask;
 use super::{Global, output};
 use crate::admin::invitations::{Created, InvitationInfo};
@@ -46,6 +47,9 @@ enum Manage {
         /// List only those of this host
         #[arg(long)]
         host: Option<String>,
+        /// Continue after this cursor, which a list that --limit cuts short ends with
+        #[arg(long, value_name = "CURSOR")]
+        after: Option<String>,
         /// The maximum number to list
         #[arg(long, default_value_t = 1_000)]
         limit: u32,
@@ -54,6 +58,9 @@ enum Manage {
     Revoke {
         /// Its id, as `eider invite list` shows it
         id: String,
+        /// Revoke it only if it belongs to this host; needed with a token that is limited to some hosts
+        #[arg(long)]
+        host: Option<String>,
     },
 }
 
@@ -76,9 +83,15 @@ pub async fn run(global: &Global, Invite { command, new }: Invite) -> Result<(),
             let what = "the options before list or revoke apply only to new invitations";
             Err(Failure::new(FailureKind::Usage, what))
         }
-        Some(Manage::List { host, limit }) => list(global, host, limit).await,
-        Some(Manage::Revoke { id }) => {
-            let request = InvitationRevoke { id: id.clone() };
+        Some(Manage::List { host, after, limit }) => {
+            let limit = Some(limit);
+            list(global, host, Page { after, limit }).await
+        }
+        Some(Manage::Revoke { id, host }) => {
+            let request = InvitationRevoke {
+                id: id.clone(),
+                host,
+            };
             let revoked: Count = ask(global, request).await?;
             match global.json {
                 true => output::json(&revoked),
@@ -124,19 +137,13 @@ fn print_qr_code(text: &str) {
     }
 }
 
-async fn list(global: &Global, host: Option<String>, limit: u32) -> Result<(), Failure> {
-    // One more shows whether the list is complete.
-    let request = InvitationList {
-        host,
-        limit: limit.saturating_add(1),
-    };
-    let mut all: Vec<InvitationInfo> = ask(global, request).await?;
-    if all.len() > limit as usize {
-        all.truncate(limit as usize);
-        output::warn(format_args!(
-            "there are more invitations than the {limit} shown; raise --limit"
-        ));
-    }
+async fn list(global: &Global, host: Option<String>, page: Page) -> Result<(), Failure> {
+    let (after, limit) = page.request();
+    let limit = limit.unwrap_or_default();
+    let all = ask(global, InvitationList { host, after, limit }).await?;
+    let all = page.cut(all, "invitations", |one| {
+        one.cursor.as_deref().unwrap_or_default()
+    });
     if global.json {
         all.iter().for_each(output::json);
         return Ok(());

@@ -22,6 +22,7 @@ mod manual;
 pub mod member;
 pub mod metric;
 pub mod output;
+pub mod page;
 pub mod password;
 pub mod pubsub;
 pub mod push;

@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 
+use super::page::Page;
 use super::request::ask;
 use super::{Global, output};
 use crate::admin::operations::reports::ReportList;
@@ -16,6 +17,9 @@ pub enum Report {
         /// List only reports from users of this host
         #[arg(long)]
         host: Option<String>,
+        /// Continue after this cursor, which a list that --limit cuts short ends with
+        #[arg(long, value_name = "CURSOR")]
+        after: Option<String>,
         /// The maximum number of reports to list
         #[arg(long, default_value_t = 100)]
         limit: u32,
@@ -27,19 +31,15 @@ pub enum Report {
 /// # Errors
 /// Why it was not done.
 pub async fn run(global: &Global, command: Report) -> Result<(), Failure> {
-    let Report::List { host, limit } = command;
-    // One more shows whether the list is complete.
-    let request = ReportList {
-        host,
-        limit: limit.saturating_add(1),
+    let Report::List { host, after, limit } = command;
+    let page = Page {
+        after,
+        limit: Some(limit),
     };
-    let mut reports: Vec<ReportInfo> = ask(global, request).await?;
-    if reports.len() > limit as usize {
-        reports.truncate(limit as usize);
-        output::warn(format_args!(
-            "there are more reports than the {limit} shown; raise --limit"
-        ));
-    }
+    let (after, limit) = page.request();
+    let limit = limit.unwrap_or_default();
+    let reports = ask(global, ReportList { host, after, limit }).await?;
+    let reports = page.cut(reports, "reports", |report| &report.cursor);
     if global.json {
         reports.iter().for_each(output::json);
         return Ok(());

@@ -2,11 +2,14 @@
 
 use clap::Subcommand;
 
+use super::page::Page;
 use super::request::ask;
 use super::{Global, output};
-use crate::admin::operations::rooms::{RoomCreate, RoomDestroy, RoomList, RoomSet, RoomShow};
+use crate::admin::operations::rooms::{
+    RoomAffiliations, RoomCreate, RoomDestroy, RoomList, RoomSet, RoomShow,
+};
 use crate::admin::protocol::{Failure, FailureKind};
-use crate::admin::rooms::RoomInfo;
+use crate::admin::rooms::{AffiliationInfo, RoomInfo};
 
 /// Manage group chat rooms (MUC)
 #[derive(Debug, Subcommand)]
@@ -16,6 +19,9 @@ pub enum Room {
         /// List only the rooms of this host
         #[arg(long)]
         host: Option<String>,
+        /// List only rooms whose address begins with this text
+        #[arg(long)]
+        prefix: Option<String>,
         /// Continue after this room name, without @ and the service
         #[arg(long, value_name = "NAME", requires = "host")]
         after: Option<String>,
@@ -27,6 +33,13 @@ pub enum Room {
     Show {
         /// The room, for example team@conference.example.org
         room: String,
+    },
+    /// List a room's owners, admins, members and banned users; `eider room set` changes them
+    Affiliations {
+        /// The room, for example team@conference.example.org
+        room: String,
+        #[command(flatten)]
+        page: Page,
     },
     /// Create a persistent room
     Create {
@@ -77,14 +90,25 @@ pub enum Room {
 /// Why it was not done.
 pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
     match command {
-        Room::List { host, after, limit } => {
-            let rooms: Vec<RoomInfo> = ask(global, RoomList { host, after, limit }).await?;
-            list(global, &rooms);
+        Room::List {
+            host,
+            prefix,
+            after,
+            limit,
+        } => {
+            let request = RoomList {
+                host,
+                prefix,
+                after,
+                limit,
+            };
+            list(global, &ask(global, request).await?);
         }
         Room::Show { room } => {
             let info: RoomInfo = ask(global, RoomShow { room }).await?;
             show(global, &info);
         }
+        Room::Affiliations { room, page } => affiliations(global, room, &page).await?,
         Room::Create { room, owner } => {
             let info: RoomInfo = ask(global, RoomCreate { room, owner }).await?;
             show(global, &info);
@@ -129,6 +153,24 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
             }
         }
     }
+    Ok(())
+}
+
+async fn affiliations(global: &Global, room: String, page: &Page) -> Result<(), Failure> {
+    let (after, limit) = page.request();
+    let all = ask(global, RoomAffiliations { room, after, limit }).await?;
+    let all = page.cut(all, "affiliations", |one| &one.jid);
+    if global.json {
+        all.iter().for_each(output::json);
+        return Ok(());
+    }
+    let row = |one: AffiliationInfo| vec![one.jid, one.affiliation, one.nick.unwrap_or_default()];
+    let rows: Vec<_> = all.into_iter().map(row).collect();
+    output::table(
+        &["address", "affiliation", "nickname"],
+        &rows,
+        "no affiliations",
+    );
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 
+use super::page::Page;
 use super::request::ask;
 use super::{Global, output};
 use crate::admin::operations::rosters::{ContactInfo, RosterRemove, RosterSet, RosterShow};
@@ -14,6 +15,8 @@ pub enum Roster {
     List {
         /// The account, for example anna@example.org
         account: String,
+        #[command(flatten)]
+        page: Page,
     },
     /// Add a contact, or replace its name and groups; presence subscriptions do not change
     Set {
@@ -43,8 +46,21 @@ pub enum Roster {
 /// Why it was not done.
 pub async fn run(global: &Global, command: Roster) -> Result<(), Failure> {
     let done = match command {
-        Roster::List { account } => {
-            list(global, &ask(global, RosterShow { account }).await?);
+        Roster::List { account, page } => {
+            let (after, limit) = page.request();
+            let contacts = ask(
+                global,
+                RosterShow {
+                    account,
+                    after,
+                    limit,
+                },
+            )
+            .await?;
+            list(
+                global,
+                &page.cut(contacts, "contacts", |contact| &contact.jid),
+            );
             return Ok(());
         }
         Roster::Set {

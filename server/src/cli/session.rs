@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 
+use super::page::Page;
 use super::request::ask;
 use super::{Global, output};
 use crate::admin::operations::sessions::{SessionKick, SessionList};
@@ -15,12 +16,11 @@ pub enum Session {
     List {
         /// List only the sessions of this account
         account: Option<String>,
-        /// Continue after this session, for example anna@example.org/phone
-        #[arg(long, value_name = "JID")]
-        after: Option<String>,
-        /// The maximum number of sessions to list
-        #[arg(long)]
-        limit: Option<u32>,
+        /// List only the sessions of this host
+        #[arg(long, conflicts_with = "account")]
+        host: Option<String>,
+        #[command(flatten)]
+        page: Page,
     },
     /// Close one session, or all sessions of an account
     Kick {
@@ -37,19 +37,24 @@ pub async fn run(global: &Global, command: Session) -> Result<(), Failure> {
     match command {
         Session::List {
             account,
-            after,
-            limit,
+            host,
+            page,
         } => {
-            let sessions: Vec<SessionInfo> = ask(
+            let (after, limit) = page.request();
+            let sessions = ask(
                 global,
                 SessionList {
                     account,
+                    host,
                     after,
                     limit,
                 },
             )
             .await?;
-            list(global, &sessions);
+            list(
+                global,
+                &page.cut(sessions, "sessions", |session| &session.jid),
+            );
         }
         Session::Kick { jid } => {
             let ended: Count = ask(global, SessionKick { jid }).await?;

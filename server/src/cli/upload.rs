@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 
+use super::page::Page;
 use super::request::ask;
 use super::{Global, output};
 use crate::admin::operations::uploads::{UploadDelete, UploadInfo, UploadList};
@@ -41,20 +42,22 @@ pub async fn run(global: &Global, command: Upload) -> Result<(), Failure> {
             after,
             limit,
         } => {
-            // One more shows whether the list is complete.
-            let request = UploadList {
-                account,
+            let page = Page {
                 after,
-                limit: limit.saturating_add(1),
+                limit: Some(limit),
             };
-            let mut files = ask(global, request).await?;
-            if files.len() > limit as usize {
-                files.truncate(limit as usize);
-                output::warn(format_args!(
-                    "there are more files than the {limit} shown; continue with --after"
-                ));
-            }
-            list(global, &files);
+            let (after, limit) = page.request();
+            let limit = limit.unwrap_or_default();
+            let files = ask(
+                global,
+                UploadList {
+                    account,
+                    after,
+                    limit,
+                },
+            )
+            .await?;
+            list(global, &page.cut(files, "files", |file| &file.id));
         }
         Upload::Delete { account, id } => {
             let deleted = ask(global, UploadDelete { account, id }).await?;

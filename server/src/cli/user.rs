@@ -57,6 +57,9 @@ pub enum User {
         /// List only accounts whose user name contains this text
         #[arg(long)]
         search: Option<String>,
+        /// List only accounts whose user name begins with this text; this is fast with any number of accounts
+        #[arg(long)]
+        prefix: Option<String>,
         /// Continue after this user name, without @ and the host
         #[arg(long, value_name = "NAME", requires = "host")]
         after: Option<String>,
@@ -123,12 +126,14 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
         User::List {
             host,
             search,
+            prefix,
             after,
             limit,
         } => {
             let request = UserList {
                 host,
                 search,
+                prefix,
                 after,
                 // One more shows whether the list is complete.
                 limit: limit.saturating_add(1),

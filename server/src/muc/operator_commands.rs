@@ -59,7 +59,11 @@ fn result(
     config.archived &= was_archived || archives;
     let mut affiliations = Vec::new();
     for (jid, affiliation) in &change.affiliations {
-        let affiliation = Affiliation::from_name(affiliation).unwrap_or_default();
+        let affiliation = Affiliation::from_name(affiliation).ok_or_else(|| {
+            refuse(format!(
+                "{affiliation} is not an affiliation; use owner, admin, member, none or outcast"
+            ))
+        })?;
         let jid = BareJid::parse(jid)
             .map_err(|_| refuse(format!("{jid} is not a valid account address")))?;
         check_holder(&jid, affiliation)?;

@@ -78,10 +78,12 @@ pub trait Invitations {
     /// A usable invitation, which may have expired.
     async fn invitation_get(&self, id: &str) -> Result<Option<InvitationRecord>, Error>;
 
-    /// The unused invitations of a host, or of all hosts, that have not expired; newest first.
+    /// The unused invitations of a host, or of all hosts, that have not expired; newest first. `after` is the creation time
+    /// and the id of the last invitation of the previous page.
     async fn invitation_list(
         &self,
         host: Option<&str>,
+        after: Option<(Timestamp, &str)>,
         now: Timestamp,
         limit: u32,
     ) -> Result<Vec<InvitationRecord>, Error>;
@@ -94,8 +96,8 @@ pub trait Invitations {
         now: Timestamp,
     ) -> Result<bool, Error>;
 
-    /// Deletes an unused invitation. Returns false if there is none.
-    async fn invitation_revoke(&self, id: &str) -> Result<bool, Error>;
+    /// Deletes an unused invitation of this host, or of any. Returns false if there is none.
+    async fn invitation_revoke(&self, id: &str, host: Option<&str>) -> Result<bool, Error>;
 
     /// Deletes an account's password reset links.
     async fn invitation_revoke_resets(&self, account: AccountId) -> Result<(), Error>;

@@ -35,6 +35,12 @@ pub trait Reports {
         events: &[HookEvent],
     ) -> Result<(), Error>;
 
-    /// The newest reports of a host, or of all, at most `limit`, the newest first.
-    async fn report_list(&self, host: Option<&str>, limit: u32) -> Result<Vec<Report>, Error>;
+    /// The newest reports of a host, or of all, at most `limit`, the newest first. `after` is the time and the id of the last
+    /// report of the previous page.
+    async fn report_list(
+        &self,
+        host: Option<&str>,
+        after: Option<(Timestamp, &str)>,
+        limit: u32,
+    ) -> Result<Vec<Report>, Error>;
 }

@@ -132,6 +132,7 @@ impl Submission<'_> {
         let account = jid.bare_str().to_owned();
         let list = SessionList {
             account: Some(account.clone()),
+            host: None,
             after: None,
             limit: None,
         };

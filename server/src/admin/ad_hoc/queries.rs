@@ -27,7 +27,14 @@ impl Submission<'_> {
     pub(super) async fn roster(&self) -> Result<Outcome, Outcome> {
         let account = self.account(ACCOUNTS)?;
         let form = result(ACCOUNTS, FieldKind::JidMulti, account.clone());
-        let contacts = self.client.ask(RosterShow { account }).await?;
+        let contacts = self
+            .client
+            .ask(RosterShow {
+                account,
+                after: None,
+                limit: None,
+            })
+            .await?;
         let items = contacts.iter().map(|contact| {
             let item = ItemView {
                 jid: &contact.jid,
@@ -70,6 +77,8 @@ impl Submission<'_> {
         let account = self.account(ACCOUNT)?;
         let roster = RosterShow {
             account: account.clone(),
+            after: None,
+            limit: None,
         };
         let contacts = self.client.ask(roster).await?.len();
         let info = self.client.ask(UserShow { account }).await?;
@@ -134,6 +143,7 @@ impl Submission<'_> {
                 let list = UserList {
                     host: Some(host),
                     search: None,
+                    prefix: None,
                     after: None,
                     limit,
                 };

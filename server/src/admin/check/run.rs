@@ -65,8 +65,13 @@ pub(crate) async fn all(
     let seconds = seconds.as_secs().cast_signed();
     findings.extend(listeners::check(config, running, seconds).await);
     // Without an answer it has just stopped, or is of an older version.
+    let all = CertificateList {
+        host: None,
+        after: None,
+        limit: None,
+    };
     let shown = match running {
-        true => server.ask(CertificateList {}).await,
+        true => server.ask(all).await,
         false => Ok(Vec::new()),
     };
     let shown = shown.unwrap_or_default();
@@ -155,17 +160,13 @@ async fn database_findings(server: &impl Server, config: &Config) -> Vec<Finding
     let request = UserList {
         host: None,
         search: None,
+        prefix: None,
         after: None,
         // One more shows whether the list is complete.
         limit: database::ACCOUNTS_MAX + 1,
     };
     let accounts: Vec<AccountInfo> = match server.ask(request).await {
         Ok(accounts) => accounts,
-        // The database has answered: it is their home that does not.
-        Err(failure) if failure.kind == FailureKind::Failed && config.cluster.is_on() => {
-            findings.push(cluster::nobody_serves());
-            return findings;
-        }
         Err(failure) => return vec![database::unreachable(&failure)],
     };
     let count = |host: &str| {

@@ -3,8 +3,9 @@
 use async_trait::async_trait;
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Operation};
+use super::{Context, Declaration, Entry, Operation, Paging};
 use crate::admin::certificates::{self, CertificateInfo};
+use crate::admin::paging::slice;
 use crate::admin::protocol::{Count, Failure};
 
 pub(super) const OPERATIONS: &[Entry] = &[
@@ -14,7 +15,14 @@ pub(super) const OPERATIONS: &[Entry] = &[
 
 inputs! {
     /// Lists the certificate that is presented for each name.
-    pub struct CertificateList {}
+    pub struct CertificateList {
+        /// Only this host; by default, all hosts.
+        pub host: Option<String>,
+        /// Continues after this name, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list; by default, all.
+        pub limit: Option<u32>,
+    }
 
     /// Orders new certificates now, and returns the number of hosts.
     pub struct CertificateRenew {
@@ -26,10 +34,26 @@ inputs! {
 #[async_trait]
 impl Operation for CertificateList {
     type Output = Vec<CertificateInfo>;
-    const DECLARATION: Declaration = Declaration::reads("certificates", "certificate-list");
+    const DECLARATION: Declaration =
+        Declaration::reads("certificates", "certificate-list").paged(Paging::By("name"));
+
+    fn concerns(&self) -> Vec<&str> {
+        Vec::from_iter(self.host.as_deref())
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "host": self.host })
+    }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        certificates::list(&context.config, &context.live()?.tls).await
+        let mut all = certificates::list(&context.config, &context.live()?.tls).await?;
+        if let Some(host) = &self.host {
+            context.require_host(host)?;
+            all.retain(|one| one.host == *host);
+        }
+        Ok(slice(all, self.after.as_deref(), self.limit, |one| {
+            &one.name
+        }))
     }
 }
 

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::{Context, Declaration, Entry, Operation, Placement};
 use crate::admin::commands::{ClusterCommands, not_a_member, running};
 use crate::admin::protocol::{ClusterStatus, Failure, NameHome, Talker};
+use crate::cluster::peers::messages;
 use crate::config::Config;
 
 pub(super) const OPERATIONS: &[Entry] = &[
@@ -127,7 +128,9 @@ impl Operation for ClusterBusiest {
     const DECLARATION: Declaration = Declaration::reads("cluster", "cluster-busiest");
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        cluster(context)?.busiest().await
+        let (cluster, peers) = (cluster(context)?, &context.live()?.accounts.sessions.peers);
+        let outcomes = peers.ask_all_by_run(&messages::Talkers {}).await;
+        cluster.busiest(context.answers(outcomes).await.concat())
     }
 }
 

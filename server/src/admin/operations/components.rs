@@ -3,9 +3,10 @@
 use async_trait::async_trait;
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Operation, Placement};
+use super::{Context, Declaration, Entry, Operation, Paging, Placement};
 use crate::admin::commands::not_running;
 use crate::admin::components::{Added, ComponentInfo, Registry};
+use crate::admin::paging::slice;
 use crate::admin::protocol::Failure;
 use crate::cluster::peers::messages;
 
@@ -17,7 +18,12 @@ pub(super) const OPERATIONS: &[Entry] = &[
 
 inputs! {
     /// Lists components with their connections.
-    pub struct ComponentList {}
+    pub struct ComponentList {
+        /// Continues after this domain, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list; by default, all.
+        pub limit: Option<u32>,
+    }
 
     /// Allows a component to connect, and returns it as the only item of a list.
     pub struct ComponentAdd {
@@ -37,10 +43,14 @@ impl Operation for ComponentList {
     type Output = Vec<ComponentInfo>;
     const DECLARATION: Declaration = Declaration::reads("components", "component-list")
         .tagged_in("component", "list")
+        .paged(Paging::By("component"))
         .on(Placement::Keeper);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        Ok(registry(context)?.list())
+        let all = registry(context)?.list();
+        Ok(slice(all, self.after.as_deref(), self.limit, |one| {
+            &one.component
+        }))
     }
 }
 
@@ -92,6 +102,7 @@ fn registry(context: &Context) -> Result<Registry<'_>, Failure> {
 /// Makes the other members read the list again. This also follows a failure, which may have been stored nevertheless.
 async fn notify_members(context: &Context) -> Result<(), Failure> {
     let peers = &context.live()?.accounts.sessions.peers;
-    peers.ask_all(&messages::ComponentsChanged {}).await;
+    let outcomes = peers.ask_all_by_run(&messages::ComponentsChanged {}).await;
+    context.answers(outcomes).await;
     Ok(())
 }

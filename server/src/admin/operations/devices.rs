@@ -3,8 +3,9 @@
 use async_trait::async_trait;
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Operation};
+use super::{Context, Declaration, Entry, Operation, Paging};
 use crate::admin::clients::{self, ClientInfo};
+use crate::admin::paging::slice;
 use crate::admin::protocol::Failure;
 use crate::admin::push::{self, PushTest};
 
@@ -19,6 +20,10 @@ inputs! {
     pub struct ClientList {
         /// The account's bare JID.
         pub account: String,
+        /// Continues after this id, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list; by default, all.
+        pub limit: Option<u32>,
     }
 
     /// Revokes a client, and returns it as the only item of a list.
@@ -39,7 +44,9 @@ inputs! {
 #[async_trait]
 impl Operation for ClientList {
     type Output = Vec<ClientInfo>;
-    const DECLARATION: Declaration = Declaration::reads("accounts", "client-list").tagged("client");
+    const DECLARATION: Declaration = Declaration::reads("accounts", "client-list")
+        .tagged("client")
+        .paged(Paging::By("id"));
 
     fn concerns(&self) -> Vec<&str> {
         vec![self.account.as_str()]
@@ -50,7 +57,8 @@ impl Operation for ClientList {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        clients::answer(&context.commands, context.live()?, &self.account, None).await
+        let all = clients::answer(&context.commands, context.live()?, &self.account, None).await?;
+        Ok(slice(all, self.after.as_deref(), self.limit, |one| &one.id))
     }
 }
 

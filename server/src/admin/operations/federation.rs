@@ -3,8 +3,9 @@
 use async_trait::async_trait;
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Operation, Placement};
-use crate::admin::federation::{self, Done, FederationRequest};
+use super::{Context, Declaration, Entry, Operation, Paging, Placement};
+use crate::admin::federation::{self, FederationRequest};
+use crate::admin::paging::slice;
 use crate::admin::protocol::{Count, Failure, FailureKind};
 use crate::s2s::Federation;
 use crate::s2s::status::{PairInfo, Step};
@@ -18,7 +19,12 @@ pub(super) const OPERATIONS: &[Entry] = &[
 
 inputs! {
     /// Lists remote domains with their streams and queued stanzas.
-    pub struct FederationList {}
+    pub struct FederationList {
+        /// Continues after this cursor, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list; by default, all.
+        pub limit: Option<u32>,
+    }
 
     /// Tests each step of connecting to a domain. This counts as a change, because it opens connections.
     pub struct FederationTest {
@@ -46,12 +52,21 @@ impl Operation for FederationList {
     type Output = Vec<PairInfo>;
     const DECLARATION: Declaration = Declaration::reads("federation", "federation-list")
         .tagged_in("federation", "list")
+        .paged(Paging::By("cursor"))
         .on(Placement::Keeper);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let service = enabled(context)?;
-        let done = on_all_members(context, service, FederationRequest::List).await?;
-        Ok(done.pairs)
+        let listed = federation::on_all_members(context, service, FederationRequest::List);
+        let mut pairs = listed.await?.pairs;
+        if self.after.is_some() || self.limit.is_some() {
+            for pair in &mut pairs {
+                pair.cursor = Some(format!("{}/{}", pair.to, pair.from));
+            }
+        }
+        Ok(slice(pairs, self.after.as_deref(), self.limit, |pair| {
+            pair.cursor.as_deref().unwrap_or_default()
+        }))
     }
 }
 
@@ -90,7 +105,9 @@ impl Operation for FederationRetry {
         let service = enabled(context)?;
         let domain = federation::named(&context.config, &self.domain)?;
         let request = FederationRequest::Retry { domain };
-        let count = on_all_members(context, service, request).await?.count as u64;
+        let count = federation::on_all_members(context, service, request)
+            .await?
+            .count as u64;
         Ok(Count { count })
     }
 }
@@ -110,7 +127,9 @@ impl Operation for FederationClose {
         let service = enabled(context)?;
         let domain = federation::named(&context.config, &self.domain)?;
         let request = FederationRequest::Close { domain };
-        let count = on_all_members(context, service, request).await?.count as u64;
+        let count = federation::on_all_members(context, service, request)
+            .await?
+            .count as u64;
         Ok(Count { count })
     }
 }
@@ -123,13 +142,4 @@ fn enabled(context: &Context) -> Result<&Federation, Failure> {
             let what = "federation is disabled";
             Failure::new(FailureKind::Failed, what).hint("set federation.enabled = true")
         })
-}
-
-async fn on_all_members(
-    context: &Context,
-    service: &Federation,
-    request: FederationRequest,
-) -> Result<Done, Failure> {
-    let peers = &context.live()?.accounts.sessions.peers;
-    federation::on_all_members(service, peers, request).await
 }

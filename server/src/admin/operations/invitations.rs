@@ -4,9 +4,10 @@ use async_trait::async_trait;
 use eider_xmpp::jid::BareJid;
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Needs, Operation};
+use super::{Context, Declaration, Entry, Needs, Operation, Paging};
 use crate::account::invitations::{Kind, NewInvitation};
 use crate::admin::invitations::{Created, InvitationInfo, info, served, validity};
+use crate::admin::paging::parse_cursor;
 use crate::admin::protocol::{Count, Failure, FailureKind};
 use crate::clock;
 
@@ -42,14 +43,18 @@ inputs! {
     pub struct InvitationList {
         /// Only this host; by default, all hosts.
         pub host: Option<String>,
+        /// Continues after the item with this cursor, the last of the previous page.
+        pub after: Option<String>,
         /// The maximum number to list.
         pub limit: u32,
     }
 
-    /// Revokes an invitation of any host.
+    /// Revokes an invitation.
     pub struct InvitationRevoke {
         /// Its id.
         pub id: String,
+        /// Only if it belongs to this host. The administrator of a host must give this.
+        pub host: Option<String>,
     }
 }
 
@@ -128,6 +133,7 @@ impl Operation for InvitationList {
     type Output = Vec<InvitationInfo>;
     const DECLARATION: Declaration = Declaration::reads("invitations", "invitation-list")
         .tagged_in("invitation", "list")
+        .paged(Paging::By("cursor"))
         .needs(Needs::Database);
 
     fn concerns(&self) -> Vec<&str> {
@@ -144,8 +150,9 @@ impl Operation for InvitationList {
             .map(|host| served(Some(&host), &context.config))
             .transpose()?;
         let (storage, now) = (context.storage(), clock::timestamp());
+        let after = self.after.as_deref().map(parse_cursor).transpose()?;
         let found = storage
-            .invitation_list(host.as_deref(), now, self.limit)
+            .invitation_list(host.as_deref(), after, now, self.limit)
             .await?;
         Ok(found.into_iter().map(info).collect())
     }
@@ -158,13 +165,17 @@ impl Operation for InvitationRevoke {
         .tagged_in("invitation", "revoke")
         .needs(Needs::Database);
 
+    fn concerns(&self) -> Vec<&str> {
+        Vec::from_iter(self.host.as_deref())
+    }
+
     fn audit(&self) -> Value {
-        json!({ "id": self.id })
+        json!({ "id": self.id, "host": self.host })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let id = self.id;
-        if !context.storage().invitation_revoke(&id).await? {
+        let (id, host) = (self.id, self.host.as_deref());
+        if !context.storage().invitation_revoke(&id, host).await? {
             let what = format!("there is no unused invitation with the id {id}");
             return Err(Failure::new(FailureKind::NotFound, what).hint("eider invite list"));
         }

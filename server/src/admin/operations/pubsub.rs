@@ -68,7 +68,6 @@ impl Operation for PubsubList {
     const DECLARATION: Declaration = Declaration::reads("pubsub", "pubsub-list")
         .paged(Paging::PerHost(&["node", "service"]))
         .tagged_in("pubsub", "list")
-        .on(Placement::Keeper)
         .needs(Needs::Database);
 
     fn concerns(&self) -> Vec<&str> {
@@ -91,7 +90,6 @@ impl Operation for PubsubShow {
     type Output = NodeInfo;
     const DECLARATION: Declaration = Declaration::reads("pubsub", "pubsub-show")
         .tagged_in("pubsub", "show")
-        .on(Placement::Keeper)
         .needs(Needs::Database);
 
     fn concerns(&self) -> Vec<&str> {

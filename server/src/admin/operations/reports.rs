@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Needs, Operation};
+use super::{Context, Declaration, Entry, Needs, Operation, Paging};
 use crate::admin::protocol::Failure;
 use crate::admin::reports::{self, ReportInfo};
 
@@ -14,6 +14,8 @@ inputs! {
     pub struct ReportList {
         /// Only this host; by default, all hosts.
         pub host: Option<String>,
+        /// Continues after the item with this cursor, the last of the previous page.
+        pub after: Option<String>,
         /// The maximum number to list.
         pub limit: u32,
     }
@@ -22,8 +24,9 @@ inputs! {
 #[async_trait]
 impl Operation for ReportList {
     type Output = Vec<ReportInfo>;
-    const DECLARATION: Declaration =
-        Declaration::reads("reports", "report-list").needs(Needs::Database);
+    const DECLARATION: Declaration = Declaration::reads("reports", "report-list")
+        .paged(Paging::By("cursor"))
+        .needs(Needs::Database);
 
     fn concerns(&self) -> Vec<&str> {
         Vec::from_iter(self.host.as_deref())
@@ -34,6 +37,7 @@ impl Operation for ReportList {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        reports::list(context.storage(), self.host.as_deref(), self.limit).await
+        let (host, after) = (self.host.as_deref(), self.after.as_deref());
+        reports::list(context.storage(), host, after, self.limit).await
     }
 }

@@ -6,13 +6,14 @@ use serde_json::{Value, json};
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
 use crate::account::presence::RoomChange;
 use crate::admin::accounts;
-use crate::admin::paging::Page;
+use crate::admin::paging::{Page, slice};
 use crate::admin::protocol::Failure;
-use crate::admin::rooms::{self, RoomInfo};
+use crate::admin::rooms::{self, AffiliationInfo, RoomInfo};
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<RoomList>(),
     Entry::of::<RoomShow>(),
+    Entry::of::<RoomAffiliations>(),
     Entry::of::<RoomCreate>(),
     Entry::of::<RoomSet>(),
     Entry::of::<RoomDestroy>(),
@@ -23,6 +24,8 @@ inputs! {
     pub struct RoomList {
         /// Only this host; by default, all hosts.
         pub host: Option<String>,
+        /// Only rooms whose address begins with this text.
+        pub prefix: Option<String>,
         /// Continues after this room name, the last of the previous page. Requires `host`.
         pub after: Option<String>,
         /// The maximum number per host; by default, all.
@@ -33,6 +36,16 @@ inputs! {
     pub struct RoomShow {
         /// The room's address.
         pub room: String,
+    }
+
+    /// Lists the owners, admins, members and banned users of a room.
+    pub struct RoomAffiliations {
+        /// The room's address.
+        pub room: String,
+        /// Continues after this address, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list; by default, all.
+        pub limit: Option<u32>,
     }
 
     /// Creates a persistent room.
@@ -48,8 +61,10 @@ inputs! {
         /// The room's address.
         pub room: String,
         /// Fields of its configuration form, with their values.
+        #[serde(default)]
         pub fields: Vec<(String, String)>,
-        /// Bare JIDs or domains, with their new affiliations.
+        /// Bare JIDs or domains, with their new affiliations: `owner`, `admin`, `member`, `none` or `outcast`.
+        #[serde(default)]
         pub affiliations: Vec<(String, String)>,
     }
 
@@ -70,7 +85,6 @@ impl Operation for RoomList {
     const DECLARATION: Declaration = Declaration::reads("rooms", "room-list")
         .paged(Paging::PerHost(&["room"]))
         .tagged_in("room", "list")
-        .on(Placement::Keeper)
         .needs(Needs::Database);
 
     fn concerns(&self) -> Vec<&str> {
@@ -83,7 +97,7 @@ impl Operation for RoomList {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let host = self.host.as_deref();
-        let page = Page::new(host, self.after, self.limit)?;
+        let page = Page::new(host, self.after, self.limit)?.with_prefix(self.prefix.as_deref())?;
         rooms::list(context.storage(), &context.config, host, &page).await
     }
 }
@@ -93,7 +107,6 @@ impl Operation for RoomShow {
     type Output = RoomInfo;
     const DECLARATION: Declaration = Declaration::reads("rooms", "room-show")
         .tagged_in("room", "show")
-        .on(Placement::Keeper)
         .needs(Needs::Database);
 
     fn concerns(&self) -> Vec<&str> {
@@ -107,6 +120,30 @@ impl Operation for RoomShow {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let room = rooms::named(&self.room, &context.config)?;
         rooms::show(context.storage(), &room).await
+    }
+}
+
+#[async_trait]
+impl Operation for RoomAffiliations {
+    type Output = Vec<AffiliationInfo>;
+    const DECLARATION: Declaration = Declaration::reads("rooms", "room-affiliations")
+        .paged(Paging::By("jid"))
+        .needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.room.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "room": self.room })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let room = rooms::named(&self.room, &context.config)?;
+        let all = rooms::affiliations(context.storage(), &room).await?;
+        Ok(slice(all, self.after.as_deref(), self.limit, |one| {
+            &one.jid
+        }))
     }
 }
 

@@ -8,8 +8,9 @@ use eider_xmpp::payload::roster::query;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
 use crate::admin::acting;
+use crate::admin::paging::slice;
 use crate::admin::protocol::Failure;
 
 pub(super) const OPERATIONS: &[Entry] = &[
@@ -23,6 +24,10 @@ inputs! {
     pub struct RosterShow {
         /// The account's bare JID.
         pub account: String,
+        /// Continues after this contact, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list; by default, all.
+        pub limit: Option<u32>,
     }
 
     /// Adds a contact, or replaces its name and groups. Presence subscriptions do not change.
@@ -51,6 +56,7 @@ inputs! {
 impl Operation for RosterShow {
     type Output = Vec<ContactInfo>;
     const DECLARATION: Declaration = Declaration::reads("rosters", "roster-show")
+        .paged(Paging::By("jid"))
         .needs(Needs::Database)
         .ad_hoc();
 
@@ -72,7 +78,9 @@ impl Operation for RosterShow {
             .map(ContactInfo::from)
             .collect();
         contacts.sort_by(|a, b| a.jid.cmp(&b.jid));
-        Ok(contacts)
+        Ok(slice(contacts, self.after.as_deref(), self.limit, |one| {
+            &one.jid
+        }))
     }
 }
 

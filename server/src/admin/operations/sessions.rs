@@ -7,8 +7,10 @@ use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Paging, Placement};
 use crate::admin::accounts;
+use crate::admin::paging::slice;
 use crate::admin::protocol::{Count, Failure, FailureKind, Names, Reply};
 use crate::admin::sessions::{self, SessionInfo};
+use crate::cluster::peers::messages::SessionPage;
 use crate::stream::Kick;
 
 pub(super) const OPERATIONS: &[Entry] = &[
@@ -23,6 +25,8 @@ inputs! {
     pub struct SessionList {
         /// Only the sessions of this bare JID.
         pub account: Option<String>,
+        /// Only the sessions of this host.
+        pub host: Option<String>,
         /// Continues after this full JID, the last of the previous page.
         pub after: Option<String>,
         /// The maximum number to list; by default, all.
@@ -57,25 +61,34 @@ impl Operation for SessionList {
     type Output = Vec<SessionInfo>;
     const DECLARATION: Declaration = Declaration::reads("sessions", "session-list")
         .paged(Paging::By("jid"))
-        .on(Placement::SessionOrKeeper)
         .ad_hoc();
 
     fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.account.as_deref())
+        let named = [self.account.as_deref(), self.host.as_deref()];
+        named.into_iter().flatten().collect()
     }
 
     fn audit(&self) -> Value {
-        json!({ "account": self.account })
+        json!({ "account": self.account, "host": self.host })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let all = &context.live()?.accounts.sessions;
-        let mut found = sessions::list(context, all, self.account.as_deref()).await;
-        if let Some(after) = &self.after {
-            found.retain(|session| session.jid > *after);
+        if let Some(host) = &self.host {
+            context.require_host(host)?;
         }
-        found.truncate(self.limit.map_or(usize::MAX, |limit| limit as usize));
-        Ok(found)
+        if let Some(account) = &self.account {
+            let found = sessions::of_account(context, all, account).await;
+            return Ok(slice(found, self.after.as_deref(), self.limit, |one| {
+                &one.jid
+            }));
+        }
+        let page = SessionPage {
+            host: self.host,
+            after: self.after,
+            limit: self.limit.unwrap_or(u32::MAX),
+        };
+        Ok(sessions::page(context, all, &page).await)
     }
 }
 
@@ -127,9 +140,18 @@ impl Operation for Trace {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
-        accounts::show(context.storage(), &account).await?;
         let (live, replies) = (context.live()?, &context.replies);
-        let mut reader = live.tracer.follow(&account.jid());
+        let (jid, all) = (account.jid(), &live.accounts.sessions);
+        let mut reader = live.tracer.follow(&jid);
+        // The database only catches a mistyped address, so a trace also works without it.
+        if all.of(&jid).is_empty()
+            && let Err(failure) = accounts::show(context.storage(), &account).await
+            && failure.kind == FailureKind::NotFound
+        {
+            return Err(failure);
+        }
+        let (peers, slot) = (&all.peers, all.peers.slot(&jid));
+        let mut has_moved = false;
         tracing::info!(account = account.jid(), "trace started");
         let started = Reply::Progress {
             what: "tracing".to_owned(),
@@ -142,7 +164,14 @@ impl Operation for Trace {
             let event = tokio::select! {
                 event = reader.next() => event,
                 () = replies.closed() => None,
-                () = live.lifecycle.soft_stop().cancelled() => None,
+                () = live.lifecycle.soft_stop().cancelled() => {
+                    has_moved = peers.is_member();
+                    None
+                }
+                () = peers.until(|view| !peers.is_own(view.home(slot))), if peers.is_member() => {
+                    has_moved = true;
+                    None
+                }
             };
             let Some(event) = event else { break };
             if replies.send(Reply::Event { event }).await.is_err() {
@@ -150,6 +179,10 @@ impl Operation for Trace {
             }
         }
         tracing::info!(account = account.jid(), "trace stopped");
+        if has_moved {
+            let what = format!("the trace has ended because {jid} moves to another cluster member");
+            return Err(Failure::new(FailureKind::Failed, what).hint("start the trace again"));
+        }
         Ok(())
     }
 }
@@ -169,17 +202,17 @@ impl Operation for OnlineUsers {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         context.require_host(&self.host)?;
-        let all = sessions::list(context, &context.live()?.accounts.sessions, None).await;
+        let page = SessionPage {
+            host: Some(self.host),
+            after: None,
+            limit: u32::MAX,
+        };
+        let all = sessions::page(context, &context.live()?.accounts.sessions, &page).await;
         let mut users = BTreeMap::<&str, bool>::new();
         for session in &all {
             let bare = session.jid.split('/').next().unwrap_or_default();
-            if bare
-                .split_once('@')
-                .is_some_and(|(_, host)| host == self.host)
-            {
-                *users.entry(bare).or_default() |=
-                    !session.inactive && session.waiting_seconds.is_none();
-            }
+            *users.entry(bare).or_default() |=
+                !session.inactive && session.waiting_seconds.is_none();
         }
         let mut names = Names::default();
         for (user, is_active) in users {

@@ -42,6 +42,7 @@ vcard-show {"request":"vcard-show","account":"a@one.example"}
 vcard-set {"request":"vcard-set","account":"a@one.example","xml":"hunter2"}
 pubsub-publish {"request":"pubsub-publish","from":"a@one.example","service":"pubsub.one.example","node":"n","id":"1","xml":"hunter2"}
 session-list {"request":"session-list","account":"a@one.example"}
+session-list {"request":"session-list","host":"one.example","after":"a@x/1","limit":5}
 session-kick {"request":"session-kick","jid":"a@one.example/phone"}
 trace {"request":"trace","account":"a@one.example"}
 client-list {"request":"client","account":"a@one.example","revoke":null}
@@ -51,7 +52,9 @@ invitation-create {"request":"invitation","wanted":"create","host":"one.example"
 invitation-reset {"request":"invitation","wanted":"reset","account":"a@one.example","valid_seconds":5}
 invitation-list {"request":"invitation","wanted":"list","host":"one.example","limit":5}
 invitation-revoke {"request":"invitation","wanted":"revoke","id":"1"}
+invitation-revoke {"request":"invitation","wanted":"revoke","id":"1","host":"one.example"}
 room-list {"request":"room","wanted":"list","host":"one.example"}
+room-affiliations {"request":"room-affiliations","room":"r@conference.one.example","after":"a@x","limit":5}
 room-show {"request":"room","wanted":"show","room":"r@conference.one.example"}
 room-create {"request":"room","wanted":"create","room":"r@conference.one.example","owner":"a@one.example"}
 room-set {"request":"room","wanted":"set","room":"r@conference.one.example","fields":[["roomsecret","hunter2"]],"affiliations":[["b@x","member"]]}
@@ -70,6 +73,7 @@ component-list {"request":"component","wanted":"list"}
 component-add {"request":"component","wanted":"add","component":{"name":"c","secret":"hunter2","further_names":[],"instances":1,"balancing":null}}
 component-remove {"request":"component","wanted":"remove","name":"c"}
 certificate-list {"request":"certificate-list"}
+certificate-list {"request":"certificate-list","host":"one.example"}
 certificate-renew {"request":"certificate-renew","host":"one.example"}
 upload-list {"request":"upload-list","account":"a@one.example","after":"1","limit":5}
 upload-delete {"request":"upload-delete","account":"a@one.example","id":"hunter2"}
@@ -189,6 +193,8 @@ fn an_administrator_of_one_host_reaches_only_that_host() {
     }
     for line in [
         r#"{"request":"user-list","limit":5}"#,
+        r#"{"request":"session-list","host":"two.example","account":"a@one.example"}"#,
+        r#"{"request":"pubsub-publish","from":"a@two.example","service":"a@one.example","node":"n","xml":""}"#,
         r#"{"request":"message-send","from":"a@one.example","to":"b@two.example","body":"x"}"#,
         r#"{"request":"session-kick","jid":"a@one.example/b@two.example"}"#,
         r#"{"request":"invitation","wanted":"create","host":"two.example","from":"a@one.example"}"#,

@@ -62,8 +62,10 @@ inputs! {
     pub struct UserList {
         /// Only this host; by default, all hosts.
         pub host: Option<String>,
-        /// Only accounts whose user name contains this text.
+        /// Only accounts whose user name contains this text. This can read all accounts of a host.
         pub search: Option<String>,
+        /// Only accounts whose user name begins with this text.
+        pub prefix: Option<String>,
         /// Continues after this user name, the last of the previous page. Requires `host`.
         pub after: Option<String>,
         /// The maximum number per host.
@@ -184,7 +186,6 @@ impl Operation for UserEnable {
 impl Operation for UserShow {
     type Output = AccountInfo;
     const DECLARATION: Declaration = Declaration::reads("accounts", "user-show")
-        .on(Placement::SessionOrKeeper)
         .needs(Needs::Database)
         .ad_hoc();
 
@@ -201,7 +202,7 @@ impl Operation for UserShow {
         let mut info = accounts::show(context.storage(), &account).await?;
         if let Some(live) = &context.commands.live {
             let all = &live.accounts.sessions;
-            info.sessions = sessions::list(context, all, Some(&account.jid())).await;
+            info.sessions = sessions::of_account(context, all, &account.jid()).await;
         }
         Ok(info)
     }
@@ -212,7 +213,6 @@ impl Operation for UserList {
     type Output = Vec<AccountInfo>;
     const DECLARATION: Declaration = Declaration::reads("accounts", "user-list")
         .paged(Paging::PerHost(&["account"]))
-        .on(Placement::SessionOrKeeper)
         .needs(Needs::Database)
         .ad_hoc();
 
@@ -221,12 +221,13 @@ impl Operation for UserList {
     }
 
     fn audit(&self) -> Value {
-        json!({ "host": self.host, "search": self.search })
+        json!({ "host": self.host, "search": self.search, "prefix": self.prefix })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (host, search) = (self.host.as_deref(), self.search.as_deref());
-        let page = Page::new(host, self.after, Some(self.limit))?;
+        let page =
+            Page::new(host, self.after, Some(self.limit))?.with_prefix(self.prefix.as_deref())?;
         accounts::list(context.storage(), &context.config, host, search, &page).await
     }
 }

@@ -22,7 +22,7 @@ use crate::admin::protocol::{
 };
 use crate::c2s::mirrors::Mirrors;
 use crate::clock;
-use crate::cluster::peers::{Peers, messages};
+use crate::cluster::peers::Peers;
 use crate::cluster::slots::Slot;
 use crate::cluster::{self, KeeperElection, Link, Rebalancer, Sight};
 use crate::metrics::Metrics;
@@ -348,15 +348,14 @@ impl ClusterCommands for MemberCommands {
     }
 
     fn member_of(&self, run: u64) -> Option<String> {
-        let member = self.sight()?.living.get(&run)?.member;
-        Some(MemberId(member).to_string())
+        let members = self.store.status().ok()?.members;
+        let has_run = |one: &&MemberStatus| one.run.is_some_and(|(last, _)| last.0 == run);
+        Some(members.iter().find(has_run)?.member.to_string())
     }
 
-    async fn busiest(&self) -> Result<Vec<Talker>, Failure> {
-        let others = self.peers.ask_all(&messages::Talkers {}).await;
-        let others = others.into_iter().flatten();
+    fn busiest(&self, others: Vec<(String, f64)>) -> Result<Vec<Talker>, Failure> {
         let mut rates = HashMap::<String, f64>::new();
-        for (name, rate) in others.flatten().chain(self.peers.talkers()) {
+        for (name, rate) in others.into_iter().chain(self.peers.talkers()) {
             if let Ok((name, _)) = self.named(&name) {
                 *rates.entry(name).or_default() += rate;
             }

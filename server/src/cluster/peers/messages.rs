@@ -313,6 +313,9 @@ protocol::messages! {
 
     /// Asks for a run's member id and the history of these series that it has in memory.
     52 => RecentMetrics { keys: Vec<String>, period: Period } -> Json<(Option<String>, Vec<Row>)>;
+
+    /// Lists the first `limit` sessions of a run in the order of their JIDs, after the JID `after`, and only those of `host`.
+    53 => SessionPage { host: Option<String>, after: Option<String>, limit: u32 } -> Json<Vec<payload::SessionInfo>>;
 }
 
 /// Encodes a message or a reply with postcard.

@@ -152,6 +152,9 @@ pub struct PairInfo {
     pub oldest_seconds: u64,
     /// Why the last connection attempt failed.
     pub failure: Option<String>,
+    /// The value of `after` that continues a list after this item. Only a list with `after` or `limit` has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
 }
 
 /// For `#[serde(with = "payload::json")]`: sends a field of a message as a string that contains JSON.

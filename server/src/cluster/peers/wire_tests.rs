@@ -394,6 +394,8 @@ fn sessions(lines: &mut Lines) {
         account: Some("a@h".into()),
     };
     lines.add(message, [vec![session_info()]]);
+    let (host, after, limit) = (Some("h".into()), Some("a".into()), 2);
+    lines.add(messages::SessionPage { host, after, limit }, [Vec::new()]);
     lines.acked(messages::Full {
         account: bare("a@h"),
         key: 300,
@@ -527,6 +529,7 @@ fn federation_done() -> Done {
         waiting: 1,
         oldest_seconds: 2,
         failure: Some("timeout".into()),
+        cursor: None,
     };
     Done {
         pairs: vec![pair],

@@ -122,13 +122,16 @@ impl Invitations for Postgres {
     async fn invitation_list(
         &self,
         host: Option<&str>,
+        after: Option<(Timestamp, &str)>,
         now: Timestamp,
         limit: u32,
     ) -> Result<Vec<InvitationRecord>, Error> {
         let sql = select!(
-            "($1::text IS NULL OR host = $1) AND state = 0 AND expires_at > $2 ORDER BY created_at DESC LIMIT $3"
+            "($1::text IS NULL OR host = $1) AND state = 0 AND expires_at > $2 AND (created_at, id) < ($3, $4)
+             ORDER BY created_at DESC, id DESC LIMIT $5"
         );
-        let statement = sqlx::query(sql).bind(host).bind(now.0);
+        let (at, id) = after.unwrap_or((Timestamp(i64::MAX), ""));
+        let statement = sqlx::query(sql).bind(host).bind(now.0).bind(at.0).bind(id);
         let rows = self.all(statement.bind(i64::from(limit))).await?;
         rows.iter().map(record).collect()
     }
@@ -145,9 +148,10 @@ impl Invitations for Postgres {
         Ok(self.optional(statement).await?.is_some())
     }
 
-    async fn invitation_revoke(&self, id: &str) -> Result<bool, Error> {
-        let sql = "DELETE FROM invitation WHERE id = $1 AND state = 0 RETURNING id";
-        Ok(!self.write(sqlx::query(sql).bind(id)).await?.is_empty())
+    async fn invitation_revoke(&self, id: &str, host: Option<&str>) -> Result<bool, Error> {
+        let sql = "DELETE FROM invitation WHERE id = $1 AND state = 0 AND ($2::text IS NULL OR host = $2) RETURNING id";
+        let statement = sqlx::query(sql).bind(id).bind(host);
+        Ok(!self.write(statement).await?.is_empty())
     }
 
     async fn invitation_revoke_resets(&self, account: AccountId) -> Result<(), Error> {

@@ -44,12 +44,18 @@ impl Reports for Postgres {
         hooks::end_with(&mut lease, added, events).await.map(drop)
     }
 
-    async fn report_list(&self, host: Option<&str>, limit: u32) -> Result<Vec<Report>, Error> {
+    async fn report_list(
+        &self,
+        host: Option<&str>,
+        after: Option<(Timestamp, &str)>,
+        limit: u32,
+    ) -> Result<Vec<Report>, Error> {
+        let (at, id) = after.unwrap_or((Timestamp(i64::MAX), ""));
         let sql =
             "SELECT id, host, at, reporter, reported, reason, content, messages FROM abuse_report
-                   WHERE $1::text IS NULL OR host = $1 ORDER BY at DESC LIMIT $2";
-        let statement = sqlx::query(sql).bind(host).bind(i64::from(limit));
-        let rows = self.all(statement).await?;
+                   WHERE ($1::text IS NULL OR host = $1) AND at <= $2 AND (at < $2 OR id < $3) ORDER BY at DESC, id DESC LIMIT $4";
+        let statement = sqlx::query(sql).bind(host).bind(at.0).bind(id);
+        let rows = self.all(statement.bind(i64::from(limit))).await?;
         let read = |row| {
             Ok(Report {
                 id: get(row, 0)?,

@@ -72,12 +72,15 @@ impl Invitations for Sqlite {
     async fn invitation_list(
         &self,
         host: Option<&str>,
+        after: Option<(Timestamp, &str)>,
         now: Timestamp,
         limit: u32,
     ) -> Result<Vec<InvitationRecord>, Error> {
-        let host = host.map(str::to_owned);
-        let condition = "(?1 IS NULL OR host = ?1) AND state = 0 AND expires_at > ?2 ORDER BY created_at DESC LIMIT ?3";
-        self.read(move |c| select(c, condition, params![host, now.0, limit]))
+        let (at, id) = after.unwrap_or((Timestamp(i64::MAX), ""));
+        let (host, id) = (host.map(str::to_owned), id.to_owned());
+        let condition = "(?1 IS NULL OR host = ?1) AND state = 0 AND expires_at > ?2 AND (created_at, id) < (?3, ?4)
+                         ORDER BY created_at DESC, id DESC LIMIT ?5";
+        self.read(move |c| select(c, condition, params![host, now.0, at.0, id, limit]))
             .await
     }
 
@@ -95,10 +98,12 @@ impl Invitations for Sqlite {
         .await
     }
 
-    async fn invitation_revoke(&self, id: &str) -> Result<bool, Error> {
-        let id = id.to_owned();
-        let sql = "DELETE FROM invitation WHERE id = ?1 AND state = 0";
-        self.write(move |c| Ok(execute(c, sql, [id])? > 0)).await
+    async fn invitation_revoke(&self, id: &str, host: Option<&str>) -> Result<bool, Error> {
+        let (id, host) = (id.to_owned(), host.map(str::to_owned));
+        let sql =
+            "DELETE FROM invitation WHERE id = ?1 AND state = 0 AND (?2 IS NULL OR host = ?2)";
+        self.write(move |c| Ok(execute(c, sql, params![id, host])? > 0))
+            .await
     }
 
     async fn invitation_revoke_resets(&self, account: AccountId) -> Result<(), Error> {

@@ -32,13 +32,26 @@ impl Reports for Sqlite {
         .await
     }
 
-    async fn report_list(&self, host: Option<&str>, limit: u32) -> Result<Vec<Report>, Error> {
-        let host = host.map(str::to_owned);
-        let sql =
+    async fn report_list(
+        &self,
+        host: Option<&str>,
+        after: Option<(Timestamp, &str)>,
+        limit: u32,
+    ) -> Result<Vec<Report>, Error> {
+        let (at, id) = after.unwrap_or((Timestamp(i64::MAX), ""));
+        let (host, id) = (host.map(str::to_owned), id.to_owned());
+        // With `OR`, the query could not use the index.
+        let of_host = if host.is_some() {
+            "host = ?1"
+        } else {
+            "?1 IS NULL"
+        };
+        let sql = format!(
             "SELECT id, host, at, reporter, reported, reason, content, messages FROM abuse_report
-                   WHERE ?1 IS NULL OR host = ?1 ORDER BY at DESC LIMIT ?2";
+             WHERE {of_host} AND at <= ?2 AND (at < ?2 OR id < ?3) ORDER BY at DESC, id DESC LIMIT ?4"
+        );
         self.read(move |connection| {
-            all(connection, sql, params![host, limit], |row| {
+            all(connection, &sql, params![host, at.0, id, limit], |row| {
                 Ok(Report {
                     id: row.get(0)?,
                     host: row.get(1)?,

@@ -355,6 +355,12 @@ impl Handle<Dispatcher> for messages::Sessions {
     }
 }
 
+impl Handle<Dispatcher> for messages::SessionPage {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(sessions::local_page(&home.parts.sessions, &self));
+    }
+}
+
 impl Handle<Dispatcher> for messages::Seated {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         home.seated(source.run, self.key, self.address, self.position);

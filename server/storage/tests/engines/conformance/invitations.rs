@@ -65,7 +65,7 @@ pub async fn an_invitation_creates_one_account(bench: &mut Bench) {
     let login = s.account_login(HOST, &created[0]).await.unwrap();
     assert_eq!(login.unwrap().credentials, keys(7));
     assert_eq!(s.invitation_get("i").await.unwrap(), None);
-    assert!(!s.invitation_revoke("i").await.unwrap());
+    assert!(!s.invitation_revoke("i", None).await.unwrap());
 
     bench.reopen().await;
     let s = &bench.storage;
@@ -97,7 +97,11 @@ pub async fn an_invitation_can_fix_the_name(bench: &mut Bench) {
     let reserves = async |name, now| s.invitation_reserves(HOST, name, now).await.unwrap();
     assert!(reserves("bob", at(59)).await);
     assert!(!reserves("bob", at(60)).await && !reserves("eve", NOW).await);
-    let list = async |host, now| s.invitation_list(host, now, 9).await.unwrap();
+    let list = async |host, now| s.invitation_list(host, None, now, 9).await.unwrap();
+    for (id, left) in [("j", 1), ("i", 0)] {
+        let page = s.invitation_list(None, Some((named.created_at, id)), NOW, 9);
+        assert_eq!(page.await.unwrap().len(), left);
+    }
     assert_eq!(list(None, NOW).await, [named]);
     assert_eq!(list(Some("example.net"), NOW).await, []);
     assert_eq!(list(Some(HOST), at(60)).await, []);
@@ -148,7 +152,7 @@ pub async fn invitations_depend_on_their_account(bench: &mut Bench) {
     s.account_set_disabled(alice, false, &[]).await.unwrap();
     assert!(s.invitation_get("i").await.unwrap().is_some());
     s.account_remove(alice, &[]).await.unwrap();
-    assert_eq!(s.invitation_list(None, NOW, 9).await.unwrap(), []);
+    assert_eq!(s.invitation_list(None, None, NOW, 9).await.unwrap(), []);
 }
 
 pub async fn a_token_works_once_and_only_for_its_purpose(bench: &mut Bench) {
@@ -182,7 +186,9 @@ pub async fn a_token_works_once_and_only_for_its_purpose(bench: &mut Bench) {
         ("b@far", false)
     );
     add(s, &invitation("revoked", alice)).await;
-    assert!(s.invitation_revoke("revoked").await.unwrap());
+    let other_host = s.invitation_revoke("revoked", Some("example.net"));
+    assert!(!other_host.await.unwrap());
+    assert!(s.invitation_revoke("revoked", Some(HOST)).await.unwrap());
     assert!(!register(s, "revoked", "bob").await.unwrap());
 }
 
