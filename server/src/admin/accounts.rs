@@ -4,10 +4,11 @@ use eider_storage::{AccountSummary, Storage, Timestamp};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::operations::host_of;
 use super::paging::Page;
 use super::protocol::{AccountInfo, Failure, FailureKind};
 use crate::account::changes::{self, Account};
-use crate::config::Config;
+use crate::config::{Config, Host};
 
 /// Parses a bare JID of a host that is served.
 ///
@@ -15,15 +16,15 @@ use crate::config::Config;
 /// Usage where it is none, not found where the host is not served.
 pub fn named(text: &str, config: &Config) -> Result<Account, Failure> {
     let account = parse_any(text).ok_or_else(|| {
-        let example = config
-            .hosts
-            .first()
-            .map_or("example.org", |h| h.name.as_str());
+        let example = hosts_for_hint(text, config).next();
+        let example = example.map_or("example.org", |h| h.name.as_str());
         let what = format!("\"{text}\" is not an account address");
         Failure::new(FailureKind::Usage, what).hint(format!("for example, write anna@{example}"))
     })?;
     if config.host(&account.host).is_none() {
-        let hosts: Vec<_> = config.hosts.iter().map(|h| h.name.as_str()).collect();
+        let hosts: Vec<_> = hosts_for_hint(text, config)
+            .map(|h| h.name.as_str())
+            .collect();
         let what = format!("{} is not a host of this server", account.host);
         let hint = format!(
             "the configured hosts are: {}; to serve another, add a [[hosts]] section",
@@ -32,6 +33,16 @@ pub fn named(text: &str, config: &Config) -> Result<Account, Failure> {
         return Err(Failure::new(FailureKind::NotFound, what).hint(hint));
     }
     Ok(account)
+}
+
+/// The hosts that an error about an address may name. If the address belongs to a host, the caller may administer only that one.
+pub(super) fn hosts_for_hint<'a>(
+    address: &str,
+    config: &'a Config,
+) -> impl Iterator<Item = &'a Host> + use<'a> {
+    let own = host_of(address, config);
+    let hosts = config.hosts.iter();
+    hosts.filter(move |host| own.is_none_or(|own| own == host.name))
 }
 
 fn parse_any(text: &str) -> Option<Account> {
@@ -126,6 +137,31 @@ mod tests {
         let other = named("anna@example.org", &config).unwrap_err();
         assert_eq!(other.kind, FailureKind::NotFound);
         assert!(other.hint.unwrap().contains("localhost"));
+    }
+
+    #[test]
+    fn errors_about_one_host_name_no_other() {
+        let config = Config {
+            hosts: vec![Host::named("one.example"), Host::named("two.example")],
+            ..Config::default()
+        };
+        for text in [
+            "two.example",
+            "a@two.example/b",
+            "a@conference.two.example",
+            "conference.two.example/b",
+        ] {
+            let failures = [
+                named(text, &config).err(),
+                crate::admin::rooms::named(text, &config).err(),
+                crate::admin::invitations::served(Some(text), &config).err(),
+            ];
+            let shown = format!("{failures:?}");
+            assert!(
+                shown.contains("two.example") && !shown.contains("one.example"),
+                "{shown}"
+            );
+        }
     }
 
     #[test]

@@ -99,7 +99,8 @@ pub(super) fn served(host: Option<&str>, config: &Config) -> Result<String, Fail
         None => config.hosts.first(),
     };
     found.map(|host| host.name.clone()).ok_or_else(|| {
-        let hosts: Vec<_> = config.hosts.iter().map(|host| host.name.as_str()).collect();
+        let hosts = accounts::hosts_for_hint(host.unwrap_or_default(), config);
+        let hosts: Vec<_> = hosts.map(|host| host.name.as_str()).collect();
         let what = format!("{} is not a host of this server", host.unwrap_or_default());
         let hint = format!("the configured hosts are: {}", hosts.join(", "));
         Failure::new(FailureKind::NotFound, what).hint(hint)

@@ -4,7 +4,7 @@ use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomsListed, Storage
 use eider_xmpp::jid::{BareJid, prepare_localpart};
 use serde::{Deserialize, Serialize};
 
-use super::accounts::date;
+use super::accounts::{date, hosts_for_hint};
 use super::paging::Page;
 use super::protocol::{Failure, FailureKind};
 use crate::account::changes::AccountChanges;
@@ -57,9 +57,8 @@ pub fn named(text: &str, config: &Config) -> Result<BareJid, Failure> {
         .iter()
         .map(|host| host.rooms_domain())
         .collect();
-    let example = services
-        .first()
-        .map_or("conference.example.org", String::as_str);
+    let example = hosts_for_hint(text, config).next();
+    let example = example.map_or("conference.example.org".to_owned(), Host::rooms_domain);
     let hint = format!("for example, write team@{example}");
     let jid = BareJid::parse(text).ok().filter(|jid| {
         jid.localpart()
