@@ -4,6 +4,7 @@
 mod systemd;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -14,6 +15,14 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 pub use systemd::patiently;
+
+/// Whether this process executes itself again after the drain.
+static RESTARTS: AtomicBool = AtomicBool::new(false);
+
+/// Whether the drain was begun by [`Lifecycle::restart`], and no stop signal has come since.
+pub fn restarts() -> bool {
+    RESTARTS.load(Ordering::SeqCst)
+}
 
 /// Whether the server takes clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -117,6 +126,14 @@ impl Lifecycle {
         self.soft.cancel();
     }
 
+    /// Begins the drain, after which the server starts again. Does nothing if it is already stopping.
+    pub fn restart(&self) {
+        if !self.soft.is_cancelled() {
+            RESTARTS.store(true, Ordering::SeqCst);
+            self.stop();
+        }
+    }
+
     /// Ends the drain: whatever is not done stays undone.
     pub fn stop_now(&self) {
         self.stop();
@@ -190,6 +207,11 @@ pub fn watch_signals(
                 }
                 Some(()) = terminate.recv() => {}
                 Some(()) = interrupt.recv() => {}
+            }
+            if RESTARTS.swap(false, Ordering::SeqCst) {
+                tracing::info!("received a stop signal: the server will not restart");
+                systemd::tell("STOPPING=1");
+                continue;
             }
             if lifecycle.hard.is_cancelled() {
                 tracing::error!(

@@ -4,6 +4,7 @@
 mod changes;
 mod client;
 mod queries;
+mod stop;
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
 use self::client::{Client, Submission};
 use super::operations::notices::NoticeShow;
 use super::operations::users::UserCount;
-use super::operations::{Caller, Operation, authorize};
+use super::operations::{Caller, Limit, Operation, authorize};
 use super::socket::Starting;
 use crate::access::Policy;
 use crate::xep::Request;
@@ -26,6 +27,7 @@ const PASSWORD: &str = "password";
 const VERIFY: &str = "password-verify";
 const MAX_ITEMS: &str = "max_items";
 const ANNOUNCEMENT: &str = "announcement";
+const DELAY: &str = "delay";
 const MOTD: &str = "motd";
 const WELCOME: &str = "welcome";
 
@@ -58,6 +60,8 @@ enum Kind {
     DeleteMotd,
     SetWelcome,
     DeleteWelcome,
+    Restart,
+    Shutdown,
 }
 
 impl Kind {
@@ -109,6 +113,8 @@ commands! {
     "delete-motd", "Delete Message of the Day" => Kind::DeleteMotd;
     "set-welcome", "Set Welcome Message" => Kind::SetWelcome;
     "delete-welcome", "Delete Welcome Message" => Kind::DeleteWelcome;
+    "restart", "Restart Service" => Kind::Restart;
+    "shutdown", "Shut Down Service" => Kind::Shutdown;
 }
 
 /// Builds every command. `answers` provides the operations once the server has started.
@@ -138,11 +144,29 @@ fn required(var: &str, kind: FieldKind, label: &str) -> Field {
     Field::new(var, kind).label(label).required()
 }
 
+fn stop_fields() -> Vec<Field> {
+    let delay = Field::new(DELAY, FieldKind::ListSingle).label("Delay in seconds");
+    let options = ["0", "30", "60", "120", "300"];
+    vec![
+        options.into_iter().fold(delay, Field::option),
+        Field::new(ANNOUNCEMENT, FieldKind::TextMulti).label("Announcement"),
+    ]
+}
+
 impl AdminCommand {
-    /// Only users with a session on this server can be administrators.
+    /// Only users with a session on this server can be administrators. Only one who administers every host can stop it.
     fn caller(&self, request: &Request) -> Option<Caller> {
         let session = request.session.as_ref()?;
-        Some(Caller::account(session, request.to.domain(), &self.policy))
+        let of_host = |host: &str| Caller::account(session, host, &self.policy);
+        let mut caller = of_host(request.to.domain());
+        if matches!(self.kind, Kind::Restart | Kind::Shutdown) {
+            let mut hosts = request.config.hosts.iter();
+            if !hosts.all(|host| of_host(&host.name).hosts.allows(&host.name)) {
+                return None;
+            }
+            caller.hosts = Limit::All;
+        }
+        Some(caller)
     }
 
     async fn client(&self, request: &Request) -> Result<Client, Outcome> {
@@ -171,6 +195,8 @@ impl AdminCommand {
             Kind::DeleteMotd => submission.set_motd(None).await,
             Kind::SetWelcome => submission.set_welcome(Some(submission.text(WELCOME))).await,
             Kind::DeleteWelcome => submission.set_welcome(None).await,
+            Kind::Restart => submission.stop(true).await,
+            Kind::Shutdown => submission.stop(false).await,
         }
     }
 }
@@ -236,6 +262,7 @@ impl Command for AdminCommand {
             Kind::Announce => text(ANNOUNCEMENT, "Announcement"),
             Kind::SetMotd | Kind::EditMotd => text(MOTD, "Message of the day"),
             Kind::SetWelcome => text(WELCOME, "Welcome message"),
+            Kind::Restart | Kind::Shutdown => stop_fields(),
             Kind::Count(_) | Kind::DeleteMotd | Kind::DeleteWelcome => return None,
         };
         let form = Form::typed(FormKind::Form, ns::ADMIN).title(self.name);

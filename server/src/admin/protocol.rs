@@ -3,11 +3,13 @@
 
 use std::fmt;
 
+use eider_xmpp::error::StanzaError;
 use serde::{Deserialize, Serialize};
 
 pub use super::cluster::{ClusterMember, ClusterStatus, NameHome, Talker};
 use super::sessions::SessionInfo;
 use crate::account::changes;
+use crate::errors::storage_error;
 use crate::trace::TraceEvent;
 
 /// The longest line either side reads.
@@ -111,6 +113,9 @@ pub struct Failure {
     pub what: String,
     /// What to type next.
     pub hint: Option<String>,
+    /// How a database error is reported to an XMPP client. It stays in this process.
+    #[serde(skip)]
+    pub stanza_error: Option<Box<StanzaError>>,
 }
 
 impl Failure {
@@ -120,6 +125,7 @@ impl Failure {
             kind,
             what: what.into(),
             hint: None,
+            stanza_error: None,
         }
     }
 
@@ -138,7 +144,10 @@ impl From<eider_storage::Error> for Failure {
             eider_storage::Error::Conflict(_) => FailureKind::Exists,
             _ => FailureKind::Database,
         };
-        Self::new(kind, e.to_string()).hint("run `eider check` to diagnose the database")
+        Self {
+            stanza_error: Some(Box::new(storage_error(&e))),
+            ..Self::new(kind, e.to_string()).hint("run `eider check` to diagnose the database")
+        }
     }
 }
 

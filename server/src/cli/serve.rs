@@ -1,5 +1,8 @@
 //! `eider serve`: runs the server in the foreground until it is stopped.
 
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
 use super::Global;
 use crate::admin::log;
 use crate::admin::protocol::{Failure, FailureKind};
@@ -11,6 +14,8 @@ use crate::{lifecycle, server};
 /// # Errors
 /// Why it cannot start or had to stop.
 pub fn run(global: &Global) -> Result<(), Failure> {
+    // After an upgrade has replaced the file, the system no longer reports its path.
+    let binary = std::env::current_exe();
     let config = global.load()?;
     let log = log::start(&config.logging);
     for ignored in config.ignored() {
@@ -39,6 +44,17 @@ pub fn run(global: &Global) -> Result<(), Failure> {
     let result = runtime.block_on(server::run(start));
     // Threads that still read a file or resolve a name are not waited for.
     runtime.shutdown_timeout(std::time::Duration::from_secs(1));
+    if result.is_ok() && lifecycle::restarts() {
+        tracing::info!("restarting");
+        // The process keeps its id, so this works with any supervisor, or none.
+        let error = match binary {
+            Ok(binary) => Command::new(binary)
+                .args(std::env::args_os().skip(1))
+                .exec(),
+            Err(error) => error,
+        };
+        return Err(failed(&format!("cannot restart: {error}")));
+    }
     let kind = |e: &server::Error| match e {
         server::Error::Storage(_) => FailureKind::Database,
         _ => FailureKind::Failed,

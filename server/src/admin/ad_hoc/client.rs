@@ -8,6 +8,7 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::data_forms::Form;
 use parking_lot::Mutex;
 
+use super::ACCOUNTS;
 use crate::admin::commands::{Answers, Commands};
 use crate::admin::operations::{Caller, Operation};
 use crate::admin::protocol::{Failure, FailureKind, Reply};
@@ -35,6 +36,9 @@ fn try_later(text: &str) -> Outcome {
 /// XEP-0133 §5.
 impl From<Failure> for Outcome {
     fn from(failure: Failure) -> Self {
+        if let Some(error) = failure.stanza_error {
+            return Outcome::Refused(*error);
+        }
         let condition = match failure.kind {
             FailureKind::Exists => StanzaCondition::Conflict,
             FailureKind::NotFound => StanzaCondition::ItemNotFound,
@@ -57,13 +61,10 @@ impl From<Failure> for Outcome {
 
 impl Client {
     pub(super) async fn connect(mut answers: Starting, caller: Caller) -> Result<Self, Outcome> {
-        let started = answers.wait_for(|answers| matches!(answers, Answers::Everything(_)));
-        let started = tokio::time::timeout(STARTUP_WAIT, started).await;
-        let current = started
-            .ok()
-            .and_then(Result::ok)
-            .map(|current| Answers::clone(&current));
-        let Some(Answers::Everything(commands)) = current else {
+        // The first change is the end of the start. After it, waiting could only hold up a drain.
+        let _ = tokio::time::timeout(STARTUP_WAIT, answers.changed()).await;
+        let current = answers.borrow().clone();
+        let Answers::Everything(commands) = current else {
             return Err(try_later("the server is starting or stopping"));
         };
         Ok(Self {
@@ -130,8 +131,31 @@ impl Submission<'_> {
     /// The bare JID in a field that must name exactly one account.
     pub(super) fn account(&self, var: &str) -> Result<String, Outcome> {
         match self.values(var) {
-            [text] => Ok(self.user(text)?.bare_str().to_owned()),
+            // Only a `jid-multi` field can have several values; in others, they are ignored.
+            [text, rest @ ..] if rest.is_empty() || var != ACCOUNTS => {
+                Ok(self.user(text)?.bare_str().to_owned())
+            }
             _ => Err(Outcome::Failed("enter exactly one account".to_owned())),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eider_storage::Error;
+
+    use super::*;
+    use crate::errors::storage_error;
+
+    #[test]
+    fn database_errors_have_the_conditions_of_any_other_request() {
+        for error in [
+            Error::Unavailable("gone".into()),
+            Error::Unknown("commit".into()),
+        ] {
+            let expected = storage_error(&error);
+            let outcome = Outcome::from(Failure::from(error));
+            assert!(matches!(outcome, Outcome::Refused(found) if found == expected));
         }
     }
 }

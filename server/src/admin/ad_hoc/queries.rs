@@ -12,6 +12,7 @@ use crate::admin::operations::rosters::RosterShow;
 use crate::admin::operations::sessions::OnlineUsers;
 use crate::admin::operations::users::{DisabledUsers, UserCount, UserList, UserShow};
 use crate::admin::protocol::Names;
+use crate::admin::sessions::SessionInfo;
 use crate::clock;
 use crate::xep::commands::Outcome;
 
@@ -72,7 +73,7 @@ impl Submission<'_> {
         ))
     }
 
-    /// XEP-0133 §4.10.
+    /// XEP-0133 §4.10. Logins are not stored, so `loginsperminute` is missing.
     pub(super) async fn statistics(&self) -> Result<Outcome, Outcome> {
         let account = self.account(ACCOUNT)?;
         let roster = RosterShow {
@@ -87,12 +88,17 @@ impl Submission<'_> {
             addresses.extend(session.address.as_deref());
             resources.extend(session.jid.split_once('/').map(|(_, resource)| resource));
         }
+        let rate = |one: &SessionInfo| one.stanzas_in as f64 / one.age_seconds.max(1) as f64;
+        let rate = info.sessions.iter().fold(0.0, |sum, one| sum + rate(one));
+        let sent =
+            Field::new("stanzaspersecond", FieldKind::TextSingle).label("Stanzas per second");
         let list = |var: &str, label: &str| Field::new(var, FieldKind::TextMulti).label(label);
         let size = Field::new("rostersize", FieldKind::TextSingle).label("Contacts");
         let form = result(ACCOUNT, FieldKind::JidSingle, info.account.clone())
             .with(list("ipaddresses", "IP addresses").values(addresses))
             .with(size.value(contacts.to_string()))
-            .with(list("onlineresources", "Online resources").values(resources));
+            .with(list("onlineresources", "Online resources").values(resources))
+            .with(sent.value(format!("{rate:.2}")));
         Ok(Outcome::Found(form))
     }
 

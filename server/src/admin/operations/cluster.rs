@@ -70,8 +70,9 @@ inputs! {
 #[async_trait]
 impl Operation for ClusterShow {
     type Output = ClusterStatus;
-    const DECLARATION: Declaration =
-        Declaration::reads("cluster", "cluster-status").tagged("cluster");
+    const DECLARATION: Declaration = Declaration::reads("cluster", "cluster-status")
+        .tagged("cluster")
+        .ad_hoc();
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         cluster(context)?.status(self.seen_here).await

@@ -179,6 +179,12 @@ impl Declaration {
         self
     }
 
+    /// Allows it in ad-hoc commands instead of over HTTP.
+    pub const fn ad_hoc_without_http(mut self) -> Self {
+        self.front_ends = &[FrontEnd::ControlSocket, FrontEnd::AdHoc];
+        self
+    }
+
     /// Keeps it off the network, for example because it takes a path on the server.
     pub const fn control_socket_only(mut self) -> Self {
         self.front_ends = &[FrontEnd::ControlSocket];

@@ -26,7 +26,11 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<DatabaseShow>(),
     Entry::of::<CallsShow>(),
     Entry::of::<BackupWrite>(),
+    Entry::of::<ServerStop>(),
 ];
+
+/// The longest delay of [`ServerStop`], which cannot be cancelled.
+pub const STOP_DELAY_SECONDS_MAX: u32 = 600;
 
 inputs! {
     /// Shows the state of the running server.
@@ -57,6 +61,16 @@ inputs! {
         pub for_seconds: Option<u64>,
         /// The id of the cluster member; by default, the one that receives the request.
         pub member: Option<String>,
+    }
+
+    /// Stops the server gracefully, or restarts it.
+    pub struct ServerStop {
+        /// The id of the cluster member; by default, the one that receives the request.
+        pub member: Option<String>,
+        /// Whether it starts again.
+        pub restart: bool,
+        /// How long it goes on serving.
+        pub delay_seconds: u32,
     }
 
     /// Describes the database.
@@ -189,6 +203,40 @@ impl Operation for LogSet {
         let levels = log.levels();
         tracing::warn!(levels, "log levels changed by command");
         Ok(Levels { levels })
+    }
+}
+
+#[async_trait]
+impl Operation for ServerStop {
+    type Output = ();
+    const DECLARATION: Declaration = Declaration::changes("server", "server-stop")
+        .on(Placement::Member)
+        .ad_hoc_without_http();
+
+    fn place(&self, _: &Config) -> Option<&str> {
+        self.member.as_deref()
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "member": self.member, "restart": self.restart, "delay_seconds": self.delay_seconds })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let lifecycle = context.member(self.member.as_deref())?.lifecycle.clone();
+        // At least a second, so that the answer and the audit record come first.
+        let (restart, seconds) = (
+            self.restart,
+            self.delay_seconds.clamp(1, STOP_DELAY_SECONDS_MAX),
+        );
+        tracing::warn!(restart, seconds, "stopping by command");
+        tokio::spawn(async move {
+            tokio::time::sleep(Duration::from_secs(seconds.into())).await;
+            match restart {
+                true => lifecycle.restart(),
+                false => lifecycle.stop(),
+            }
+        });
+        Ok(())
     }
 }
 

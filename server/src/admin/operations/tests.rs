@@ -85,6 +85,7 @@ cluster-homes {"request":"cluster-homes","names":["a@localhost"]}
 cluster-busiest {"request":"cluster-busiest"}
 cluster-recover {"request":"cluster-recover","replaces":"1"}
 cluster-save {"request":"cluster-save"}
+server-stop {"request":"server-stop","member":"1","restart":true,"delay_seconds":5}
 cluster-drain {"request":"cluster-drain"}"#;
 
 fn requests() -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -215,7 +216,8 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "backup",
             "upload-slot",
             "cluster-recover",
-            "cluster-save"
+            "cluster-save",
+            "server-stop"
         ]
     );
 }

@@ -9,7 +9,7 @@ pub const SPEC: Spec = Spec {
     name: "Service Administration",
     version: "1.3.1",
     status: Status::Partial,
-    note: "without editing the blacklist, whitelist and administrators, and without restart and shutdown",
+    note: "without editing the blacklist, whitelist and administrators",
     features: &[],
     switch: Some(Feature::Commands),
 };
