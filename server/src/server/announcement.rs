@@ -13,6 +13,9 @@ use crate::tls;
 /// How long the link for the first account is valid. Every start prints a new one until there is an account.
 const FIRST_LINK_VALID_FOR: Duration = Duration::from_secs(3_600);
 
+/// A slow database must not delay the start.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Prints the message. `core` is `None` if the server is already stopping.
 pub(crate) async fn announce(
     config: &Config,
@@ -38,11 +41,14 @@ pub(crate) async fn announce(
     }
     let host = names.first().copied().unwrap_or("localhost");
     let add = format!("in another terminal: {program} user add anna@{host}");
-    match first_link(config, core).await {
-        Some(link) => {
-            text += &format!("Create the first account within an hour: {link}\nOr, {add}\n")
-        }
-        None => text += &format!("Next, {add}\n"),
+    let core = without_accounts(core).await;
+    if let Some(core) = core.filter(|_| config.first_account.address.is_none()) {
+        text += &match first_link(config, core).await {
+            Some(link) => format!("Create the first account within an hour: {link}\nOr, {add}\n"),
+            None => format!("Next, {add}\n"),
+        };
+    } else {
+        text += &format!("Next, in another terminal: {program} status\n");
     }
     if !config.listeners.web.is_empty() {
         let address = config.web_authority(host);
@@ -52,19 +58,21 @@ pub(crate) async fn announce(
     let _ = std::io::stdout().write_all(text.as_bytes());
 }
 
-/// Creates an invitation if there is no account yet. Only a terminal gets one, because other people may be able to read a log.
-async fn first_link(config: &Config, core: Option<Core>) -> Option<String> {
-    if !std::io::stdout().is_terminal() || config.first_account.address.is_some() {
+/// Returns the core if the database has no account yet.
+async fn without_accounts(core: Option<Core>) -> Option<Core> {
+    let core = core?;
+    let storage = core.parts.storage.clone();
+    let accounts = storage.account_ids(eider_storage::AccountId(0), 1);
+    let accounts = tokio::time::timeout(QUERY_TIMEOUT, accounts).await.ok()?;
+    accounts.ok()?.is_empty().then_some(core)
+}
+
+/// Creates an invitation for the first account. Only a terminal gets one, because other people may be able to read a log.
+async fn first_link(config: &Config, core: Core) -> Option<String> {
+    if !std::io::stdout().is_terminal() {
         return None;
     }
-    let (core, host) = (core?, config.hosts.first()?);
-    let accounts = core
-        .parts
-        .storage
-        .account_ids(eider_storage::AccountId(0), 1);
-    if !accounts.await.ok()?.is_empty() {
-        return None;
-    }
+    let host = config.hosts.first()?;
     // Invitees cannot choose an administrator's name themselves.
     let mut admins = host
         .admins
