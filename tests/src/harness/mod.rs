@@ -10,6 +10,7 @@ pub mod network;
 mod peer;
 mod places;
 pub mod postgres;
+mod prometheus;
 mod prosody;
 mod relay;
 
@@ -22,6 +23,7 @@ pub use front::{Front, ProxyPorts};
 pub use peer::Peer;
 pub use places::{NAMED, eider, older, repository, require_root, temporary_directory};
 pub use postgres::free_port;
+pub use prometheus::Prometheus;
 pub use relay::Relay;
 
 use anyhow::{Context, Result, bail, ensure};

@@ -1,0 +1,440 @@
+//! `tests/run monitoring`: Prometheus scrapes three members under load. Every dashboard query has a value, and each alert fires
+//! and clears once from a real cause, in Prometheus and in Eider's log, webhook and messages.
+
+use std::collections::BTreeSet;
+use std::net::TcpStream;
+use std::sync::Arc;
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+use anyhow::{Context, Result, ensure};
+use axum::Router;
+use axum::http::StatusCode;
+use axum::routing::post;
+use eider::metrics::conditions::CONDITIONS;
+use eider_tests::harness::network::{self, DATABASE, Network};
+use eider_tests::harness::{Cluster, Prometheus, Server, WEBHOOK_SECRET, free_port, require_root};
+use eider_tests::scripts::client::{Client, Received, Way};
+use eider_tests::scripts::run::PASSWORD;
+use parking_lot::Mutex;
+use serde_json::Value;
+use tokio::task::{JoinSet, block_in_place};
+
+use super::{BEGUN, ENDED, body, command, logged, online, until};
+
+const OPTIONS: &str = "
+hosts = [{ name = 'localhost' }, { name = 'second.localhost' }]
+login = { attempts_per_account = 0, attempts_per_address = 0, deadline_seconds = 300 }
+limits.connections_before_login = 100
+[federation]
+[alerts]
+recipients = ['admin@localhost']
+interval_seconds = 1
+window_seconds = 12
+clear_seconds = 15
+thresholds = { commits-slow = 1000, logins-failing = 5 }
+[alerts.for_seconds]
+";
+const USERS: [&str; 7] = ["admin", "u0", "u1", "u2", "u3", "u4", "u5"];
+
+/// What has arrived, as text.
+type Inbox = Arc<Mutex<Vec<String>>>;
+
+struct World {
+    prometheus: Prometheus,
+    cluster: Cluster,
+    /// The administrator's messages.
+    messages: Inbox,
+    /// The bodies of the webhook's requests.
+    events: Inbox,
+    /// Whether the second webhook answers with an error.
+    is_hook_broken: Arc<Mutex<bool>>,
+    cleared: BTreeSet<&'static str>,
+    _tasks: JoinSet<()>,
+}
+
+/// One alert's turn. Its cause may set off other alerts too, so only what happens from here on is counted.
+struct Stage {
+    alert: &'static str,
+    began: Instant,
+    before: [usize; 6],
+}
+
+/// Keeps a user online and, if it has a partner, chatting. After a disconnect, it tries the next member.
+async fn chat(members: Vec<Arc<Server>>, user: &str, partner: Option<&str>, inbox: Inbox) {
+    for attempt in 0.. {
+        let server = &members[attempt % members.len()];
+        let session = async {
+            let mut client = online(server, user).await?;
+            loop {
+                match client.receive(Duration::from_millis(200)).await? {
+                    Received::Node(node) => inbox.lock().extend(body(&node)),
+                    Received::Silence => {
+                        let Some(to) = partner else { continue };
+                        let stanzas = format!(
+                            "<message type='chat' to='{to}@localhost'><body>hi</body></message>\
+                             <iq type='get' id='p' to='localhost'><ping xmlns='urn:xmpp:ping'/></iq><presence/>"
+                        );
+                        client.send(stanzas.as_bytes()).await?;
+                    }
+                    _ => return anyhow::Ok(()),
+                }
+            }
+        };
+        let _ = session.await;
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+}
+
+fn webhooks(events: Inbox, is_broken: Arc<Mutex<bool>>) -> Router {
+    let record = move |text: String| {
+        events.lock().push(text);
+        std::future::ready(StatusCode::OK)
+    };
+    let answer = move || {
+        std::future::ready(match *is_broken.lock() {
+            true => StatusCode::INTERNAL_SERVER_ERROR,
+            false => StatusCode::OK,
+        })
+    };
+    let router = Router::new().route("/alerts", post(record));
+    router.route("/messages", post(answer))
+}
+
+/// `disk-filling` is `EiderDiskFilling` in Prometheus.
+fn rule(alert: &str) -> String {
+    format!("(?i)Eider{}", alert.replace('-', ""))
+}
+
+impl World {
+    async fn start() -> Result<Self> {
+        let (events, messages) = (Inbox::default(), Inbox::default());
+        let (is_hook_broken, mut tasks) = (Arc::default(), JoinSet::new());
+        let port = free_port()?;
+        let listener = tokio::net::TcpListener::bind((DATABASE, port)).await?;
+        let router = webhooks(events.clone(), Arc::clone(&is_hook_broken));
+        tasks.spawn(async move { axum::serve(listener, router).await.expect("it never ends") });
+        let mut options = OPTIONS.to_owned();
+        for condition in CONDITIONS {
+            options += &format!("{} = 5\n", condition.name);
+        }
+        for (name, event) in [("alerts", "alert"), ("messages", "message")] {
+            options += &format!(
+                "[[hooks]]\nname = '{name}'\nevents = ['{event}']\nurl = 'http://{DATABASE}:{port}/{name}'\n\
+                 secret = '{WEBHOOK_SECRET}'\n"
+            );
+        }
+        let cluster = Cluster::start_apart(3, &options)?;
+        block_in_place(|| cluster.stands_a_death())?;
+        let first = &cluster.members[0];
+        first
+            .add_accounts(&USERS.map(str::to_owned), PASSWORD)
+            .await?;
+        let mut members = cluster.members.clone();
+        tasks.spawn(chat(members.clone(), "admin", None, messages.clone()));
+        for number in 0..6 {
+            let (user, partner) = (USERS[1 + number], USERS[1 + (number + 1) % 6]);
+            members.rotate_left(1);
+            tasks.spawn(chat(members.clone(), user, Some(partner), Inbox::default()));
+        }
+        let rules = command(first, "config prometheus-rules").await?;
+        super::check_rules(first, &rules)?;
+        let prometheus = Prometheus::start(&cluster.members, &rules)?;
+        until("Prometheus scrapes all members", async || {
+            Ok(prometheus
+                .query("sum(up)")
+                .await
+                .is_ok_and(|up| up == [3.0]))
+        })
+        .await?;
+        Ok(Self {
+            prometheus,
+            cluster,
+            messages,
+            events,
+            is_hook_broken,
+            cleared: BTreeSet::new(),
+            _tasks: tasks,
+        })
+    }
+
+    fn network(&self) -> Result<&Network> {
+        self.cluster.network.as_ref().context("no network")
+    }
+
+    fn sql(&self, sql: &str) -> Result<String> {
+        let (_, name) = self.cluster.dsn.rsplit_once('/').context("no database")?;
+        let name = name.split('?').next().unwrap_or(name);
+        Ok(self.cluster.database.sql(name, sql)?)
+    }
+
+    /// How often the logs, the webhook and the messages have announced the alert's beginning, and then its end.
+    fn announced(&self, alert: &str) -> Result<[usize; 6]> {
+        let mut counts = [0; 6];
+        for member in &self.cluster.members {
+            counts[0] += logged(member, BEGUN, alert)?;
+            counts[3] += logged(member, ENDED, alert)?;
+        }
+        let mut ids = BTreeSet::new();
+        for text in self.events.lock().iter() {
+            let event: Value = serde_json::from_str(text)?;
+            // A hook may get an event again, with the same id.
+            if event["data"]["name"] == alert && ids.insert(event["id"].to_string()) {
+                counts[if event["data"]["state"] == "firing" {
+                    1
+                } else {
+                    4
+                }] += 1;
+            }
+        }
+        let (messages, start) = (self.messages.lock(), format!("Alert {alert} "));
+        for line in messages.iter().flat_map(|text| text.lines()) {
+            if line.starts_with(&start) {
+                counts[if line.contains("has ended") { 5 } else { 2 }] += 1;
+            }
+        }
+        Ok(counts)
+    }
+
+    /// Waits until no alert is left from the stage before.
+    async fn stage(&self, alert: &'static str) -> Result<Stage> {
+        until("all is quiet", async || {
+            let listed = command(&self.cluster.members[0], "alert list").await?;
+            Ok(listed == "no alerts\n" && self.prometheus.query("ALERTS").await?.is_empty())
+        })
+        .await?;
+        self.stage_now(alert)
+    }
+
+    fn stage_now(&self, alert: &'static str) -> Result<Stage> {
+        println!("stage {alert}");
+        Ok(Stage {
+            alert,
+            began: Instant::now(),
+            before: self.announced(alert)?,
+        })
+    }
+
+    /// Waits until Prometheus has seen the alert change this often during the stage.
+    async fn changed_in_prometheus(&self, stage: &Stage, alert: &str, times: f64) -> Result<()> {
+        let firing = format!(
+            "ALERTS{{alertname=~\"{}\",alertstate=\"firing\"}}",
+            rule(alert)
+        );
+        until(&format!("{alert} changes in Prometheus"), async || {
+            let seconds = stage.began.elapsed().as_secs() + 1;
+            let query = format!("changes((group({firing}) or vector(0))[{seconds}s:1s])");
+            let changes: f64 = self.prometheus.query(&query).await?.iter().sum();
+            ensure!(changes <= times, "it has changed {changes} times");
+            Ok(changes == times)
+        })
+        .await
+    }
+
+    async fn await_announcements(&self, stage: &Stage, wanted: [usize; 6]) -> Result<()> {
+        let mut seen = [0; 6];
+        let waiting = until(stage.alert, async || {
+            let now = self.announced(stage.alert)?;
+            seen = std::array::from_fn(|at| now[at] - stage.before[at]);
+            ensure!(
+                seen.iter()
+                    .zip(wanted)
+                    .all(|(seen, wanted)| *seen <= wanted)
+            );
+            Ok(seen == wanted)
+        });
+        let outcome = waiting.await;
+        outcome.with_context(|| format!("announced {seen:?} instead of {wanted:?}"))
+    }
+
+    async fn fires(&self, stage: &Stage) -> Result<()> {
+        self.await_announcements(stage, [1, 1, 1, 0, 0, 0]).await?;
+        for member in self.cluster.running() {
+            let listed = command(&self.cluster.members[member], "alert list").await?;
+            let times = listed.matches(&format!(": {} ", stage.alert)).count();
+            ensure!(times == 1, "member {member} lists: {listed}");
+        }
+        self.changed_in_prometheus(stage, stage.alert, 1.0).await
+    }
+
+    async fn clears(&mut self, stage: &Stage) -> Result<()> {
+        self.await_announcements(stage, [1; 6]).await?;
+        self.changed_in_prometheus(stage, stage.alert, 2.0).await?;
+        self.cleared.insert(stage.alert);
+        Ok(())
+    }
+
+    /// `fault(true)` causes the alert, and `fault(false)` removes the cause.
+    async fn cycle(
+        &mut self,
+        alert: &'static str,
+        mut fault: impl AsyncFnMut(&World, bool) -> Result<()>,
+    ) -> Result<()> {
+        let stage = self.stage(alert).await?;
+        fault(self, true).await?;
+        self.fires(&stage).await?;
+        fault(self, false).await?;
+        self.clears(&stage).await
+    }
+
+    /// Makes the database run a statement whenever messages are stored, or stop doing so.
+    fn on_commit(&self, statement: Option<&str>) -> Result<()> {
+        let statement = statement.unwrap_or("NULL");
+        self.sql(&format!(
+            "CREATE OR REPLACE FUNCTION fault() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN {statement}; RETURN NULL; END'"
+        ))?;
+        Ok(())
+    }
+
+    /// Gives each member a 90-day certificate for the second host.
+    async fn install_certificate(&self, days_left: u64) -> Result<()> {
+        const DAY: u64 = 86_400;
+        let mut params = rcgen::CertificateParams::new(["second.localhost".to_owned()])?;
+        let now = rcgen::date_time_ymd(1970, 1, 1) + UNIX_EPOCH.elapsed()?;
+        params.not_after = now + Duration::from_secs(days_left * DAY);
+        params.not_before = now - Duration::from_secs((90 - days_left) * DAY);
+        let key = rcgen::KeyPair::generate()?;
+        let pem = params.self_signed(&key)?.pem() + &key.serialize_pem();
+        for (number, member) in self.cluster.members.iter().enumerate() {
+            let directory = member.directory.join("data/certificates");
+            let directory = self.network()?.inside(number, &directory)?;
+            std::fs::create_dir_all(&directory)?;
+            std::fs::write(directory.join("second.pem"), &pem)?;
+            command(member, "reload").await?;
+        }
+        Ok(())
+    }
+}
+
+async fn faults_of_the_database(world: &mut World) -> Result<()> {
+    world.on_commit(None)?;
+    world.sql("CREATE TRIGGER fault AFTER INSERT ON message EXECUTE FUNCTION fault()")?;
+    for (alert, statement) in [
+        ("commits-slow", "PERFORM pg_sleep(1.3)"),
+        ("messages-refused", "RAISE disk_full"),
+    ] {
+        let fault = async |world: &World, on: bool| world.on_commit(on.then_some(statement));
+        world.cycle(alert, fault).await?;
+    }
+    let outage = async |world: &World, on: bool| match on {
+        true => world.network()?.refuse(world.cluster.database.port),
+        false => world.network()?.cut(&[]),
+    };
+    world.cycle("database-down", outage).await
+}
+
+async fn faults_of_one_machine(world: &mut World) -> Result<()> {
+    let renew = async |world: &World, on: bool| {
+        let days_left = if on { 2 } else { 89 };
+        world.install_certificate(days_left).await
+    };
+    world.cycle("certificate-expiring", renew).await?;
+
+    let file = world.cluster.members[1].directory.join("data/filling");
+    let file = world.network()?.inside(1, &file)?;
+    let fill = async |_: &World, on: bool| {
+        // The disk has 512 MiB. With none left, the member could not take part in the cluster.
+        let bytes = if on { 470 << 20 } else { 0 };
+        let mut zeros = std::io::Read::take(std::io::repeat(0), bytes);
+        std::io::copy(&mut zeros, &mut std::fs::File::create(&file)?)?;
+        anyhow::Ok(())
+    };
+    world.cycle("disk-filling", fill).await?;
+
+    let mut idle = Vec::new();
+    let connect = async |world: &World, on: bool| {
+        let member = &world.cluster.members[2];
+        idle.clear();
+        while on && idle.len() < 95 {
+            idle.push(TcpStream::connect((member.address, member.port))?);
+        }
+        anyhow::Ok(())
+    };
+    world.cycle("limit-near", connect).await
+}
+
+async fn faults_of_others(world: &mut World) -> Result<()> {
+    let break_hook = async |world: &World, on: bool| {
+        *world.is_hook_broken.lock() = on;
+        anyhow::Ok(())
+    };
+    world.cycle("hook-failing", break_hook).await?;
+
+    let stage = world.stage("logins-failing").await?;
+    let server = world.cluster.members[1].clone();
+    let guessing = tokio::spawn(async move {
+        loop {
+            let _ = Client::log_in(Way::Starttls, &server, ("u0", "wrong"), "desk").await;
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    });
+    world.fires(&stage).await?;
+    guessing.abort();
+    world.clears(&stage).await
+}
+
+async fn a_gap_between_two_members(world: &mut World) -> Result<()> {
+    let mut followers = Vec::new();
+    for (number, member) in world.cluster.members.iter().enumerate() {
+        let status = world.cluster.status(number).await?;
+        if status["leader"] != status["member"] {
+            followers.push(member.address);
+        }
+    }
+    let ways = [(followers[0], followers[1]), (followers[1], followers[0])];
+    let cut = async |world: &World, on: bool| match on {
+        true => world.network()?.cut(&ways),
+        false => world.network()?.cut(&[]),
+    };
+    world.cycle("members-partitioned", cut).await
+}
+
+/// The keeper dies while it has an alert, which its successor must end without having announced it again.
+async fn the_loss_of_the_keeper(world: &mut World) -> Result<()> {
+    let component = world.stage("component-disconnected").await?;
+    for member in &world.cluster.members {
+        member.change_config(&super::gateway())?;
+        command(member, "reload").await?;
+    }
+    world.fires(&component).await?;
+    until("the alert is saved", async || {
+        let saved = world.sql("SELECT encode(value, 'escape') FROM meta WHERE key = 'alerts'")?;
+        Ok(saved.contains(component.alert))
+    })
+    .await?;
+
+    let keeper = block_in_place(|| world.cluster.agreed())?;
+    let member = world.stage_now("member-missing")?;
+    world.cluster.members[keeper].kill();
+    world.fires(&member).await?;
+    world.changed_in_prometheus(&member, "down", 1.0).await?;
+    block_in_place(|| world.cluster.run(&[keeper]))?;
+    world.clears(&member).await?;
+    world.changed_in_prometheus(&member, "down", 2.0).await?;
+
+    let _gateway = super::connect_gateway(&world.cluster.members[0]).await?;
+    world.clears(&component).await
+}
+
+#[test]
+fn each_alert_fires_and_clears_once_as_root() -> Result<()> {
+    require_root("a network namespace")?;
+    network::enter()?;
+    tokio::runtime::Runtime::new()?.block_on(async {
+        let mut world = World::start().await?;
+        for query in super::dashboard_queries(&world.cluster.members[0]).await? {
+            until(&format!("{query} has a value"), async || {
+                let values = world.prometheus.query(&query).await?;
+                Ok(values.len() == 1 && values[0].is_finite())
+            })
+            .await?;
+        }
+        faults_of_one_machine(&mut world).await?;
+        faults_of_others(&mut world).await?;
+        faults_of_the_database(&mut world).await?;
+        a_gap_between_two_members(&mut world).await?;
+        the_loss_of_the_keeper(&mut world).await?;
+        let all: BTreeSet<_> = CONDITIONS.iter().map(|one| one.name).collect();
+        ensure!(world.cleared == all, "only {:?} were caused", world.cleared);
+        Ok(())
+    })
+}
