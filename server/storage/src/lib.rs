@@ -4,8 +4,10 @@
 //! returns within the configured timeout (4 s by default), so a database that hangs causes an error. JIDs are passed as prepared
 //! strings (RFC 7622): this crate compares them byte by byte and does not depend on XMPP.
 
+mod access;
 mod accounts;
 mod archive;
+mod audit;
 mod backup_file;
 mod clients;
 mod clock_steps;
@@ -41,6 +43,7 @@ mod words;
 
 use std::sync::Arc;
 
+pub use access::{AdminAccess, ApiToken};
 pub use accounts::{AccountSummary, Accounts, Credentials, LastActivity, LoginRecord, ScramKeys};
 pub use archive::{
     Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, ArchivedRow, Commit, CommitError,
@@ -48,6 +51,7 @@ pub use archive::{
     NewMessage, OwnerRow, PageRequest, PosRange, Position, ResendKey, Retained, RowFlags, SentRow,
     Tombstone, Unknown, Watermark,
 };
+pub use audit::{Audit, AuditEntry};
 pub use backup_file::BackupFile;
 pub use clients::{ClientRecord, Clients};
 pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
@@ -89,6 +93,8 @@ pub use values::{AccountId, Run, Timestamp};
 /// Everything the server keeps, behind one handle.
 pub trait Storage:
     Accounts
+    + AdminAccess
+    + Audit
     + Roster
     + Archive
     + HookEvents
@@ -115,6 +121,8 @@ pub trait Storage:
 
 impl<T> Storage for T where
     T: Accounts
+        + AdminAccess
+        + Audit
         + Roster
         + Archive
         + HookEvents

@@ -27,6 +27,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0018_hook_events.sql"),
     include_str!("../../migrations/postgres/0019_idempotency_keys.sql"),
     include_str!("../../migrations/postgres/0020_metric_history.sql"),
+    include_str!("../../migrations/postgres/0021_access.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.

@@ -1,9 +1,11 @@
 //! The PostgreSQL engine: separate pools for logins, archive queries and the console, and one connection that writes the
 //! archive.
 
+mod access;
 mod accounts;
 mod archive;
 mod archive_query;
+mod audit;
 mod clients;
 mod connection;
 mod describe;

@@ -1,9 +1,11 @@
 //! The SQLite engine: one file in WAL mode, one writer thread and a few reader threads.
 
+mod access;
 mod accounts;
 mod archive;
 mod archive_commit;
 mod archive_query;
+mod audit;
 mod clients;
 mod hooks;
 mod idempotency;

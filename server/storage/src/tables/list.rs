@@ -67,6 +67,40 @@ pub(crate) const TABLES: &[Table] = &[
         ],
     },
     Table {
+        name: "api_token",
+        key: 1,
+        columns: &[
+            ("id", Text),
+            ("name", Text),
+            ("scopes", Text),
+            ("hosts", Text),
+            ("created_by", Text),
+            ("created_at", Integer),
+            ("expires_at", Integer),
+        ],
+    },
+    Table {
+        name: "console_logout",
+        key: 1,
+        columns: &[("session", Text), ("expires_at", Integer)],
+    },
+    Table {
+        name: "audit_entry",
+        key: 1,
+        columns: &[
+            ("id", Text),
+            ("at", Integer),
+            ("host", Text),
+            ("caller", Text),
+            ("front_end", Text),
+            ("address", Text),
+            ("operation", Text),
+            ("arguments", Text),
+            ("outcome", Text),
+            ("detail", Text),
+        ],
+    },
+    Table {
         name: "invitation",
         key: 1,
         columns: &[

@@ -13,6 +13,7 @@ use eider_storage::{Config, PostgresConfig, PubsubKeep, PubsubRelation, PubsubTe
 pub const VERSION_5: &str = "DROP TABLE upload, outbox, abuse_report, session_record; DROP FUNCTION upload_of_removed CASCADE;
     DROP TABLE hook_event;
     DROP TABLE client, invitation;
+    DROP TABLE api_token, console_logout, audit_entry;
     DROP TABLE push_registration, push_due;
     DROP TABLE metric_history, idempotency_key;
     DROP TABLE pubsub_child, pubsub_event, pubsub_expiry, pubsub_gone, pubsub_maker, pubsub_size;

@@ -66,6 +66,8 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
     )
     .await
     .unwrap();
+    s.token_add(&access::token("t", &[]), 9).await.unwrap();
+    s.audit_put(&access::entry(1, None)).await.unwrap();
     let client = clients::client("phone", 1);
     s.client_add(alice, &client, 9).await.unwrap();
     let invitation = invitations::invitation("i", alice);

@@ -1,5 +1,6 @@
 //! One test suite for both engines. Each test gets its own database.
 
+pub mod access;
 pub mod accounts;
 pub mod archive;
 pub mod clients;
@@ -199,6 +200,8 @@ macro_rules! conformance {
             push::accounts_with_push_are_listed_once,
             hooks::events_wait_in_order, hooks::events_are_written_only_with_their_change,
             metric_history::rows_are_replaced_read_newest_first_and_expired,
+            access::tokens_are_unique_limited_and_removed, access::logouts_stay_until_their_session_expires,
+            access::audit_entries_keep_their_first_outcome,
             reports::the_newest_reports_stay,
             clients::clients_are_kept_updated_and_forgotten,
             clients::keys_are_upgraded_only_if_unchanged,

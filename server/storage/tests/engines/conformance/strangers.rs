@@ -19,7 +19,9 @@ use super::*;
 
 /// The traits' sources: where the list of calls comes from.
 const TRAITS: &[&str] = &[
+    include_str!("../../../src/access.rs"),
     include_str!("../../../src/accounts.rs"),
+    include_str!("../../../src/audit.rs"),
     include_str!("../../../src/archive.rs"),
     include_str!("../../../src/clients.rs"),
     include_str!("../../../src/hooks.rs"),

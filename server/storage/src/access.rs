@@ -1,0 +1,55 @@
+//! Access for administrators: API tokens, and console sessions that have been ended.
+
+use async_trait::async_trait;
+
+use crate::{Error, Timestamp};
+
+/// An API token, without its secret.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ApiToken {
+    /// The hash of the secret.
+    pub id: String,
+    /// Unique among all tokens.
+    pub name: String,
+    pub scopes: Vec<String>,
+    /// Empty if the token is for all hosts.
+    pub hosts: Vec<String>,
+    pub created_by: String,
+    pub created_at: Timestamp,
+    pub expires_at: Timestamp,
+}
+
+/// Storage of API tokens and console logouts.
+#[async_trait]
+pub trait AdminAccess {
+    /// Stores a token. Fails with `Conflict` if its name is taken, and with `Full` if there are already `tokens_max`.
+    async fn token_add(&self, token: &ApiToken, tokens_max: u32) -> Result<(), Error>;
+
+    /// The token with this id, even if it has expired.
+    async fn token_get(&self, id: &str) -> Result<Option<ApiToken>, Error>;
+
+    /// At most `limit` tokens whose name comes after `after`, ordered by name. With `host`, only those for that host alone.
+    async fn token_list(
+        &self,
+        host: Option<&str>,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<ApiToken>, Error>;
+
+    /// Deletes a token, and returns whether it existed. With `host`, only if it is for that host alone.
+    async fn token_remove(&self, host: Option<&str>, name: &str) -> Result<bool, Error>;
+
+    /// Records that a console session has ended, and forgets those that had expired by `now`.
+    async fn logout_add(
+        &self,
+        session: &str,
+        expires_at: Timestamp,
+        now: Timestamp,
+    ) -> Result<(), Error>;
+
+    /// Whether a console session has been ended.
+    async fn logout_exists(&self, session: &str) -> Result<bool, Error>;
+}
+
+pub(crate) const NAME_TAKEN: Error = Error::Conflict("the token's name is taken");
+pub(crate) const TOO_MANY_TOKENS: Error = Error::Full("too many tokens");

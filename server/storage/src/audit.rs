@@ -1,0 +1,46 @@
+//! The audit log of administrative operations.
+
+use async_trait::async_trait;
+
+use crate::{Error, Timestamp};
+
+/// One entry of the audit log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AuditEntry {
+    /// Chosen by the writer, so that the order of ids is the order in time.
+    pub id: String,
+    pub at: Timestamp,
+    /// `None` if the operation concerns the whole server.
+    pub host: Option<String>,
+    pub caller: String,
+    pub front_end: String,
+    /// The caller's IP address.
+    pub address: Option<String>,
+    pub operation: String,
+    /// JSON.
+    pub arguments: String,
+    /// `None` until it is known.
+    pub outcome: Option<String>,
+    pub detail: Option<String>,
+}
+
+/// Storage of the audit log.
+#[async_trait]
+pub trait Audit {
+    /// Stores an entry, or the outcome of a stored entry that has none yet. Writes can be repeated and can arrive in any order.
+    async fn audit_put(&self, entry: &AuditEntry) -> Result<(), Error>;
+
+    /// At most `limit` entries of one host or of all, with ids below `before`, newest first.
+    async fn audit_list(
+        &self,
+        host: Option<&str>,
+        before: &str,
+        limit: u32,
+    ) -> Result<Vec<AuditEntry>, Error>;
+
+    /// The id of the oldest among the newest `count` entries, or `None` if there are fewer.
+    async fn audit_boundary(&self, count: u32) -> Result<Option<String>, Error>;
+
+    /// Deletes at most `limit` entries with ids below `before`, and returns their number.
+    async fn audit_sweep(&self, before: &str, limit: u32) -> Result<u64, Error>;
+}

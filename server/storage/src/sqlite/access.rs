@@ -1,0 +1,95 @@
+//! API tokens and console logouts on SQLite.
+
+use async_trait::async_trait;
+use rusqlite::{Row, params};
+
+use super::{Sqlite, all, execute, optional};
+use crate::access::{NAME_TAKEN, TOO_MANY_TOKENS};
+use crate::values::{joined, split};
+use crate::{AdminAccess, ApiToken, Error, Timestamp};
+
+fn token(row: &Row<'_>) -> rusqlite::Result<ApiToken> {
+    Ok(ApiToken {
+        id: row.get(0)?,
+        name: row.get(1)?,
+        scopes: split(&row.get::<_, String>(2)?),
+        hosts: split(&row.get::<_, String>(3)?),
+        created_by: row.get(4)?,
+        created_at: Timestamp(row.get(5)?),
+        expires_at: Timestamp(row.get(6)?),
+    })
+}
+
+#[async_trait]
+impl AdminAccess for Sqlite {
+    async fn token_add(&self, token: &ApiToken, tokens_max: u32) -> Result<(), Error> {
+        let new = token.clone();
+        self.write(move |connection| {
+            let sql = "SELECT count(*) FROM api_token";
+            if optional(connection, sql, [], |row| row.get::<_, u32>(0))? >= Some(tokens_max) {
+                return Err(TOO_MANY_TOKENS);
+            }
+            let sql = "INSERT INTO api_token (id, name, scopes, hosts, created_by, created_at, expires_at)
+                       VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) ON CONFLICT DO NOTHING";
+            let (scopes, hosts) = (joined(&new.scopes), joined(&new.hosts));
+            let values = params![
+                new.id, new.name, scopes, hosts, new.created_by, new.created_at.0, new.expires_at.0
+            ];
+            match execute(connection, sql, values)? {
+                0 => Err(NAME_TAKEN),
+                _ => Ok(()),
+            }
+        })
+        .await
+    }
+
+    async fn token_get(&self, id: &str) -> Result<Option<ApiToken>, Error> {
+        let id = id.to_owned();
+        let sql = "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token WHERE id = ?1";
+        self.read(move |connection| optional(connection, sql, [id], token))
+            .await
+    }
+
+    async fn token_list(
+        &self,
+        host: Option<&str>,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<ApiToken>, Error> {
+        let (host, after) = (host.map(str::to_owned), after.to_owned());
+        let sql =
+            "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token
+                   WHERE (?1 IS NULL OR hosts = ?1) AND name > ?2 ORDER BY name LIMIT ?3";
+        self.read(move |connection| all(connection, sql, params![host, after, limit], token))
+            .await
+    }
+
+    async fn token_remove(&self, host: Option<&str>, name: &str) -> Result<bool, Error> {
+        let (host, name) = (host.map(str::to_owned), name.to_owned());
+        let sql = "DELETE FROM api_token WHERE (?1 IS NULL OR hosts = ?1) AND name = ?2";
+        self.write(move |connection| Ok(execute(connection, sql, params![host, name])? > 0))
+            .await
+    }
+
+    async fn logout_add(
+        &self,
+        session: &str,
+        expires_at: Timestamp,
+        now: Timestamp,
+    ) -> Result<(), Error> {
+        let session = session.to_owned();
+        self.write(move |connection| {
+            execute(connection, "DELETE FROM console_logout WHERE expires_at < ?1", [now.0])?;
+            let sql = "INSERT INTO console_logout (session, expires_at) VALUES (?1, ?2) ON CONFLICT DO NOTHING";
+            execute(connection, sql, params![session, expires_at.0]).map(drop)
+        })
+        .await
+    }
+
+    async fn logout_exists(&self, session: &str) -> Result<bool, Error> {
+        let session = session.to_owned();
+        let sql = "SELECT 1 FROM console_logout WHERE session = ?1";
+        self.read(move |connection| Ok(optional(connection, sql, [session], |_| Ok(()))?.is_some()))
+            .await
+    }
+}

@@ -1,0 +1,102 @@
+//! API tokens, console logouts and the audit log on either engine.
+
+use eider_storage::{ApiToken, AuditEntry, Error};
+
+use super::*;
+
+pub fn token(name: &str, hosts: &[&str]) -> ApiToken {
+    ApiToken {
+        id: format!("hash of {name}"),
+        name: name.into(),
+        scopes: vec!["accounts:read".into(), "rooms:write".into()],
+        hosts: hosts.iter().map(|host| (*host).to_owned()).collect(),
+        created_by: "system user".into(),
+        created_at: at(0),
+        expires_at: at(9),
+    }
+}
+
+pub fn entry(n: i64, host: Option<&str>) -> AuditEntry {
+    AuditEntry {
+        id: format!("id{n}"),
+        at: at(n),
+        host: host.map(str::to_owned),
+        caller: "token a".into(),
+        front_end: "api".into(),
+        address: Some("192.0.2.1".into()),
+        operation: "user-add".into(),
+        arguments: "{}".into(),
+        outcome: None,
+        detail: None,
+    }
+}
+
+pub async fn tokens_are_unique_limited_and_removed(bench: &mut Bench) {
+    let s = &bench.storage;
+    let (a, b, c) = (
+        token("a", &[]),
+        token("b", &["one"]),
+        token("c", &["one", "two"]),
+    );
+    for token in [&c, &a, &b] {
+        s.token_add(token, 3).await.unwrap();
+    }
+    let same_name = ApiToken {
+        id: "other".into(),
+        ..a.clone()
+    };
+    assert!(matches!(
+        s.token_add(&same_name, 9).await,
+        Err(Error::Conflict(_))
+    ));
+    assert!(matches!(
+        s.token_add(&token("d", &[]), 3).await,
+        Err(Error::Full(_))
+    ));
+    assert_eq!(s.token_get(&a.id).await.unwrap(), Some(a));
+    assert_eq!(s.token_list(None, "a", 9).await.unwrap(), [b.clone(), c]);
+    assert_eq!(s.token_list(None, "", 1).await.unwrap().len(), 1);
+    assert!(!s.token_remove(Some("one"), "c").await.unwrap());
+    assert_eq!(s.token_list(Some("one"), "", 9).await.unwrap(), [b]);
+    assert!(s.token_remove(Some("one"), "b").await.unwrap());
+    assert!(s.token_remove(None, "c").await.unwrap());
+    assert_eq!(s.token_get("hash of c").await.unwrap(), None);
+}
+
+pub async fn logouts_stay_until_their_session_expires(bench: &mut Bench) {
+    let s = &bench.storage;
+    s.logout_add("a", at(5), at(0)).await.unwrap();
+    s.logout_add("a", at(5), at(1)).await.unwrap();
+    assert!(s.logout_exists("a").await.unwrap() && !s.logout_exists("b").await.unwrap());
+    s.logout_add("b", at(9), at(6)).await.unwrap();
+    assert!(!s.logout_exists("a").await.unwrap() && s.logout_exists("b").await.unwrap());
+}
+
+pub async fn audit_entries_keep_their_first_outcome(bench: &mut Bench) {
+    let s = &bench.storage;
+    let begun = entry(1, Some("one"));
+    let done = AuditEntry {
+        outcome: Some("done".into()),
+        ..begun.clone()
+    };
+    for entry in [
+        &begun,
+        &done,
+        &begun,
+        &entry(2, None),
+        &entry(3, Some("one")),
+    ] {
+        s.audit_put(entry).await.unwrap();
+    }
+    let list = async |host, before, limit| s.audit_list(host, before, limit).await.unwrap();
+    assert_eq!(
+        list(Some("one"), "z", 9).await,
+        [entry(3, Some("one")), done]
+    );
+    assert_eq!(list(None, "id3", 1).await, [entry(2, None)]);
+    assert_eq!(s.audit_boundary(4).await.unwrap(), None);
+    assert_eq!(s.audit_boundary(1).await.unwrap().as_deref(), Some("id3"));
+    assert_eq!(s.audit_sweep("id3", 1).await.unwrap(), 1);
+    assert_eq!(s.audit_sweep("id3", 9).await.unwrap(), 1);
+    assert_eq!(list(None, "z", 9).await, [entry(3, Some("one"))]);
+}
