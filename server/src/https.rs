@@ -2,16 +2,19 @@
 //! each response.
 
 use std::error::Error;
+use std::path::Path;
 use std::time::Duration;
 
 use axum::http::{Request, Response};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Limited};
-use hyper::body::Body;
+use hyper::body::{Body, Incoming};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
 
 use crate::errors::causes;
@@ -22,6 +25,21 @@ pub const BODY_BYTES: usize = 256 * 1024;
 /// The public root CAs. They are built in, because a minimal system may have no CA bundle.
 pub fn public_authorities() -> RootCertStore {
     webpki_roots::TLS_SERVER_ROOTS.iter().cloned().collect()
+}
+
+/// The CAs in a PEM file.
+///
+/// # Errors
+/// If it cannot be read, or has no certificate.
+pub fn authorities(path: &Path) -> Result<RootCertStore, String> {
+    let mut roots = RootCertStore::empty();
+    let read = CertificateDer::pem_file_iter(path).map_err(|error| error.to_string())?;
+    let read: Result<Vec<_>, _> = read.collect();
+    let (added, _) = roots.add_parsable_certificates(read.map_err(|error| error.to_string())?);
+    match added {
+        0 => Err("the file contains no certificate".to_owned()),
+        _ => Ok(roots),
+    }
 }
 
 /// An HTTP/1.1 client with a fixed set of trusted CAs and a timeout for each request.
@@ -59,6 +77,18 @@ where
         Ok(Https { client, within })
     }
 
+    /// Sends a request and returns the head of the response. The caller must limit the time for this, and the body.
+    ///
+    /// # Errors
+    /// Why there is no response.
+    pub async fn start(&self, request: Request<B>) -> Result<Response<Incoming>, String> {
+        let place = request.uri().host().unwrap_or_default().to_owned();
+        self.client.request(request).await.map_err(|error| {
+            let cause = error.source().map(causes).unwrap_or_default();
+            format!("{place} cannot be reached: {cause}")
+        })
+    }
+
     /// Sends a request and reads the answer to its end.
     ///
     /// # Errors
@@ -66,11 +96,7 @@ where
     pub async fn ask(&self, request: Request<B>) -> Result<Response<Bytes>, String> {
         let place = request.uri().host().unwrap_or_default().to_owned();
         let answer = async {
-            let answer = self.client.request(request).await.map_err(|error| {
-                let cause = error.source().map(causes).unwrap_or_default();
-                format!("{place} cannot be reached: {cause}")
-            })?;
-            let (parts, body) = answer.into_parts();
+            let (parts, body) = self.start(request).await?.into_parts();
             let body = Limited::new(body, BODY_BYTES).collect().await;
             let body =
                 body.map_err(|error| format!("cannot read the response from {place}: {error}"))?;

@@ -74,7 +74,7 @@ const IMPORTS: [(&str, &str); 31] = [
         "server",
         "access account admin aws uploads c2s calls cluster services config listener pages peers pubsub router s2s sessions slots stream tls web xep",
     ),
-    ("cli", "admin config dns s2s server uploads xep"),
+    ("cli", "admin config dns https s2s server uploads xep"),
     ("lib", ""),
 ];
 /// Modules that are stored with their feature, but belong to another layer of [`IMPORTS`] than their top directory.

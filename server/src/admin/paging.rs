@@ -83,14 +83,14 @@ impl Page {
     }
 }
 
-/// One page of a short list that is in memory anyway. Without `after` and `limit`, the list keeps its own order.
+/// One page of a short list that is in memory anyway. If there is only one page, the list keeps its own order.
 pub fn slice<T>(
     mut all: Vec<T>,
     after: Option<&str>,
     limit: Option<u32>,
     key: impl Fn(&T) -> &str,
 ) -> Vec<T> {
-    if after.is_some() || limit.is_some() {
+    if after.is_some() || limit.is_some_and(|limit| all.len() >= limit as usize) {
         all.retain(|one| after.is_none_or(|after| key(one) > after));
         all.sort_by(|a, b| key(a).cmp(key(b)));
         all.truncate(limit.map_or(usize::MAX, |limit| limit as usize));

@@ -144,6 +144,16 @@ impl Command {
             _ => true,
         }
     }
+
+    /// Whether the command works on this machine's files or processes, so that `--server` makes no sense.
+    fn is_local(&self) -> bool {
+        match self {
+            Command::Serve | Command::Init(_) | Command::Dev(_) | Command::Idle => true,
+            Command::Backup(_) | Command::Restore(_) | Command::Storage(_) => true,
+            Command::Config(_) => self.is_about_a_server(),
+            _ => false,
+        }
+    }
 }
 
 /// Parses the arguments of this process and runs the subcommand.
@@ -157,7 +167,10 @@ pub fn main() -> ExitCode {
     if !matches!(command, Command::Man { .. }) {
         lifecycle::keep_files_private();
     }
-    if command.is_about_a_server() {
+    if let Err(failure) = cli::remote::check_options(&global, command.is_local()) {
+        return cli::exit(&global, Err(failure));
+    }
+    if command.is_about_a_server() && !global.remote.is_set() {
         global.find_config_file();
     }
     let result = match command {

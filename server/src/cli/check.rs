@@ -58,7 +58,10 @@ pub async fn run(global: &Global, check: Check) -> Result<(), Failure> {
         return Ok(());
     }
     let (member, no_dns) = (check.member.id(global).await?, check.no_dns);
-    if member.is_some() {
+    if global.remote.is_set() && check.dns_server.is_some() {
+        return Err(super::remote::local_only().hint("omit --dns-server"));
+    }
+    if member.is_some() || global.remote.is_set() {
         let request = operations::check::Check { member, no_dns };
         return report(global, &ask(global, request).await?);
     }

@@ -26,6 +26,7 @@ pub mod page;
 pub mod password;
 pub mod pubsub;
 pub mod push;
+pub mod remote;
 pub mod report;
 pub mod request;
 mod restore;
@@ -82,6 +83,8 @@ pub struct Global {
     /// Print JSON for scripts, one object per line
     #[arg(long, global = true)]
     pub json: bool,
+    #[command(flatten)]
+    pub remote: remote::Remote,
 }
 
 impl Global {
@@ -126,6 +129,9 @@ impl Global {
     }
 
     fn read(&self, sources: &Sources) -> Result<Config, Failure> {
+        if self.remote.is_set() {
+            return Err(remote::local_only());
+        }
         sources.load().map_err(|e| {
             let hint = if matches!(e, crate::config::Error::Read { .. }) {
                 "check the path, and that this user can read the file and its directory".to_owned()
@@ -141,6 +147,9 @@ impl Global {
         let mut text = std::env::args()
             .next()
             .unwrap_or_else(|| "eider".to_owned());
+        if self.remote.is_set() {
+            return format!("{text}{}", self.remote.flags());
+        }
         if let Some(file) = &self.config {
             text = format!("{text} --config {}", file.display());
         }

@@ -1,5 +1,5 @@
-//! Sends a request to the running server. If no server is running and the request needs only the database, the command opens
-//! the database and handles the request itself.
+//! Sends a request to the running server, on this machine or with `--server`. If no server is running and the request needs only
+//! the database, the command opens the database and handles the request itself.
 
 use std::fs::Metadata;
 use std::io;
@@ -64,6 +64,9 @@ pub async fn ask_with(
     request: Request,
     mut on_reply: impl FnMut(Reply),
 ) -> Result<Value, Failure> {
+    if global.remote.is_set() {
+        return global.remote.ask(&request, on_reply).await;
+    }
     let socket = find_socket(global, &request)?;
     let client = ControlClient::start(&socket, &request).await.map_err(|e| {
         let what = format!(

@@ -10,9 +10,6 @@ use axum::http::{HeaderValue, Method, Request, Response};
 use bytes::Bytes;
 use instant_acme::{BodyWrapper, BytesResponse, HttpClient, Problem};
 use parking_lot::Mutex;
-use rustls::RootCertStore;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 
@@ -82,7 +79,7 @@ impl Http {
     pub fn new(trusted: Option<&Path>) -> Result<Self, Refusal> {
         let roots = match trusted {
             None => https::public_authorities(),
-            Some(path) => authorities(path).map_err(|why| {
+            Some(path) => https::authorities(path).map_err(|why| {
                 let path = path.display();
                 Refusal::away(format!("acme.ca_file, {path}: {why}"))
             })?,
@@ -160,18 +157,6 @@ impl HttpClient for Http {
             let body = Box::new(body);
             Ok(BytesResponse { parts, body })
         })
-    }
-}
-
-/// Those in a file.
-fn authorities(path: &Path) -> Result<RootCertStore, String> {
-    let mut roots = RootCertStore::empty();
-    let read = CertificateDer::pem_file_iter(path).map_err(|error| error.to_string())?;
-    let read: Result<Vec<_>, _> = read.collect();
-    let (added, _) = roots.add_parsable_certificates(read.map_err(|error| error.to_string())?);
-    match added {
-        0 => Err("the file contains no certificate".to_owned()),
-        _ => Ok(roots),
     }
 }
 
