@@ -281,13 +281,15 @@ metrics! {
     cpu_cores: Sampled = sampled(&[]),
     /// Space that is available in the file system of the data directory, in bytes.
     pub disk_free_bytes: Sampled = sampled(&[]) => Min,
+    /// Total size of the file system of the data directory, in bytes.
+    pub disk_size_bytes: Sampled = sampled(&[]) => Min,
     /// 1 if the database responds and messages can be stored, otherwise 0.
     pub database_up: MemberLevel = family(&[]) => Min,
     /// Time from reading a client's stanza until it is handled, in seconds, for every 16th stanza. This includes a message's commit.
     pub stanza_seconds: ByKind<Histogram> = stanza_histograms,
-    /// Messages refused because the server could not store them: the write queue was full, or the commit failed.
-    pub messages_refused: Counter = counter,
-    /// Current use of a limit at which something is refused or dropped. For a limit per session or address, the highest use.
+    /// Messages refused because the server could not store them: the write queue was full or too slow, or the commit failed.
+    pub messages_refused: Sampled = sampled_total(&[]),
+    /// Current use of a limit at which something is refused or dropped. For a limit per address, the highest use.
     limit_used: Sampled = sampled(&["limit"]) => Max,
     /// The value of each limit in `eider_limit_used`.
     limit_max: Sampled = sampled(&["limit"]) => Min,
@@ -308,9 +310,9 @@ metrics! {
     /// Total size of the files for which upload slots were granted, in bytes, by host.
     upload_bytes: Sampled = sampled_total(&["host"]),
     /// Items published to pubsub services and PEP nodes.
-    pub pubsub_publishes: Counter = counter,
+    pub pubsub_publishes: Sampled = sampled_total(&[]),
     /// Notifications sent by pubsub services and PEP nodes, counted once for each recipient.
-    pub pubsub_notifications: Counter = counter,
+    pub pubsub_notifications: Sampled = sampled_total(&[]),
     /// 1 if an external component is connected, otherwise 0. In a cluster, only the keeper reports it.
     pub component_connected: Sampled = sampled(&["component"]) => Max,
     /// Stanzas that are queued for an external component, or that it has not confirmed yet.
@@ -455,6 +457,12 @@ impl Metrics {
     pub fn commit(&self, took: Duration, messages: usize) {
         self.commit_seconds.observe(took.as_secs_f64());
         self.commit_messages.observe(messages as f64);
+    }
+
+    /// Counts a session of this host that has been bound or restored.
+    pub fn session_added(&self, host: &str) {
+        self.sessions.inc();
+        self.host(host).sessions.inc();
     }
 }
 

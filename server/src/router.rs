@@ -449,6 +449,12 @@ impl Router {
         let unavailable = StanzaError::new(StanzaCondition::ServiceUnavailable);
         self.delivery.bounce(&delivery.stanza, &unavailable);
     }
+
+    /// Reports the requests that wait for an answer, and the tables of the rooms.
+    pub fn measure(&self, metrics: &Metrics) {
+        self.asks.measure(metrics);
+        self.rooms.measure(metrics);
+    }
 }
 
 /// Loads the data that a stanza needs and has it routed again, or refuses it if the database fails.

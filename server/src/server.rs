@@ -12,6 +12,7 @@ pub mod extensions;
 mod first_account;
 pub(crate) mod keys;
 pub(crate) mod listeners;
+mod measuring;
 mod probes;
 pub(crate) mod session_transfer;
 
@@ -31,7 +32,6 @@ use crate::admin::commands::{
     Answers, ClusterCommands, CommandForwarder, Commands, ConfigSource, Live,
 };
 use crate::admin::log::LogControl;
-use crate::admin::metrics::recorder;
 use crate::admin::reload::Reloader;
 use crate::admin::{alerts, components, health, maintenance, socket};
 use crate::c2s::bind;
@@ -255,16 +255,7 @@ pub(crate) async fn build(
         peers,
     };
     let core = Core::build(ground).await?;
-    health::show_queues(
-        &begun.metrics,
-        &core.parts.sessions,
-        core.parts.writer.depth(),
-    );
-    health::show_pools(&begun.metrics, storage.clone());
-    let stop = begun.lifecycle.soft_stop().clone();
-    // The drain waits for this task, so that its last rows are stored before the database closes.
-    let recording = recorder::run(begun.metrics.clone(), storage.clone(), stop);
-    begun.lifecycle.tasks().spawn(recording);
+    measuring::start(begun, &core, tls);
     Ok(core)
 }
 
@@ -325,6 +316,7 @@ pub(crate) fn start_maintenance(
     tokio::spawn(health::watch(
         storage.clone(),
         core.parts.writer.pulse(),
+        core.parts.metrics.clone(),
         lifecycle.clone(),
     ));
     let (rows, changes) = (storage.clone(), core.extensions.changes.clone());

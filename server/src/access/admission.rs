@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 
 use super::counted_address;
 use crate::config::{Accepting, Limits};
+use crate::metrics::Metrics;
 
 const SECOND: Duration = Duration::from_secs(1);
 /// From this many addresses on, those without a connection are forgotten once a second.
@@ -289,6 +290,42 @@ impl Admission {
     /// Connections that are not logged in now.
     pub fn before_login(&self) -> u64 {
         self.state.lock().before_login
+    }
+
+    /// Reports the use of the limits, and for those per address, the highest use.
+    pub fn measure(&self, metrics: &Metrics, limits: &Limits) {
+        let state = self.state.lock();
+        let (mut before_login, mut bytes, mut sessions) = (0, 0, 0);
+        for address in state.addresses.values() {
+            before_login = address.before_login.max(before_login);
+            bytes = address.bytes_before_login.max(bytes);
+            sessions = address.sessions.max(sessions);
+        }
+        metrics.limit(
+            "limits.connections_before_login",
+            state.before_login,
+            limits.connections_before_login,
+        );
+        metrics.limit(
+            "limits.bytes_before_login_total",
+            state.bytes_before_login,
+            limits.bytes_before_login_total,
+        );
+        metrics.limit(
+            "limits.connections_before_login_per_address",
+            before_login,
+            limits.connections_before_login_per_address,
+        );
+        metrics.limit(
+            "limits.bytes_before_login_per_address",
+            bytes,
+            limits.bytes_before_login_per_address,
+        );
+        metrics.limit(
+            "limits.sessions_per_address",
+            sessions,
+            limits.sessions_per_address,
+        );
     }
 }
 

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use crate::metrics::Metrics;
+
 /// A bounded number of places. While all are taken, who waits is served by
 /// weight, the heaviest first, then in order of arrival; when too many wait, the
 /// lightest that came last is turned away.
@@ -95,6 +97,12 @@ impl WeightedGate {
             }
         }
         state.free += 1;
+    }
+
+    /// Reports the length of the queue as the limit with this name.
+    pub fn measure(&self, metrics: &Metrics, name: &str) {
+        let waiting = self.state.lock().waiting.len();
+        metrics.limit(name, waiting, self.max_waiting);
     }
 }
 

@@ -21,6 +21,7 @@ use tokio::time::Instant;
 use crate::account::push::{Devices, Registered};
 use crate::cluster::peers::{Peers, messages};
 use crate::config::ConfigWatch;
+use crate::metrics::Metrics;
 
 /// How long a total that is at its limit is trusted. It is then read again, because recent acknowledgements may not have been
 /// stored when it was read.
@@ -330,6 +331,11 @@ impl AccountCache {
     pub fn forget_where(&self, is_stale: impl Fn(&str) -> bool) {
         self.cache.retain(|account, _| !is_stale(account.as_str()));
         self.registered.invalidate();
+    }
+
+    /// Reports its size.
+    pub fn measure(&self, metrics: &Metrics) {
+        metrics.cache("accounts", self.cache.weight(), self.cache.capacity());
     }
 }
 

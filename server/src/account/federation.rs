@@ -25,6 +25,7 @@ use crate::cluster::peers::{Peers, Receipt, Stay, messages};
 use crate::cluster::slots::Slot;
 use crate::config::ConfigWatch;
 use crate::destination::Destination;
+use crate::metrics::Metrics;
 use crate::sessions::SessionHandle;
 use crate::sessions::answers::Answers;
 use crate::sessions::federation::{Outbound, OutboundRoute};
@@ -347,6 +348,12 @@ impl RemoteDomains {
     pub fn present(&self, contact: &BareJid) -> Vec<Arc<SessionHandle>> {
         let visitors = self.visitors.lock();
         visitors.present.get(contact).cloned().unwrap_or_default()
+    }
+
+    /// Reports how many remote contacts are known to be available.
+    pub fn measure(&self, metrics: &Metrics) {
+        let present = self.visitors.lock().present.len();
+        metrics.limit("available_remote_contacts", present, PRESENT_MAX);
     }
 }
 

@@ -25,6 +25,7 @@ use super::subscription::{
 
 use crate::cluster::peers::{Peers, messages};
 use crate::errors::storage_error;
+use crate::metrics::Metrics;
 
 const LOCKS: usize = 256;
 /// Contacts that an account has in the mean, for the bound of the cache.
@@ -496,6 +497,15 @@ impl Rosters {
         account: AccountId,
     ) -> Result<Vec<PendingRequest>, eider_storage::Error> {
         self.storage.pending_list(account).await
+    }
+
+    /// Reports the size of the cache.
+    pub fn measure(&self, metrics: &Metrics) {
+        metrics.cache(
+            "roster_contacts",
+            self.contacts.weight(),
+            self.contacts.capacity(),
+        );
     }
 }
 

@@ -178,10 +178,10 @@ impl Writer {
         }
     }
 
-    /// Returns a function that reads the length of the queue. It does not keep the writer alive.
-    pub fn depth(&self) -> impl Fn() -> usize + Send + Sync + use<> {
+    /// Has the metrics show the queue. This does not keep the writer alive.
+    pub fn show(&self, metrics: &Metrics) {
         let queue = self.closer.0.clone();
-        move || queue.len()
+        metrics.on_scrape(move |metrics| queue.measure(metrics));
     }
 
     /// The writer's heartbeat, for health checks. It does not keep the writer alive.
@@ -319,9 +319,10 @@ impl WriterTask {
                 self.metrics.commit_failures.inc();
                 let may_retry = may_pass(&error) && !self.queue.is_closed();
                 let messages = batch.messages.into_iter();
-                let (retried, refused): (Vec<_>, _) =
+                let (retried, refused): (Vec<_>, Vec<_>) =
                     messages.partition(|one| may_retry && one.stays());
                 let is_settled = retried.is_empty();
+                self.queue.refused.inc_by(refused.len() as u64);
                 refuse(refused, &error);
                 self.queue.put_back(retried);
                 self.paid.extend(batch.paid);

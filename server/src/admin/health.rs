@@ -24,6 +24,16 @@ const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
 const TRIAL_KEY: &str = "written";
 const TRIAL_BYTES: usize = 32 * 1024;
 
+/// Returns what is wrong with reading or writing, if anything, and shows that in the metrics.
+pub async fn check(storage: &dyn Storage, writer: &Pulse, metrics: &Metrics) -> Option<String> {
+    let trouble = trouble(storage, writer).await;
+    metrics
+        .database_up
+        .get_or_create(&[])
+        .set(trouble.is_none().into());
+    trouble
+}
+
 /// What is wrong with reading or writing, if anything.
 pub async fn trouble(storage: &dyn Storage, writer: &Pulse) -> Option<String> {
     match storage.ping().await {
@@ -65,14 +75,19 @@ async fn try_writing(storage: &dyn Storage) -> Result<(), eider_storage::Error> 
 
 /// Looks at the database and at the archive writer until the drain begins: while one does not answer or write,
 /// the server is degraded. To be started once the server is ready.
-pub async fn watch(storage: Arc<dyn Storage>, writer: Arc<Pulse>, lifecycle: Lifecycle) {
+pub async fn watch(
+    storage: Arc<dyn Storage>,
+    writer: Arc<Pulse>,
+    metrics: Arc<Metrics>,
+    lifecycle: Lifecycle,
+) {
     let mut well = true;
     loop {
         tokio::select! {
             () = tokio::time::sleep(POLL_INTERVAL) => {}
             () = lifecycle.soft_stop().cancelled() => return,
         }
-        match trouble(storage.as_ref(), &writer).await {
+        match check(storage.as_ref(), &writer, &metrics).await {
             None if well => {}
             None => {
                 well = true;
@@ -112,20 +127,21 @@ pub fn show_pools(metrics: &Metrics, storage: Arc<dyn Storage>) {
             let levels = metrics.pool(state.name);
             levels.busy.set(state.in_use.into());
             levels.open.set(state.connections_open.into());
+            metrics
+                .pool_max
+                .set(&[state.name], state.connections_max.into());
+            metrics
+                .pool_waiting
+                .set(&[state.name], state.waiting.into());
         }
     });
 }
 
-/// Has the metrics show what waits: for sessions, in sessions, for the archive.
-pub fn show_queues(
-    metrics: &Metrics,
-    sessions: &Arc<Sessions>,
-    archive_depth: impl Fn() -> usize + Send + Sync + 'static,
-) {
+/// Has the metrics show what waits for sessions and in sessions.
+pub fn show_queues(metrics: &Metrics, sessions: &Arc<Sessions>) {
     // Weak: metrics outlive the sessions by the last scrape, and must not keep them.
     let sessions = Arc::downgrade(sessions);
     metrics.on_scrape(move |metrics| {
-        metrics.archive_queue_stanzas.set(level(archive_depth()));
         let Some(sessions) = sessions.upgrade() else {
             return;
         };
@@ -199,7 +215,12 @@ mod tests {
         lifecycle.set_readiness(Readiness::Ready);
         let pulse = writer.pulse();
         assert_eq!(trouble(storage.as_ref(), &pulse).await, None);
-        let watching = tokio::spawn(watch(storage.clone(), pulse.clone(), lifecycle.clone()));
+        let watching = tokio::spawn(watch(
+            storage.clone(),
+            pulse.clone(),
+            Arc::default(),
+            lifecycle.clone(),
+        ));
         let running = tokio::spawn(task.run());
         running.abort();
         let mut readiness = lifecycle.readiness();
@@ -226,7 +247,12 @@ mod tests {
         lifecycle.set_readiness(Readiness::Ready);
         let (writer, task) = writer(&storage);
         let pulse = writer.pulse();
-        let watching = tokio::spawn(watch(storage.clone(), pulse.clone(), lifecycle.clone()));
+        let watching = tokio::spawn(watch(
+            storage.clone(),
+            pulse.clone(),
+            Arc::default(),
+            lifecycle.clone(),
+        ));
         let mut readiness = lifecycle.readiness();
         storage.close().await;
         let degraded = readiness

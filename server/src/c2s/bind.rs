@@ -463,7 +463,7 @@ impl Binding {
             *handle.resends.lock() = watch;
         }
         self.describe(&handle);
-        self.parts.metrics.sessions.inc();
+        self.parts.metrics.session_added(handle.bare.domain());
         self.parts.metrics.sessions_started.inc();
         tracing::info!(
             jid = %handle.full,

@@ -4,6 +4,7 @@
 //! commit, so that a burst of messages shares commits.
 
 use std::collections::VecDeque;
+use std::time::Instant;
 
 use eider_xmpp::stanza::{Kind, Stanza};
 use futures_util::future::BoxFuture;
@@ -41,6 +42,8 @@ pub struct Entry {
     pub state: State,
     /// Whether stream management counts it: it was read after `<enable/>` (XEP-0198 §4).
     pub counted: bool,
+    /// When it was read, if it is one of the stanzas that are timed.
+    pub read_at: Option<Instant>,
 }
 
 /// The stanzas that a session has read from its client and not finished handling, in order.
@@ -53,13 +56,14 @@ pub struct Inbox {
 
 impl Inbox {
     /// Adds a stanza at the end.
-    pub fn push(&mut self, stanza: Stanza, counted: bool) {
+    pub fn push(&mut self, stanza: Stanza, counted: bool, read_at: Option<Instant>) {
         self.bytes += stanza.as_bytes().len();
         self.counted += u32::from(counted);
         self.items.push_back(Item::Stanza(Entry {
             stanza,
             state: State::Unread,
             counted,
+            read_at,
         }));
     }
 

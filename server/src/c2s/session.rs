@@ -39,7 +39,7 @@ use crate::c2s::inbox::Inbox;
 use crate::c2s::saved::{Orphaned, Restored};
 use crate::c2s::saver::Saver;
 use crate::config::{Config, ConfigWatch, Feature};
-use crate::metrics::Metrics;
+use crate::metrics::{HostCounters, Metrics};
 use crate::router::Router;
 use crate::sessions::control::{Control, Parting, Resume};
 use crate::sessions::mailbox::Queued;
@@ -93,6 +93,7 @@ pub struct Session {
     identity: Identity,
     wire: Option<Box<Wire>>,
     inbox: Inbox,
+    host_counters: Arc<HostCounters>,
     sm: Option<Box<StreamManagement>>,
     client_state: ClientState,
     catch_up: Option<Box<CatchUp>>,
@@ -233,6 +234,7 @@ impl Session {
             handle.set_available();
         }
         Box::new(Session {
+            host_counters: parts.metrics.host(handle.bare.domain()),
             handle,
             identity,
             wire: None,

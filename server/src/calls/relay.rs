@@ -69,9 +69,17 @@ impl Calls {
         let serving = listeners.serve(relay.clone(), tls.clone());
         let thread = std::thread::Builder::new().name("turn".to_owned());
         thread.spawn(move || runtime.block_on(serving))?;
+        let limits = config.clone();
         tokio::spawn(self.clone().follow(relay.clone(), config, secret.clone()));
         let sampled = relay.clone();
-        metrics.on_scrape(move |metrics| sample(&sampled, metrics));
+        metrics.on_scrape(move |metrics| {
+            sample(&sampled, metrics);
+            metrics.limit(
+                "calls.allocations",
+                sampled.allocations(),
+                limits.borrow().calls.allocations,
+            );
+        });
         let _ = self.running.set(Running {
             relay,
             tls,

@@ -378,7 +378,8 @@ impl Member {
             let Some(pulse) = self.core().map(|core| core.parts.writer.pulse()) else {
                 return;
             };
-            lifecycle.set_readiness(match health::trouble(&*self.storage, &pulse).await {
+            let trouble = health::check(&*self.storage, &pulse, &self.begun.metrics).await;
+            lifecycle.set_readiness(match trouble {
                 _ if !is_served => Readiness::Closed(KEEPER_UNREACHABLE.to_owned()),
                 None => Readiness::Ready,
                 Some(trouble) => Readiness::Degraded(trouble),

@@ -92,6 +92,7 @@ impl Components {
             tasks: TaskTracker::new(),
         });
         shared.tasks.spawn(waiting::look_after(shared.clone()));
+        status::show_in_metrics(&shared);
         Components(shared)
     }
 

@@ -1,9 +1,12 @@
 //! The status of components as operators see it: their connections and queued stanzas.
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
 use serde::{Deserialize, Serialize};
 
-use super::Components;
 use super::gateway::Place;
+use super::{Components, Shared};
 use crate::config::ExternalComponent;
 
 /// One component.
@@ -55,4 +58,31 @@ fn shown(place: &Place) -> ConnectionInfo {
         address: place.peer.to_string(),
         seconds: place.since.elapsed().as_secs(),
     }
+}
+
+/// Has the metrics show the connections and queues of all components.
+pub(super) fn show_in_metrics(shared: &Arc<Shared>) {
+    // Weak, because the components hold the metrics.
+    let weak = Arc::downgrade(shared);
+    shared.parts.metrics.on_scrape(move |metrics| {
+        let Some(components) = weak.upgrade().map(Components) else {
+            return;
+        };
+        let config = components.0.parts.config.borrow().clone();
+        for component in &config.components {
+            let (info, labels) = (components.info(component, true), [component.name.as_str()]);
+            metrics
+                .component_connected
+                .set(&labels, (!info.connections.is_empty()).into());
+            metrics
+                .component_waiting_stanzas
+                .set(&labels, info.waiting as f64);
+        }
+        let bytes = components.0.bytes.load(Ordering::Relaxed);
+        metrics.limit(
+            "component_queue_bytes",
+            bytes,
+            config.federation.queue_bytes,
+        );
+    });
 }

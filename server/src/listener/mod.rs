@@ -21,7 +21,7 @@ use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
 
 use crate::access::{ConnectionPermit, ListenerLimits, Refusal, within};
-use crate::config::{Accepting, TlsMode};
+use crate::config::{Accepting, Listener, TlsMode};
 use crate::metrics::Counted;
 use crate::stream::{self, Accepted, Authenticated, Start, StreamParts};
 
@@ -63,6 +63,7 @@ pub async fn serve<B, N, S, F>(
     let limits = Arc::new(ListenerLimits::default());
     let stop = parts.stop.clone();
     let (listener, at_start) = (bound.listener, bound.settings.clone());
+    show_in_metrics(&parts, listener, limits.clone());
     // The listener's current configuration. A reload never removes or reorders listeners.
     let settings = || {
         let now = parts.config.borrow().listeners.accepting(listener);
@@ -114,6 +115,23 @@ pub async fn serve<B, N, S, F>(
         () = accepting => {}
         () = stop.cancelled() => {}
     }
+}
+
+/// Has the metrics show how close a listener is to its `max_connections`.
+fn show_in_metrics(parts: &StreamParts, listener: Listener, limits: Arc<ListenerLimits>) {
+    let (section, place) = match listener {
+        Listener::C2s(place) => ("c2s", place),
+        Listener::Web(place) => ("web", place),
+        Listener::S2s(place) => ("s2s", place),
+        Listener::Component(place) => ("component", place),
+    };
+    let name = format!("listeners.{section}[{place}].max_connections");
+    let config = parts.config.clone();
+    parts.metrics.on_scrape(move |metrics| {
+        if let Some(settings) = config.borrow().listeners.accepting(listener) {
+            metrics.limit(&name, limits.open(), settings.max_connections);
+        }
+    });
 }
 
 /// Runs the login on a connection that speaks XMPP from its first byte.

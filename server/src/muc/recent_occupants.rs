@@ -19,6 +19,7 @@ use super::service::Rooms;
 use super::task::Task;
 use crate::cluster::peers::{Heir, messages};
 use crate::cluster::slots::Run;
+use crate::metrics::Metrics;
 
 /// Addresses are kept at least this long: longer than storing the occupants and a takeover together.
 const RETENTION: Duration = Duration::from_secs(60);
@@ -63,6 +64,11 @@ impl Recent {
         self.total -= entries.len();
         let of_dead = entries.into_iter().filter(|(_, run, _)| is_dead(*run));
         of_dead.map(|(address, _, _)| address).collect()
+    }
+
+    /// Reports its size.
+    pub fn measure(&self, metrics: &Metrics) {
+        metrics.cache("recent_occupants", self.total as u64, TOTAL_MAX as u64);
     }
 }
 

@@ -293,6 +293,11 @@ impl Rooms {
         };
         Ok(Some(info.to_element()))
     }
+
+    /// Reports the size of the tables that all rooms share.
+    pub fn measure(&self, metrics: &Metrics) {
+        self.0.recent.lock().measure(metrics);
+    }
 }
 
 /// The display name in a room's stored settings, or an empty string.

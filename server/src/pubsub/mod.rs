@@ -33,6 +33,7 @@ use async_trait::async_trait;
 use eider_storage::{Storage, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
+use prometheus_client::metrics::counter::Counter;
 
 pub use authority::Authority;
 pub use config::{AccessModel, Amount, Limits, NodeConfig, SendLast};
@@ -136,6 +137,10 @@ pub struct Engine {
     audience: Arc<dyn Audience>,
     limits: Box<dyn Fn() -> Limits + Send + Sync>,
     space: Space,
+    /// Items published.
+    pub publishes: Counter,
+    /// Notifications sent, counted by whoever delivers them.
+    pub notifications: Counter,
 }
 
 impl Engine {
@@ -150,6 +155,8 @@ impl Engine {
             audience,
             limits: Box::new(limits),
             space: Space::default(),
+            publishes: Counter::default(),
+            notifications: Counter::default(),
         }
     }
 

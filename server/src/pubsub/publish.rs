@@ -63,6 +63,7 @@ impl Engine {
         }
         let any = standing.has_every_item();
         let trimmed = self.keep(call, &node, item.as_ref(), any, &told).await?;
+        self.publishes.inc();
         let mut answer = Answer::showing(ns::PUBSUB, [result]);
         let recipients = self.recipients(call, &node).await?;
         let retracted = tells_trimmed(config).filter(|()| !trimmed.is_empty());

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
+use crate::metrics::Metrics;
 use crate::xep::pep::token;
 
 /// Requests of all together.
@@ -49,6 +50,17 @@ impl PendingRequests {
     pub fn is_answered(&self, reply: &Stanza) -> bool {
         let pending = reply.id().and_then(|id| self.0.lock().remove(&*id));
         pending.is_some_and(|pending| pending.told.send(reply.clone()).is_ok())
+    }
+
+    /// Reports their number.
+    pub fn measure(&self, metrics: &Metrics) {
+        let waiting = self
+            .0
+            .lock()
+            .values()
+            .filter(|one| !one.told.is_closed())
+            .count();
+        metrics.limit("privileged_requests", waiting, PENDING_MAX);
     }
 }
 

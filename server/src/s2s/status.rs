@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use eider_xmpp::payload::ping;
@@ -11,7 +12,7 @@ use tokio::time::timeout;
 use super::failure::{Cause, Failure};
 use super::outgoing::{self, Opened};
 use super::rules;
-use super::{Federation, Shared};
+use super::{Federation, PAIRS_MAX, Shared};
 pub use crate::cluster::peers::payload::PairInfo;
 use crate::config::Direction;
 
@@ -58,6 +59,12 @@ pub(super) fn show_in_metrics(shared: &Arc<Shared>) {
             .server_waiting_stanzas
             .set(counts.iter().sum::<usize>() as i64);
         metrics.server_oldest_seconds.set(oldest as i64);
+        let (bytes, bytes_max) = (
+            shared.bytes.load(Ordering::Relaxed),
+            shared.config.borrow().federation.queue_bytes,
+        );
+        metrics.limit("federation.queue_bytes", bytes, bytes_max);
+        metrics.limit("federation.pairs", pairs.len(), PAIRS_MAX);
     });
 }
 

@@ -56,16 +56,26 @@ impl Begun {
         (open, invitations): (Arc<dyn BeforeLogin>, Arc<Invitations>),
     ) -> StreamParts {
         let workers = std::thread::available_parallelism().map_or(1, usize::from);
+        let (admission, passwords) = (
+            Arc::new(Admission::default()),
+            PasswordWorkers::new(workers),
+        );
+        let (counted, queued, config) =
+            (admission.clone(), passwords.clone(), self.reloader.watch());
+        self.metrics.on_scrape(move |metrics| {
+            counted.measure(metrics, &config.borrow().limits);
+            queued.measure(metrics);
+        });
         StreamParts {
             config: self.reloader.watch(),
             tls,
             policy,
-            admission: Arc::new(Admission::default()),
+            admission,
             attempts: Arc::new(Attempts::default()),
             storage,
             revocations,
             metrics: self.metrics.clone(),
-            passwords: PasswordWorkers::new(workers),
+            passwords,
             keys,
             all_have_sasl2: None,
             random: Arc::new(SystemRandom::new()),

@@ -172,6 +172,7 @@ fn plain_routes(parts: &ExtensionParts) -> Vec<Route> {
     routes.extend(uploads::request::routes(
         &parts.storage,
         parts.files.as_ref(),
+        &parts.metrics,
     ));
     routes
 }

@@ -131,7 +131,7 @@ fn enter(parts: &SessionParts, id: &str, restored: &Restored, paid: &Acknowledge
     }
     parts.resumables.restore(id.to_owned(), handle);
     parts.presence.taken_up(handle);
-    parts.metrics.sessions.inc();
+    parts.metrics.session_added(handle.bare.domain());
     parts.metrics.sessions_waiting.inc();
     tracing::info!(jid = %handle.full, "session restored");
     true

@@ -26,6 +26,7 @@ pub use self::fingerprint::{arrival_key, resend_key};
 
 use self::federation::FederatedResends;
 use self::fingerprint::{Fingerprint, Key, Sent, is_comparable};
+use crate::metrics::Metrics;
 use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
 
 /// Messages of an account that are remembered, newest first: of each some 50 bytes. Only who sends seven a second for
@@ -376,6 +377,12 @@ impl Resends {
             }));
         }
         Ok(sent)
+    }
+
+    /// Reports for how many accounts duplicates are expected.
+    pub fn measure(&self, metrics: &Metrics) {
+        let accounts = self.suspects.lock().accounts.len();
+        metrics.cache("lost_sessions", accounts as u64, SUSPECTS_MAX as u64);
     }
 }
 

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use crate::access::{Shed, WeightedGate};
+use crate::metrics::Metrics;
 
 /// Derivations that may wait for each one that runs; at 2 ms each the last waits half a second.
 const WAITING_PER_PLACE: usize = 256;
@@ -45,5 +46,10 @@ impl PasswordWorkers {
             result
         });
         task.await.map_err(|_| Overloaded)
+    }
+
+    /// Reports the length of the queue.
+    pub fn measure(&self, metrics: &Metrics) {
+        self.0.measure(metrics, "password_queue");
     }
 }

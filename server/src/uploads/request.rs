@@ -12,6 +12,7 @@ use eider_xmpp::payload::upload::{Purpose, SlotRequest, retry, slot, too_large};
 use crate::clock;
 use crate::config::{Config, Feature, Host};
 use crate::errors::storage_error;
+use crate::metrics::Metrics;
 use crate::spec::{Component, Spec, Status, Target};
 use crate::uploads::store::{self, Files, Way};
 use crate::xep::{Access, Answer, Request, Route, features, handler};
@@ -58,8 +59,12 @@ pub fn info(config: &Config, host: &Host) -> Info {
 }
 
 /// Addresses for files, where there is a place for them.
-pub fn routes(storage: &Arc<dyn Storage>, files: Option<&Arc<Files>>) -> Vec<Route> {
-    let parts = Arc::new((storage.clone(), files.cloned()));
+pub fn routes(
+    storage: &Arc<dyn Storage>,
+    files: Option<&Arc<Files>>,
+    metrics: &Arc<Metrics>,
+) -> Vec<Route> {
+    let parts = Arc::new((storage.clone(), files.cloned(), metrics.clone()));
     vec![Route {
         target: TARGET,
         ns: ns::UPLOAD,
@@ -67,12 +72,17 @@ pub fn routes(storage: &Arc<dyn Storage>, files: Option<&Arc<Files>>) -> Vec<Rou
         access: Access::Anyone,
         switch: Some(Feature::Uploads),
         handler: handler(&parts, |parts, request| async move {
-            answer(&*parts.0, parts.1.as_deref(), &request).await
+            answer(&*parts.0, parts.1.as_deref(), &parts.2, &request).await
         }),
     }]
 }
 
-async fn answer(storage: &dyn Storage, files: Option<&Files>, request: &Request) -> Answer {
+async fn answer(
+    storage: &dyn Storage,
+    files: Option<&Files>,
+    metrics: &Metrics,
+    request: &Request,
+) -> Answer {
     let (config, host) = (&request.config, request.host());
     let own = request.own_session()?.account;
     let own = own.filter(|_| request.from.domain() == host.name);
@@ -88,7 +98,11 @@ async fn answer(storage: &dyn Storage, files: Option<&Files>, request: &Request)
     }
     let asked = SlotRequest::parse(&request.payload).map_err(|error| bad(error.to_string()))?;
     let files = files.ok_or_else(not_now)?;
+    let size = asked.size;
     let (put, get) = give(storage, files, (config, host), account, asked).await?;
+    let counters = metrics.host(&host.name);
+    counters.uploads.inc();
+    counters.upload_bytes.inc_by(size);
     Ok(Some(slot(&put, &get)))
 }
 

@@ -16,6 +16,7 @@ use quick_cache::sync::Cache;
 
 use crate::account::presence::{Presence, PresenceStamp};
 use crate::config::Feature;
+use crate::metrics::Metrics;
 use crate::xep::pep::Pep;
 use crate::xep::{Request, Spec, Status, Target};
 
@@ -242,6 +243,15 @@ impl Avatars {
         let update = vcard::update(&hash).into();
         let stale = |child: &eider_xmpp::stanza::Child<'_>| child.is("x", ns::VCARD_UPDATE);
         presence.rewrite().strip(&stale).append(&update).build()
+    }
+
+    /// Reports the size of the cache.
+    pub fn measure(&self, metrics: &Metrics) {
+        metrics.cache(
+            "avatar_hashes",
+            self.hashes.weight(),
+            self.hashes.capacity(),
+        );
     }
 }
 

@@ -17,6 +17,7 @@ use eider_xmpp::stanza::{IqType, Stanza};
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 
+use crate::metrics::Metrics;
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Delivery;
 
@@ -227,6 +228,11 @@ impl Capabilities {
         let waiting = questions.waiting.remove(key).unwrap_or_default();
         questions.waiting_count -= waiting.len();
         waiting.iter().filter_map(Weak::upgrade).collect()
+    }
+
+    /// Reports the size of the cache.
+    pub fn measure(&self, metrics: &Metrics) {
+        metrics.cache("capabilities", self.known.weight(), self.known.capacity());
     }
 }
 

@@ -18,6 +18,7 @@ use tokio::time::sleep;
 use super::directed::enqueue;
 use super::{Own, Presence, unavailable_of};
 use crate::account::cache::CachedAccount;
+use crate::metrics::Metrics;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{Entry, SessionHandle};
 
@@ -205,5 +206,16 @@ impl Presence {
                 return Ok(());
             }
         }
+    }
+
+    /// Reports the queues of presence and of push notifications.
+    pub fn measure(&self, metrics: &Metrics) {
+        let bytes = self.backlog.incoming_bytes.load(Ordering::Relaxed);
+        metrics.limit("presence_backlog_bytes", bytes, INCOMING_BYTES);
+        let sessions = self.backlog.outgoing.lock().len();
+        metrics.limit("presence_backlog_sessions", sessions, OUTGOING_MAX);
+        self.last_activities.measure(metrics);
+        self.recent.measure(metrics);
+        self.push.measure(metrics);
     }
 }

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::clock;
+use crate::metrics::Metrics;
 
 /// Accounts whose last activity waits to be written.
 const WAITING_MAX: usize = 20_000;
@@ -61,6 +62,12 @@ impl LastActivities {
                 }
             });
         });
+    }
+
+    /// Reports the size of the queue.
+    pub fn measure(&self, metrics: &Metrics) {
+        let waiting = self.shared.waiting.lock().len();
+        metrics.limit("last_activity_queue", waiting, WAITING_MAX);
     }
 }
 

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use super::{Presence, unavailable_of};
 use crate::cluster::peers::messages;
 use crate::cluster::slots::Slots;
+use crate::metrics::Metrics;
 use crate::sessions::SessionHandle;
 
 /// How long a change is remembered: longer than it takes to detect a failure and to take over the slots.
@@ -53,6 +54,12 @@ impl Recent {
     pub(super) fn is_unmirrored(&self, session: &Jid) -> bool {
         let changed = self.0.lock().by_session.get(session).copied();
         changed.is_some_and(|(_, at)| at.elapsed() < MIRRORED_AFTER)
+    }
+
+    /// Reports its size.
+    pub(super) fn measure(&self, metrics: &Metrics) {
+        let sessions = self.0.lock().by_session.len();
+        metrics.cache("presence_changes", sessions as u64, SESSIONS_MAX as u64);
     }
 }
 

@@ -231,4 +231,9 @@ impl Push {
     fn session(&self, account: &BareJid, resource: &str) -> Option<Arc<SessionHandle>> {
         (self.sessions).with(account.as_str(), |entry| entry?.find(resource).cloned())
     }
+
+    /// Reports the size of the queue.
+    pub fn measure(&self, metrics: &Metrics) {
+        self.queue.lock().measure(metrics);
+    }
 }

@@ -14,6 +14,8 @@ use tokio::time::Instant;
 use super::summary::Summary;
 use super::visible::Visible;
 
+use crate::metrics::Metrics;
+
 /// The most devices that wait on one member.
 const DEVICES_MAX: usize = 100_000;
 
@@ -187,6 +189,11 @@ impl Queue {
     pub fn take_finished(&mut self) -> Vec<(AccountId, i64, Timestamp)> {
         let finished = std::mem::take(&mut self.finished).into_iter();
         finished.map(|(key, at)| (key.0, key.1, at)).collect()
+    }
+
+    /// Reports its size.
+    pub fn measure(&self, metrics: &Metrics) {
+        metrics.limit("push_queue_devices", self.count(), DEVICES_MAX);
     }
 }
 

@@ -11,10 +11,12 @@ use std::time::Duration;
 
 use eider_storage::AccountId;
 use parking_lot::Mutex;
+use prometheus_client::metrics::counter::Counter;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 use super::{BATCH_MESSAGES, Batch, Submission, WAIT_MAX};
+use crate::metrics::Metrics;
 use crate::sessions::ledger::Acknowledged;
 
 #[derive(Default)]
@@ -40,6 +42,8 @@ pub struct Queue {
     news: Notify,
     stanzas_max: usize,
     bytes_max: u64,
+    /// Messages whose senders were told that they are not stored.
+    pub refused: Counter,
 }
 
 fn bytes(submission: &Submission) -> u64 {
@@ -119,6 +123,7 @@ impl Queue {
             news: Notify::new(),
             stanzas_max,
             bytes_max,
+            refused: Counter::default(),
         })
     }
 
@@ -143,7 +148,7 @@ impl Queue {
             over = Some(limit);
         }
         drop(state);
-        shed.into_iter().for_each(Submission::refuse);
+        self.refuse(shed);
         self.news.notify_one();
         over
     }
@@ -185,11 +190,6 @@ impl Queue {
         self.news.notify_one();
     }
 
-    /// The number of queued messages.
-    pub fn len(&self) -> usize {
-        self.state.lock().stanzas
-    }
-
     /// Takes the next batch, heaviest messages first, and refuses remaining messages that have waited too long. Returns `None`
     /// once the queue is closed and empty.
     pub fn take(&self) -> Option<Batch> {
@@ -213,19 +213,39 @@ impl Queue {
         batch.barriers = state.take_barriers();
         let is_over = state.closed && batch.is_empty();
         drop(state);
-        late.into_iter().for_each(Submission::refuse);
+        self.refuse(late);
         (!is_over).then_some(batch)
     }
 
     /// Refuses the messages that have waited for at least `age`. They are certainly not stored.
     pub fn refuse_older(&self, age: Duration) {
         let late = self.state.lock().take_older(age);
-        late.into_iter().for_each(Submission::refuse);
+        self.refuse(late);
     }
 
     /// Waits until something has been added since the last call, or the queue is closed.
     pub async fn news(&self) {
         self.news.notified().await;
+    }
+
+    fn refuse(&self, messages: Vec<Submission>) {
+        for message in messages {
+            self.refused.inc();
+            message.refuse();
+        }
+    }
+
+    /// Reports its size and its refusals.
+    pub fn measure(&self, metrics: &Metrics) {
+        let state = self.state.lock();
+        metrics.archive_queue_stanzas.set(state.stanzas as i64);
+        metrics.limit(
+            "limits.archive_queue_stanzas",
+            state.stanzas,
+            self.stanzas_max,
+        );
+        metrics.limit("limits.archive_queue_bytes", state.bytes, self.bytes_max);
+        metrics.messages_refused.set(&[], self.refused.get() as f64);
     }
 }
 

@@ -269,6 +269,7 @@ impl Session {
 fn note_end(parts: &SessionParts, handle: &SessionHandle, reason: &'static str) {
     parts.metrics.session_ended(reason);
     parts.metrics.sessions.dec();
+    parts.metrics.host(handle.bare.domain()).sessions.dec();
     let seconds = handle.since.elapsed().unwrap_or_default().as_secs();
     tracing::info!(
         jid = %handle.full,

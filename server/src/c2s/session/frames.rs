@@ -10,7 +10,7 @@ use eider_xmpp::error::{StanzaCondition, StreamCondition, StreamError};
 use eider_xmpp::framing::Frame;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::stanza::{Kind, Stanza};
+use eider_xmpp::stanza::Stanza;
 
 use tokio::time::Instant;
 
@@ -23,6 +23,9 @@ use crate::stream::wire::Read;
 use crate::stream::{Inline, SmRequest};
 use crate::trace::{Direction, TraceEvent};
 use crate::xep::stream_management::{HandledTooHigh, StreamManagement};
+
+/// One in so many stanzas of each kind is timed. Timing all of them would make each one more expensive.
+const TIMED_EVERY: u64 = 16;
 
 impl Session {
     /// Handles frames already read, then reads once more.
@@ -161,13 +164,12 @@ impl Session {
     fn on_stanza(&mut self, stanza: Stanza) -> Move {
         self.handle.about.stanzas_in.fetch_add(1, Ordering::Relaxed);
         self.trace(Direction::In, &stanza);
-        let counters = &self.parts.metrics.stanzas_in;
-        match stanza.kind() {
-            Kind::Message => counters.message.inc(),
-            Kind::Presence => counters.presence.inc(),
-            Kind::Iq => counters.iq.inc(),
-        };
-        self.inbox.push(stanza, self.sm.is_some());
+        self.host_counters.stanzas_in.of(stanza.kind()).inc();
+        let earlier = self.parts.metrics.stanzas_in.of(stanza.kind()).inc();
+        let read_at = earlier
+            .is_multiple_of(TIMED_EVERY)
+            .then(std::time::Instant::now);
+        self.inbox.push(stanza, self.sm.is_some(), read_at);
         Move::Some
     }
 

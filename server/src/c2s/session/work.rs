@@ -118,6 +118,10 @@ impl Session {
             Completion::Unconfirmed => self.parts.router.unconfirmed(&self.handle, &entry.stanza),
             Completion::Handled | Completion::Again => {}
         }
+        if let Some(read_at) = entry.read_at {
+            let histogram = self.parts.metrics.stanza_seconds.of(entry.stanza.kind());
+            histogram.observe(read_at.elapsed().as_secs_f64());
+        }
         if entry.stanza.kind() == Kind::Presence {
             self.after_presence();
         }

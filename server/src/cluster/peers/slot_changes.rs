@@ -10,8 +10,9 @@ use super::open_slots::State;
 use super::protocol::Encode as _;
 use super::reply::Reply;
 use super::slot_queues::Waiting;
-use super::{Peer, Peers, Shared, messages};
+use super::{PENDING_BYTES, Peer, Peers, Shared, messages};
 use crate::cluster::slots::{NOBODY, Run, Slot, Slots, View};
+use crate::metrics::Metrics;
 use crate::tasks::until;
 
 /// How often waiting messages are checked for timeouts.
@@ -38,6 +39,12 @@ impl Peers {
         for run in &dead {
             shared.part(*run);
         }
+        let homes_before = opened.iter().map(|slot| before.home(*slot));
+        let (moved, taken): (Vec<Run>, Vec<Run>) = homes_before
+            .filter(|home| *home != shared.own)
+            .partition(|home| view.runs.contains(home));
+        shared.metrics.slots_moved("move", moved.len());
+        shared.metrics.slots_moved("takeover", taken.len());
         if !opened.is_empty() {
             let since = crate::clock::timestamp().minus_seconds(REPEATED_SECONDS);
             shared.repeated.store(since.0, Ordering::Relaxed);
@@ -152,6 +159,14 @@ impl Peers {
         let are_written = || shared.peers.read().values().flatten().all(is_written);
         until(time_limit, || are_written() && left().is_empty()).await;
         left()
+    }
+
+    /// Reports the size of the messages that wait for a slot's home.
+    pub fn measure(&self, metrics: &Metrics) {
+        if let Some(shared) = &self.0 {
+            let bytes = shared.gates.lock().bytes;
+            metrics.limit("peer_queue_bytes", bytes, PENDING_BYTES);
+        }
     }
 }
 

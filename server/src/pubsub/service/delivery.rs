@@ -75,6 +75,7 @@ impl Carrier for Shared {
         if self.rooms.ban_lists().takes(to, message) {
             return true;
         }
+        self.pep.engine().notifications.inc();
         if only_there || message.message_type() == MessageType::Headline {
             if self.remote_domains.has(to) {
                 // Who is there, its own server knows.

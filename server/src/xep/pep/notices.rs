@@ -7,6 +7,7 @@ use super::Pep;
 use super::audience::local_resources;
 use crate::account::cache::CachedAccount;
 use crate::cluster::peers::{handled, messages};
+use crate::metrics::Metrics;
 use crate::pubsub::Notice;
 use crate::sessions::mailbox::Delivery;
 
@@ -16,6 +17,7 @@ impl Pep {
         let (peers, mut told) = (&self.parts.sessions.peers, Vec::new());
         for notice in notices {
             let stanza = Stanza::from_element(&notice.message);
+            self.engine().notifications.inc_by(notice.to.len() as u64);
             for to in notice.to {
                 match peers.remote_slot(&to) {
                     Some(slot) => {
@@ -75,5 +77,17 @@ impl Pep {
                 let _ = session.mailbox.push(Delivery::copy(addressed.clone()));
             }
         }
+    }
+
+    /// Reports the pubsub engine, which the pubsub services use too, and the cache of capabilities.
+    pub fn measure(&self, metrics: &Metrics) {
+        let engine = self.engine();
+        metrics
+            .pubsub_publishes
+            .set(&[], engine.publishes.get() as f64);
+        metrics
+            .pubsub_notifications
+            .set(&[], engine.notifications.get() as f64);
+        self.parts.capabilities.measure(metrics);
     }
 }

@@ -1,0 +1,89 @@
+//! Connects the parts of a server to its metrics. Each scrape asks them for their sizes, so that stanzas pay nothing for it.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use super::Begun;
+use super::core::Core;
+use crate::admin::health;
+use crate::admin::metrics::recorder;
+use crate::clock;
+use crate::config::Config;
+use crate::metrics::Metrics;
+use crate::tls::{TlsContext, acme};
+
+/// Registers the core's metrics, and starts recording their history.
+pub(super) fn start(begun: &Begun, core: &Core, tls: &Arc<TlsContext>) {
+    let (metrics, storage) = (&begun.metrics, &core.parts.storage);
+    health::show_queues(metrics, &core.parts.sessions);
+    health::show_pools(metrics, storage.clone());
+    core.parts.writer.show(metrics);
+
+    // Weak, because the shutdown waits until nothing holds the archive writer.
+    let (dispatcher, extensions) = (
+        Arc::downgrade(&core.dispatcher),
+        Arc::downgrade(&core.extensions),
+    );
+    metrics.on_scrape(move |metrics| {
+        let Some((dispatcher, extensions)) = dispatcher.upgrade().zip(extensions.upgrade()) else {
+            return;
+        };
+        dispatcher.facts.measure(metrics);
+        dispatcher.rosters.measure(metrics);
+        dispatcher.remote_domains.measure(metrics);
+        dispatcher.parts.presence.measure(metrics);
+        dispatcher.parts.router.measure(metrics);
+        dispatcher.parts.resends.measure(metrics);
+        dispatcher.parts.sessions.peers.measure(metrics);
+        extensions.pep.measure(metrics);
+        extensions.avatars.measure(metrics);
+    });
+    let (config, tls) = (begun.reloader.watch(), tls.clone());
+    metrics.on_scrape(move |metrics| {
+        let config = config.borrow().clone();
+        let hosts: Vec<&str> = config.hosts.iter().map(|host| host.name.as_str()).collect();
+        metrics.show_hosts(&hosts);
+        measure_certificates(metrics, &config, &tls);
+        measure_disk(metrics, &config.data_directory);
+    });
+
+    let stop = begun.lifecycle.soft_stop().clone();
+    // The drain waits for this task, so that its last rows are stored before the database closes.
+    let recording = recorder::run(metrics.clone(), storage.clone(), stop);
+    begun.lifecycle.tasks().spawn(recording);
+}
+
+/// Reports, for each host, the certificate that expires first among those of its names.
+fn measure_certificates(metrics: &Metrics, config: &Config, tls: &TlsContext) {
+    let seconds = |time: SystemTime| {
+        time.duration_since(UNIX_EPOCH)
+            .unwrap_or_default()
+            .as_secs() as f64
+    };
+    let (presented, now) = (tls.current(), seconds(clock::now()));
+    for host in &config.hosts {
+        let names = acme::names_of(config, &host.name);
+        let certificates = names.iter().filter_map(|name| presented.for_domain(name));
+        if let Some(first) = certificates.min_by_key(|one| one.not_after) {
+            let (labels, end) = ([host.name.as_str()], seconds(first.not_after));
+            metrics
+                .certificate_remaining_seconds
+                .set(&labels, end - now);
+            metrics
+                .certificate_lifetime_seconds
+                .set(&labels, end - seconds(first.not_before));
+        }
+    }
+}
+
+fn measure_disk(metrics: &Metrics, directory: &Path) {
+    // Some network and virtual file systems report a size of 0.
+    if let Ok(stat) = rustix::fs::statvfs(directory)
+        && stat.f_blocks > 0
+    {
+        let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize) as f64;
+        metrics.disk_free_bytes.set(&[], bytes(stat.f_bavail));
+        metrics.disk_size_bytes.set(&[], bytes(stat.f_blocks));
+    }
+}
