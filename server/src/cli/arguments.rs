@@ -53,6 +53,9 @@ enum Command {
     Vcard(cli::vcard::Vcard),
     /// Send a message to a user or a room
     Send(cli::send::Message),
+    /// Read the archived messages of an account; needs `archive.admin_access` and is audited
+    #[command(subcommand)]
+    Archive(cli::archive::Archive),
     /// Test push notifications
     #[command(subcommand)]
     Push(cli::push::Push),
@@ -208,6 +211,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Roster(command) => cli::roster::run(global, command).await,
             Command::Vcard(command) => cli::vcard::run(global, command).await,
             Command::Send(command) => cli::send::run(global, command).await,
+            Command::Archive(command) => cli::archive::run(global, command).await,
             Command::Push(command) => cli::push::run(global, command).await,
             Command::Upload(command) => cli::upload::run(global, command).await,
             Command::Alert(command) => cli::alert::run(global, command).await,

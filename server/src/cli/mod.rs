@@ -2,6 +2,7 @@
 //! If no server is running and the request needs only the database, the command opens the database itself.
 
 mod alert;
+mod archive;
 mod arguments;
 pub mod backup;
 pub mod certificate;

@@ -17,6 +17,9 @@ section! {
         pub page_max_messages: u32 = 250,
         /// Whether the archive supports full-text search (XEP-0431).
         pub full_text: bool = true,
+        /// Whether administrators can read users' archived messages, with `eider archive` or the API. Each request needs a reason
+        /// and is recorded in the audit log.
+        pub admin_access: bool = false,
         /// Maximum concurrent archive queries per account. Additional queries wait.
         pub queries_per_account: u32 = 2,
         /// Hours between the cleanups that enforce retention and quotas. Nothing is deleted because of its age within an hour

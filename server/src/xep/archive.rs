@@ -453,7 +453,7 @@ fn sender(row: &ArchivedRow) -> Fragment {
 }
 
 /// Whether archives of a host can be searched by words.
-pub(super) fn has_fulltext(config: &Config, host: &Host) -> bool {
+pub fn has_fulltext(config: &Config, host: &Host) -> bool {
     let on = |feature| host.has(feature);
     config.archive.full_text && on(Feature::FullText) && on(Feature::Archive)
 }

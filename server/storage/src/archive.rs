@@ -402,6 +402,14 @@ pub trait Archive {
         positions: &[Position],
     ) -> Result<Vec<bool>, Error>;
 
+    /// The bare JIDs after `after` that the owner has archived rows with, in order, each with the time of its newest row.
+    async fn archive_peers(
+        &self,
+        owner: AccountId,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<(String, Timestamp)>, Error>;
+
     /// First and last archived row.
     async fn archive_metadata(&self, owner: AccountId) -> Result<ArchiveMetadata, Error>;
 

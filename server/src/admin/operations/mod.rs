@@ -31,6 +31,7 @@ macro_rules! inputs {
 }
 
 pub mod alerts;
+pub mod archive;
 mod call;
 mod caller;
 pub mod certificates;
@@ -77,6 +78,7 @@ use crate::config::Config;
 pub fn table() -> impl Iterator<Item = &'static Entry> {
     const TOPICS: &[&[Entry]] = &[
         alerts::OPERATIONS,
+        archive::OPERATIONS,
         certificates::OPERATIONS,
         check::OPERATIONS,
         cluster::OPERATIONS,

@@ -30,6 +30,8 @@ user-find {"request":"user-find","account":"a@one.example"}
 user-count {"request":"user-count","host":"one.example"}
 disabled-users {"request":"disabled-users","host":"one.example","limit":5}
 online-users {"request":"online-users","host":"one.example","active":true,"limit":5}
+archive-conversations {"request":"archive-conversations","account":"a@one.example","reason":"case 7","limit":5}
+archive-messages {"request":"archive-messages","account":"a@one.example","reason":"case 7","with":"b@x","after":3,"limit":5}
 roster-show {"request":"roster-show","account":"a@one.example"}
 announce {"request":"announce","host":"one.example","text":"hunter2"}
 notice-show {"request":"notice-show","host":"one.example"}
@@ -208,6 +210,7 @@ fn an_administrator_of_one_host_reaches_only_that_host() {
 fn files_credentials_and_recovery_stay_on_the_control_socket() {
     let mut caller = Caller::CONTROL_SOCKET;
     caller.front_end = FrontEnd::Http;
+    caller.scopes = Limit::Only(table().map(|entry| entry.declaration.scope()).collect());
     let refused = requests().filter(|(_, line)| refusal(&caller, line).is_some());
     assert_eq!(
         refused.map(|(name, _)| name).collect::<Vec<_>>(),

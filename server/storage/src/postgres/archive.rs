@@ -115,6 +115,29 @@ impl Archive for Postgres {
         Ok(positions.iter().map(|pos| there.contains(&pos.0)).collect())
     }
 
+    async fn archive_peers(
+        &self,
+        owner: AccountId,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<(String, Timestamp)>, Error> {
+        // Jumps from peer to peer in the index, instead of reading every row.
+        let sql = "WITH RECURSIVE found (peer, n) AS (
+                   SELECT (SELECT peer FROM archive WHERE owner = $1 AND peer > $2 AND flags & 1 = 1 ORDER BY peer LIMIT 1), 1
+                   UNION ALL
+                   SELECT (SELECT peer FROM archive WHERE owner = $1 AND peer > f.peer AND flags & 1 = 1
+                           ORDER BY peer LIMIT 1), n + 1 FROM found f WHERE f.peer IS NOT NULL AND n < $3)
+                   SELECT f.peer, (SELECT at FROM archive WHERE owner = $1 AND peer = f.peer AND flags & 1 = 1
+                                   ORDER BY pos DESC LIMIT 1) FROM found f WHERE f.peer IS NOT NULL AND n <= $3 ORDER BY n";
+        let statement = sqlx::query(sql)
+            .bind(owner.0)
+            .bind(after)
+            .bind(i64::from(limit));
+        let rows = self.archive.acquire().await?.all(statement).await?;
+        let peer = |row| Ok((get(row, 0)?, Timestamp(get(row, 1)?)));
+        rows.iter().map(peer).collect()
+    }
+
     async fn archive_metadata(&self, owner: AccountId) -> Result<ArchiveMetadata, Error> {
         let began = Instant::now();
         if let Some(mut lease) = self.replica_lease(owner).await {

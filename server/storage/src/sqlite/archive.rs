@@ -130,6 +130,30 @@ impl Archive for Sqlite {
         .await
     }
 
+    async fn archive_peers(
+        &self,
+        owner: AccountId,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<(String, Timestamp)>, Error> {
+        // Jumps from peer to peer in the index, instead of reading every row.
+        let sql = "WITH RECURSIVE found (peer, n) AS (
+                   SELECT (SELECT peer FROM archive INDEXED BY archive_peer WHERE owner = ?1 AND peer > ?2
+                           AND flags & 1 = 1 ORDER BY peer LIMIT 1), 1
+                   UNION ALL
+                   SELECT (SELECT peer FROM archive INDEXED BY archive_peer WHERE owner = ?1 AND peer > f.peer AND flags & 1 = 1
+                           ORDER BY peer LIMIT 1), n + 1 FROM found f WHERE f.peer IS NOT NULL AND n < ?3)
+                   SELECT f.peer, (SELECT at FROM archive INDEXED BY archive_peer WHERE owner = ?1 AND peer = f.peer AND flags & 1 = 1
+                                   ORDER BY pos DESC LIMIT 1) FROM found f WHERE f.peer IS NOT NULL AND n <= ?3 ORDER BY n";
+        let after = after.to_owned();
+        self.read_page(move |connection| {
+            all(connection, sql, params![owner.0, after, limit], |row| {
+                Ok((row.get(0)?, Timestamp(row.get(1)?)))
+            })
+        })
+        .await
+    }
+
     async fn archive_metadata(&self, owner: AccountId) -> Result<ArchiveMetadata, Error> {
         self.read_page(move |connection| {
             let end = |order: &str| {

@@ -184,7 +184,7 @@ macro_rules! conformance {
             search::filters, search::full_text, search::full_text_follows_deletions, archive::own_bytes_and_tombstones,
             archive::tombstones_come_with_what_names_them, archive::retention,
             archive::unknown_owners_are_left_out, archive::sent_rows, archive::concurrent_commits,
-            archive::metadata_and_existence, search::hostile_text,
+            archive::metadata_and_existence, search::hostile_text, search::peers_are_listed_once_with_their_newest_row,
             debts::debts_follow_the_watermark, debts::rows_bring_the_watermark_along, debts::what_a_row_tells_outlasts_it, debts::unarchived_debts, debts::watermark_never_falls,
             debts::messages_go_with_their_last_owner, debts::limits, debts::debts_among_sent_rows,
             debts::paid_debts_of_many_accounts,

@@ -225,3 +225,25 @@ pub async fn hostile_text(bench: &mut Bench) {
     );
     say(s, alice, BOB, "after", 1).await;
 }
+
+pub async fn peers_are_listed_once_with_their_newest_row(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let rows = [
+        ("c@x", SENT),
+        ("a@x", ARCHIVED),
+        ("b@x", OWED_ONLY),
+        ("c@x", OWED),
+        ("a@x", OWED_ONLY),
+    ];
+    for (seconds, (peer, flags)) in (1..).zip(rows) {
+        let rows = vec![row(alice, 0, peer, flags, at(seconds))];
+        s.archive_commit(single("text", rows)).await.unwrap();
+    }
+    let peers = async |after, limit| s.archive_peers(alice, after, limit).await.unwrap();
+    let both = [("a@x".to_owned(), at(2)), ("c@x".to_owned(), at(4))];
+    assert_eq!(peers("", 9).await, both);
+    assert_eq!(peers("", 1).await, both[..1]);
+    assert_eq!(peers("a@x", 9).await, both[1..]);
+    assert!(peers("c@x", 9).await.is_empty());
+}

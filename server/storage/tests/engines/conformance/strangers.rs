@@ -411,6 +411,8 @@ async fn archive_reads(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) 
     table.cell("archive_watermark", watermark == Watermark::default());
     let last = s.archive_last_position(eve).await.unwrap();
     table.cell("archive_last_position", last == Position(0));
+    let peers = s.archive_peers(eve, "", 9).await.unwrap();
+    table.cell("archive_peers", peers.is_empty());
     let floor = s.archive_floor(eve).await.unwrap();
     table.cell("archive_floor", floor == Position(0));
     let exist = s.archive_exists(eve, &positions(&[1, 2])).await.unwrap();
