@@ -7,6 +7,7 @@ mod alerts;
 mod check;
 mod cloud;
 mod cluster;
+mod commands;
 mod cost;
 mod database_away;
 mod docs;

@@ -485,6 +485,11 @@ impl Server {
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
+    /// The command `eider` with this server's configuration, for a test that starts it itself.
+    pub fn command_line(&self) -> Result<Command> {
+        self.eider(&self.process())
+    }
+
     /// What `eider --json ARGUMENTS` prints, an object in each line, however it ends: as a check that finds something.
     pub fn told(&self, arguments: &[&str]) -> Result<Vec<Value>> {
         let mut command = self.eider(&self.process())?;

@@ -52,7 +52,7 @@ async fn either_of_two_members_can_be_stopped() -> Result<()> {
 }
 
 /// The id of a member.
-async fn id_of(cluster: &Cluster, member: usize) -> Result<String> {
+pub async fn id_of(cluster: &Cluster, member: usize) -> Result<String> {
     let status = cluster.status(member).await?;
     Ok(status["member"].as_str().context("no id")?.to_owned())
 }

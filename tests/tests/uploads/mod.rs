@@ -4,6 +4,7 @@
 mod bench;
 mod bucket;
 mod check;
+mod commands;
 
 use std::time::{Duration, Instant};
 
