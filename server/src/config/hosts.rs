@@ -12,8 +12,9 @@ section! {
         pub name: String = String::new(),
         /// Accounts (bare JIDs) that may administer this host with ad-hoc commands (XEP-0133).
         pub admins: Vec<String> = Vec::new(),
-        /// Whether administrators also get the ad-hoc commands that list users, show their rosters and IP addresses, and send
-        /// announcements. Otherwise they can only change accounts, close sessions, and count registered and online users.
+        /// Whether administrators also get the ad-hoc commands that list users, show their rosters and IP addresses, send
+        /// announcements and, if they administer every host, restart or shut down the service.
+        /// Otherwise they can only change accounts, close sessions, and count registered and online users.
         pub extended_admin_commands: bool = false,
         /// Features to disable. They are removed from service discovery, and requests for them get `service-unavailable`.
         pub features_off: Vec<Feature> = Vec::new(),
