@@ -31,6 +31,7 @@ use crate::access::{Attempts, Policy};
 use crate::admin::commands::{
     Answers, ClusterCommands, CommandForwarder, Commands, ConfigSource, Live,
 };
+use crate::admin::http::Internal;
 use crate::admin::log::LogControl;
 use crate::admin::reload::Reloader;
 use crate::admin::{alerts, components, health, maintenance, socket};
@@ -104,6 +105,8 @@ pub(crate) struct Begun {
     pub(crate) started: Instant,
     /// Selects the handler for commands on the control socket.
     pub(crate) commands: watch::Sender<Answers>,
+    /// The state of the internal HTTP listener.
+    pub(crate) internal: Arc<Internal>,
     /// A description of each metrics or health listener, for the startup message.
     pub(crate) probes: Vec<String>,
     _directory: DataDirectory,
@@ -138,7 +141,8 @@ async fn begin(start: Start) -> Result<Begun, Error> {
     ));
     tokio::spawn(open_control(&config)?.serve(waiting, lifecycle.clone()));
     // Open these before the database, so that probes can report that the server is starting.
-    let probes = probes::serve(&config, &metrics, &lifecycle).await?;
+    let internal = Internal::new(reloader.watch(), commands.subscribe(), lifecycle.clone());
+    let probes = probes::serve(&config, &internal, &metrics, &lifecycle).await?;
     Ok(Begun {
         reloader,
         lifecycle,
@@ -150,6 +154,7 @@ async fn begin(start: Start) -> Result<Begun, Error> {
         program: start.program,
         started,
         commands,
+        internal,
         probes,
         _directory: directory,
     })
@@ -187,6 +192,7 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
             core.extensions.invitations.clone(),
         ),
     ));
+    begun.internal.open(&streams);
     let parts = core.parts.clone();
     let serve = move |authenticated| bind::serve(parts.clone(), authenticated);
     let always_open = watch::Sender::new(true);
@@ -280,6 +286,8 @@ impl Begun {
             alerts: self.alerts.clone(),
             actor: core.parts.router.clone(),
             attempts: attempts.clone(),
+            audit: self.internal.audit.clone(),
+            console_links: self.internal.links.clone(),
             tls: tls.clone(),
             files: files.cloned(),
             calls: self.calls.clone(),

@@ -19,6 +19,7 @@ use crate::config::{Action, Config};
 pub use admission::{
     Admission, ConnectionPermit, ListenerLimits, PreLoginPermit, Refusal, SessionPermit,
 };
+pub(crate) use attempts::Windows;
 pub use attempts::{Attempt, AttemptLimits, Attempts, Mark, Stubborn};
 pub use gate::{Pass, Shed, WeightedGate};
 pub(crate) use rules::within;
@@ -67,6 +68,11 @@ impl Policy {
     /// Whether an account may administer a host; see [`Rules::may_administer`].
     pub fn may_administer(&self, host: &str, subject: &Subject<'_>) -> bool {
         self.current.read().rules.may_administer(host, subject)
+    }
+
+    /// Whether an API token or a console link may be used from this address; see [`Rules::may_administer_from`].
+    pub fn may_administer_from(&self, address: IpAddr) -> bool {
+        self.current.read().rules.may_administer_from(address)
     }
 
     /// The traffic class of this name.

@@ -116,6 +116,18 @@ impl Rules {
         subject.account.is_some() && rule.unwrap_or_else(|| self.is_admin(&at_host))
     }
 
+    /// Whether a caller who has rights but no account may use them from this address. The first `administer` rule that fits
+    /// decides. Without one, it may.
+    pub fn may_administer_from(&self, address: IpAddr) -> bool {
+        let subject = Subject {
+            address: Some(address),
+            ..Subject::default()
+        };
+        let fits =
+            |rule: &&Rule| rule.actions.contains(&Action::Administer) && rule.who.fits(&subject);
+        self.rules.iter().find(fits).is_none_or(|rule| rule.allow)
+    }
+
     /// Whether the account is among the `admins` of its host.
     pub fn is_admin(&self, subject: &Subject<'_>) -> bool {
         match (subject.host, subject.account) {

@@ -11,9 +11,11 @@ use serde_json::Value;
 use tokio::sync::mpsc;
 
 use super::alerts::Board;
+use super::audit::{self, Backlog};
+use super::console_links::ConsoleLinks;
 use super::log::LogControl;
 use super::operations::cluster::ClusterRecover;
-use super::operations::{Caller, Context, Placement, Request, authorize};
+use super::operations::{Caller, Context, Identity, Placement, Request, authorize};
 use super::protocol::{ClusterStatus, Failure, FailureKind, NameHome, Reply, Talker};
 use super::reload::Reloader;
 use crate::access::Attempts;
@@ -42,6 +44,10 @@ pub struct Live {
     pub actor: Arc<dyn Actor>,
     /// Tries to log in to it.
     pub attempts: Arc<Attempts>,
+    /// Its audit entries that wait for the database.
+    pub audit: Arc<Backlog>,
+    /// Its unused login links for the console.
+    pub console_links: Arc<ConsoleLinks>,
     /// Its configuration.
     pub reloader: Arc<Reloader>,
     /// Its certificates.
@@ -185,8 +191,31 @@ pub trait CommandForwarder: Send + Sync {
 pub type Replies = mpsc::Sender<Reply>;
 
 impl Commands {
-    /// Authorizes a request, runs or forwards it, and sends every reply, including the last. All front ends enter here.
+    /// Authorizes and audits a request, runs or forwards it, and sends every reply, including the last. All front ends enter here.
     pub async fn run(self: &Arc<Self>, caller: Caller, request: Request, replies: &Replies) {
+        // The member that forwards a request has recorded it.
+        if !request.declaration().is_audited || matches!(caller.identity, Identity::Member) {
+            return self.dispatch(caller, request, replies).await;
+        }
+        // In its own task, so that it is completed and recorded even if the caller stops waiting.
+        let recorded = tokio::spawn(audit::run(self.clone(), caller, request, replies.clone()));
+        if let Err(error) = recorded.await {
+            let failure = Failure::new(
+                FailureKind::OutcomeUnknown,
+                format!("the request was interrupted: {error}"),
+            );
+            // The caller may be gone.
+            let _ = replies.send(Reply::Failed { failure }).await;
+        }
+    }
+
+    /// Does the same without the audit log.
+    pub(super) async fn dispatch(
+        self: &Arc<Self>,
+        caller: Caller,
+        request: Request,
+        replies: &Replies,
+    ) {
         let (declaration, config) = (request.declaration(), self.config.get());
         if let Err(failure) = authorize(&caller, &declaration, &request.0.addresses(), &config) {
             // The caller may be gone.

@@ -131,6 +131,10 @@ async fn once(
     walk: &mut AccountId,
 ) -> u64 {
     let mut rows = delivered(storage, now, walk).await;
+    rows += done(
+        "deleting old audit entries",
+        sweep_audit(storage, config, now).await,
+    );
     if let Some(now) = now {
         rows += done("deleting expired pubsub items", expire(storage, now).await);
         rows += done(
@@ -246,6 +250,22 @@ async fn expire_metrics(storage: &dyn Storage, now: Timestamp) -> Result<u64, Er
         match super::metrics::recorder::expire(storage, now, ROWS_PER_STEP).await? {
             0 => return Ok(rows),
             expired => rows += expired,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Applies `admin.audit_days` and `admin.audit_entries`.
+async fn sweep_audit(
+    storage: &dyn Storage,
+    config: &Config,
+    now: Option<Timestamp>,
+) -> Result<u64, Error> {
+    let (mut rows, before) = (0, super::audit::oldest_to_keep(storage, config, now).await?);
+    loop {
+        match storage.audit_sweep(&before, ROWS_PER_STEP).await? {
+            0 => return Ok(rows),
+            swept => rows += swept,
         }
         tokio::time::sleep(PAUSE).await;
     }

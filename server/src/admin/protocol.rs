@@ -91,11 +91,15 @@ impl FailureKind {
     /// The exit code of the command.
     pub fn exit_code(self) -> u8 {
         match self {
-            Self::Failed | Self::Forbidden | Self::Unauthenticated | Self::Throttled => 1,
+            Self::Failed
+            | Self::Forbidden
+            | Self::Unauthenticated
+            | Self::Throttled
+            | Self::OutcomeUnknown => 1,
             Self::Usage => 2,
             Self::NotFound => 3,
             Self::Exists => 4,
-            Self::NotRunning | Self::OutcomeUnknown => 5,
+            Self::NotRunning => 5,
             Self::Configuration => 6,
             Self::Database => 7,
             Self::Findings => 8,
@@ -127,6 +131,13 @@ impl Failure {
             hint: None,
             stanza_error: None,
         }
+    }
+
+    /// Whether the request may have taken effect nevertheless. A lost commit keeps the kind that older members know.
+    pub fn is_outcome_unknown(&self) -> bool {
+        let lost_commit = eider_storage::Error::Unknown(String::new()).to_string();
+        self.kind == FailureKind::OutcomeUnknown
+            || (self.kind == FailureKind::Database && self.what.starts_with(&lost_commit))
     }
 
     /// The same with what to type next.

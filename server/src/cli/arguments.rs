@@ -80,6 +80,13 @@ enum Command {
     /// List or renew TLS certificates
     #[command(subcommand)]
     Certificate(cli::certificate::Certificate),
+    /// Print a one-time login link for the web console
+    Console(cli::console::Console),
+    /// Manage tokens for the HTTP API
+    #[command(subcommand)]
+    Token(cli::token::Token),
+    /// List the audit log, newest first
+    Audit(cli::audit::Audit),
     /// Diagnose the configuration, ports, certificates, DNS, database and operating system
     Check(cli::check::Check),
     /// Inspect, manage and recover a cluster
@@ -221,6 +228,9 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Federation(command) => cli::federation::run(global, command).await,
             Command::Component(command) => cli::component::run(global, command).await,
             Command::Certificate(command) => cli::certificate::run(global, command).await,
+            Command::Console(command) => cli::console::run(global, command).await,
+            Command::Token(command) => cli::token::run(global, command).await,
+            Command::Audit(command) => cli::audit::run(global, command).await,
             Command::Check(command) => cli::check::run(global, command).await,
             Command::Cluster(command) => cli::cluster::run(global, command).await,
             Command::Dev(command) => cli::dev::run(global, command).await,

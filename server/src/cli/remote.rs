@@ -68,6 +68,11 @@ impl Remote {
         self.server.is_some()
     }
 
+    /// The URL of the remote server.
+    pub fn url(&self) -> Option<&str> {
+        self.server.as_deref()
+    }
+
     /// These options as they are typed, each after a space.
     pub fn flags(&self) -> String {
         let mut text = format!(" --server {}", self.server.as_deref().unwrap_or_default());

@@ -218,6 +218,7 @@ async fn compose(
     streams.all_have_sasl2 = Some(Arc::new(move || !versions.has_older_member()));
     streams.may_speak = Some(Arc::new(move || held.is_held()));
     let streams = Arc::new(streams);
+    begun.internal.open(&streams);
     let member = Arc::new(Member {
         storage,
         files,

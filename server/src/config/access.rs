@@ -39,7 +39,7 @@ choice! {
         Login = "login",
         /// Create an account from a client (XEP-0077).
         Register = "register",
-        /// Use the administration commands (XEP-0133).
+        /// Use the administration commands (XEP-0133), the HTTP API or the web console.
         Administer = "administer",
         /// Send to domains that this server does not serve.
         SendOutside = "send-outside",

@@ -16,6 +16,9 @@ section! {
         /// announcements and, if they administer every host, restart or shut down the service.
         /// Otherwise they can only change accounts, close sessions, and count registered and online users.
         pub extended_admin_commands: bool = false,
+        /// Whether administrators can log in to the web console with their password. They then have every scope for this host,
+        /// except reading archives.
+        pub console_login: bool = false,
         /// Features to disable. They are removed from service discovery, and requests for them get `service-unavailable`.
         pub features_off: Vec<Feature> = Vec::new(),
         /// Which messages are archived for accounts that have not set their own preference.

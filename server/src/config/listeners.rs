@@ -30,7 +30,8 @@ section! {
         pub component: Vec<ComponentListener> = vec![ComponentListener::default()],
         /// The plain HTTP listener. It answers ACME `http-01` challenges and redirects all other requests to HTTPS.
         pub plain: PlainListener = PlainListener::default(),
-        /// The internal HTTP listener for `/metrics`, `/healthz` and `/readyz`. Do not expose it to the internet.
+        /// The internal HTTP listener for `/metrics`, `/healthz`, `/readyz`, the HTTP API and the web console. From other
+        /// machines, the API and the console need TLS on the same port. Do not expose it to the internet.
         pub http: HttpListener = HttpListener::default(),
         /// The listener for load balancer health checks and Kubernetes probes: `/healthz` (liveness) and `/readyz`
         /// (readiness). It stays ready during a database outage, because all members would otherwise be taken out of service.
@@ -287,7 +288,7 @@ choice! {
 }
 
 section! {
-    /// The internal HTTP listener: /metrics, /healthz, /readyz. Not for the internet.
+    /// The internal HTTP listener: /metrics, /healthz, /readyz, the API and the console. Not for the internet.
     pub struct HttpListener {
         /// Whether the listener is started.
         pub enabled: bool = true,

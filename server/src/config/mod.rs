@@ -5,6 +5,7 @@
 
 pub mod access;
 pub mod acme;
+pub mod admin;
 mod advice;
 pub mod alerts;
 mod aliases;
@@ -54,6 +55,7 @@ use schema::section;
 pub use crate::aws::secrets::REFERENCE as SECRET_REFERENCE;
 pub use access::{Access, AccessRule, Action};
 pub use acme::{Acme, DnsService, Proof};
+pub use admin::Admin;
 pub use alerts::Alerts;
 pub use aliases::key_list;
 pub use archive::Archive;
@@ -145,6 +147,8 @@ section! {
         /// register (on hosts with `registration = true`) and send to remote domains, and only the host's `admins` may
         /// administer.
         pub access: Access = Access::default(),
+        /// The HTTP API and the web console, which `listeners.http` serves, and the audit log.
+        pub admin: Admin = Admin::default(),
         /// Rate limits for sessions, and their priority when the server is overloaded.
         pub traffic: Traffic = Traffic::default(),
         /// The message archive (MAM, XEP-0313). Each host's `archive` options decide which messages are archived.

@@ -110,6 +110,7 @@ const SCOPES: &[(&str, &str, &str)] = &[
         "bytes_per_window stanzas_per_window lifetime_bytes lifetime_stanzas",
     ),
     ("", "traffic.classes", "weight"),
+    ("cluster", "admin", "audit_entries"),
     ("cluster", "archive", "quota_messages"),
     ("item", "archive", "page_messages page_max_messages"),
     ("member", "archive", "queries_per_account"),

@@ -21,6 +21,7 @@ pub(super) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     listeners(config, &mut found);
     super::calls::validate(config, &mut found);
     login(config, &mut found);
+    super::admin::validate(config, &mut found);
     super::invitations::validate(config, &mut found);
     super::push::validate(config, &mut found);
     super::alerts::validate(config, &mut found);

@@ -54,6 +54,9 @@ pub(crate) async fn announce(
         let address = config.web_authority(host);
         text += &format!("Then chat in a browser: https://{address}/chat\n");
     }
+    if config.listeners.http.enabled {
+        text += &format!("Administer it in a browser: {program} console\n");
+    }
     // Standard output may be closed.
     let _ = std::io::stdout().write_all(text.as_bytes());
 }

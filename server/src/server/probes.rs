@@ -15,6 +15,7 @@ use crate::metrics::Metrics;
 /// Opens those that are configured, until the hard stop. A line for each.
 pub(super) async fn serve(
     config: &Config,
+    state: &Arc<http::Internal>,
     metrics: &Arc<Metrics>,
     lifecycle: &Lifecycle,
 ) -> Result<Vec<String>, Error> {
@@ -22,13 +23,8 @@ pub(super) async fn serve(
     let (internal, health) = (&config.listeners.http, &config.listeners.health);
     if internal.enabled {
         let (listener, place) = bind("listeners.http", internal.socket_addresses()).await?;
-        let stop = lifecycle.hard_stop().clone();
-        tokio::spawn(http::serve(
-            listener,
-            metrics.clone(),
-            lifecycle.clone(),
-            stop,
-        ));
+        let _ = state.links.listener.set(place);
+        tokio::spawn(http::serve(listener, state.clone(), metrics.clone()));
         lines.push(format!("http {place} /metrics /healthz /readyz"));
     }
     if health.enabled {

@@ -80,7 +80,7 @@ impl WebLogin<'_> {
         self.parts.metrics.login(MECHANISM, outcome);
         let (peer, account) = (self.peer, self.account);
         match &result {
-            Ok(_) => tracing::info!(%peer, %account, "logged in to the account page"),
+            Ok(_) => tracing::info!(%peer, %account, "logged in on a web page"),
             Err(refusal) => {
                 tracing::info!(%peer, %account, reason = refusal.to_string(), "login refused")
             }
@@ -134,7 +134,7 @@ impl WebLogin<'_> {
         let config = self.parts.config.borrow().clone();
         if !config.login.plain {
             return Err(WebRefusal::Forbidden(
-                "the account page needs login.plain = true".to_owned(),
+                "logging in on a web page needs login.plain = true".to_owned(),
             ));
         }
         match config.host(self.account.domain()) {

@@ -3,7 +3,6 @@
 
 use std::convert::Infallible;
 use std::future::{Future as _, poll_fn};
-use std::io;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::{Arc, OnceLock};
@@ -31,7 +30,7 @@ use crate::stream::{Accepted, Bytes, Secured, Start, StreamParts};
 use crate::tls::TlsFacts;
 
 /// From one request to the end of the next one's header.
-const HEADER_TIME: Duration = Duration::from_secs(30);
+pub const HEADER_TIME: Duration = Duration::from_secs(30);
 /// A header may be as long, and of a body as much is read at once.
 const BUFFER_BYTES: usize = 64 * 1024;
 /// How long a client gets to take its last answer.
@@ -65,11 +64,7 @@ impl Http {
             let (http, asked) = (answering.clone(), asked.clone());
             async move { Ok::<_, Infallible>(http.answer(request, asked).await) }.boxed()
         });
-        let mut connection = http1::Builder::new()
-            .timer(TokioTimer::new())
-            .header_read_timeout(HEADER_TIME)
-            .max_buf_size(BUFFER_BYTES)
-            .serve_connection(TokioIo::new(socket), service);
+        let mut connection = http1_server().serve_connection(TokioIo::new(socket), service);
         let mut stopped = pin!(stop.cancelled().fuse());
         let served = poll_fn(|cx| {
             if stopped.as_mut().poll(cx).is_ready() {
@@ -83,7 +78,7 @@ impl Http {
         let ended = connection.into_parts();
         let socket = ended.io.into_inner();
         let Some(client) = switched.get() else {
-            let _ = timeout(CLOSE_TIME, close(socket)).await;
+            close(socket).await;
             return None;
         };
         let now = Instant::now();
@@ -184,8 +179,20 @@ fn loggable(path: &str) -> &str {
 }
 
 /// Ends a connection so that its last answer arrives: with bytes unread, the system would throw that away.
-async fn close(mut socket: impl Bytes) -> io::Result<()> {
-    socket.shutdown().await?;
-    tokio::io::copy(&mut socket, &mut tokio::io::sink()).await?;
-    Ok(())
+pub async fn close(mut socket: impl Bytes) {
+    let closing = async {
+        socket.shutdown().await?;
+        tokio::io::copy(&mut socket, &mut tokio::io::sink()).await
+    };
+    let _ = timeout(CLOSE_TIME, closing).await;
+}
+
+/// An HTTP/1 server with limits on the time and the size of request headers.
+pub fn http1_server() -> http1::Builder {
+    let mut builder = http1::Builder::new();
+    builder
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEADER_TIME)
+        .max_buf_size(BUFFER_BYTES);
+    builder
 }

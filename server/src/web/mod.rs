@@ -6,7 +6,7 @@
 
 pub mod bosh;
 pub mod chat;
-mod connection;
+pub(crate) mod connection;
 mod cors;
 pub mod forwarded;
 pub mod host_meta;

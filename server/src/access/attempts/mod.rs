@@ -20,7 +20,8 @@ use parking_lot::Mutex;
 
 use self::lane::{Lane, Rate, Ticket, Wrong};
 use self::news::{News, What};
-use self::windows::{MAX_ENTRIES, Windows, median};
+pub(crate) use self::windows::Windows;
+use self::windows::{MAX_ENTRIES, median};
 use super::counted_address;
 use crate::config::{Limits, Login};
 

@@ -32,6 +32,7 @@ macro_rules! inputs {
 
 pub mod alerts;
 pub mod archive;
+pub mod audit;
 mod call;
 mod caller;
 pub mod certificates;
@@ -55,6 +56,7 @@ pub mod server;
 pub mod sessions;
 #[cfg(test)]
 mod tests;
+pub mod tokens;
 pub mod uploads;
 pub mod users;
 pub mod vcards;
@@ -79,6 +81,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
     const TOPICS: &[&[Entry]] = &[
         alerts::OPERATIONS,
         archive::OPERATIONS,
+        audit::OPERATIONS,
         certificates::OPERATIONS,
         check::OPERATIONS,
         cluster::OPERATIONS,
@@ -95,6 +98,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         rosters::OPERATIONS,
         server::OPERATIONS,
         sessions::OPERATIONS,
+        tokens::OPERATIONS,
         uploads::OPERATIONS,
         users::OPERATIONS,
         vcards::OPERATIONS,

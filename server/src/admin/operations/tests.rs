@@ -76,6 +76,11 @@ component-add {"request":"component","wanted":"add","component":{"name":"c","sec
 component-remove {"request":"component","wanted":"remove","name":"c"}
 certificate-list {"request":"certificate-list"}
 certificate-list {"request":"certificate-list","host":"one.example"}
+token-add {"request":"token-add","name":"t","scopes":["all"],"hosts":["one.example"],"valid_seconds":5}
+token-list {"request":"token-list","host":"one.example","after":"t","limit":5}
+token-remove {"request":"token-remove","name":"eider_hunter2-0123456789012345678901234567890123","host":"one.example"}
+console-link {"request":"console-link","scopes":["all"],"hosts":["one.example"]}
+audit-list {"request":"audit-list","host":"one.example","after":"1","limit":5}
 certificate-renew {"request":"certificate-renew","host":"one.example"}
 upload-list {"request":"upload-list","account":"a@one.example","after":"1","limit":5}
 upload-delete {"request":"upload-delete","account":"a@one.example","id":"hunter2"}

@@ -175,16 +175,20 @@ impl CommandForwarder for AtHome {
             Placement::Here | Placement::Keeper | Placement::SessionOrKeeper => None,
         };
         let Some(way) = way else { return false };
-        let failed = match way {
-            None => "the member that handles this command cannot be reached",
+        let (kind, what) = match way {
+            None => (
+                FailureKind::Failed,
+                "the member that handles this command cannot be reached",
+            ),
             Some(home) => {
                 if command(home, request, replies).await {
                     return true;
                 }
-                "lost the connection to the member that handles this command; it may or may not have taken effect"
+                let what = "lost the connection to the member that handles this command; it may or may not have taken effect";
+                (FailureKind::OutcomeUnknown, what)
             }
         };
-        let failure = Failure::new(FailureKind::Failed, failed).hint("eider cluster status");
+        let failure = Failure::new(kind, what).hint("eider cluster status");
         // The asker may be gone.
         let _ = replies.send(Reply::Failed { failure }).await;
         true

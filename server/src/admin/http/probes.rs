@@ -6,27 +6,16 @@ use axum::Router;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
-use tokio::net::TcpListener;
-use tokio_util::sync::CancellationToken;
 
 use crate::lifecycle::{Lifecycle, Readiness};
 use crate::metrics::Metrics;
 
-/// Serves `/metrics`, `/healthz` (the process answers) and `/readyz` (clients are served; 503 else) until
-/// the token is cancelled.
-pub async fn serve(
-    listener: TcpListener,
-    metrics: Arc<Metrics>,
-    lifecycle: Lifecycle,
-    stop: CancellationToken,
-) {
-    let router = routes(Some(metrics), lifecycle, |now| *now == Readiness::Ready);
-    let served = axum::serve(listener, router)
-        .with_graceful_shutdown(stop.cancelled_owned())
-        .await;
-    if let Err(e) = served {
-        tracing::error!("the HTTP listener for metrics and health checks failed: {e}");
-    }
+/// The paths that the internal listener serves to anyone, with or without TLS.
+pub(super) const PATHS: [&str; 3] = ["/metrics", "/healthz", "/readyz"];
+
+/// Serves `/metrics`, `/healthz` (the process answers) and `/readyz` (clients are served; 503 otherwise).
+pub(super) fn internal(metrics: Arc<Metrics>, lifecycle: Lifecycle) -> Router {
+    routes(Some(metrics), lifecycle, |now| *now == Readiness::Ready)
 }
 
 /// What balancers and probes are shown: `/healthz`, `/readyz`, and `/metrics` where that is wished. Ready means here that
@@ -74,9 +63,12 @@ fn state_line(readiness: &Readiness) -> String {
 #[cfg(test)]
 mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    use tokio::net::TcpStream;
+    use tokio::net::{TcpListener, TcpStream};
 
     use super::*;
+    use crate::admin::commands::Answers;
+    use crate::admin::http::{Internal, serve};
+    use crate::config::Config;
 
     async fn fetch(port: u16, path: &str) -> String {
         let mut stream = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
@@ -92,15 +84,17 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let (metrics, lifecycle) = (Arc::new(Metrics::new()), Lifecycle::new());
-        let stop = lifecycle.hard_stop().clone();
-        let served = tokio::spawn(serve(listener, metrics, lifecycle.clone(), stop));
+        let config = tokio::sync::watch::channel(Arc::new(Config::default())).1;
+        let answers = tokio::sync::watch::channel(Answers::Nothing).1;
+        let internal = Internal::new(config, answers, lifecycle.clone());
+        let served = tokio::spawn(serve(listener, internal, metrics));
         assert!(fetch(port, "/healthz").await.starts_with("HTTP/1.1 200"));
         assert!(fetch(port, "/readyz").await.starts_with("HTTP/1.1 503"));
         lifecycle.set_readiness(Readiness::Ready);
         assert!(fetch(port, "/readyz").await.starts_with("HTTP/1.1 200"));
         let metrics = fetch(port, "/metrics").await;
         assert!(metrics.contains("openmetrics-text") && metrics.contains("eider_sessions 0"));
-        assert!(fetch(port, "/").await.starts_with("HTTP/1.1 404"));
+        assert!(fetch(port, "/").await.starts_with("HTTP/1.1 403"));
         lifecycle.stop();
         assert!(fetch(port, "/readyz").await.contains("draining"));
         lifecycle.stop_now();
