@@ -1,5 +1,6 @@
 //! Real servers for tests: started with a configuration of their own on free ports, stopped by process id.
 
+mod admin;
 mod authority;
 mod bucket;
 mod cloud;
@@ -14,6 +15,7 @@ mod prometheus;
 mod prosody;
 mod relay;
 
+pub use admin::{Answer, exchange};
 pub use authority::{Authority, Looks, trusting};
 pub use bucket::Bucket;
 pub use cloud::Cloud;
