@@ -8,7 +8,7 @@ use super::report::{Report, Row};
 use super::scenario::hop::AT_HOME;
 use super::scenario::idle::BY_WEBSOCKET;
 use super::scenario::ready::{READY, RESIDENT, with_rooms};
-use super::scenario::{federation, homes, pubsub, reconnect, room};
+use super::scenario::{console, federation, homes, pubsub, reconnect, room};
 use super::server::Engine;
 
 /// One goal and what the run says about it.
@@ -148,7 +148,19 @@ pub fn goals(report: &Report) -> Vec<Goal> {
     rooms(&mut found, cpu, value);
     subscribers(&mut found, cpu, value);
     servers(&mut found, cpu, value);
+    consoles(&mut found, value);
     found.goals
+}
+
+fn consoles(found: &mut Found<'_>, value: Figure) {
+    let report = found.report;
+    for row in &report.rows {
+        for (ratio, bound) in [(console::CHAT_RATIO, 1.05), (console::PAGE_RATIO, 1.5)] {
+            if row.scenario.ends_with(ratio) {
+                found.at_most("times", &row.scenario, value, bound);
+            }
+        }
+    }
 }
 
 fn browsers(found: &mut Found<'_>, cpu: Figure, value: Figure) {

@@ -5,6 +5,7 @@
 //! the same clients, keys, iterations and certificate, and the same PostgreSQL.
 
 pub mod baseline;
+pub mod browser;
 pub mod certs;
 pub mod client;
 pub mod connection;

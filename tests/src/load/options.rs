@@ -95,6 +95,8 @@ pub enum Scenario {
     Proxy,
     /// Memory of an idle member with all options for a cloud, and without them.
     Cloud,
+    /// Chat with ten open consoles and a scrape each second, and the accounts page with few and with many accounts.
+    Console,
     /// Chat while a member joins, and while the members' store makes snapshots.
     Disturbed,
 }
@@ -178,6 +180,9 @@ pub struct RunOptions {
     /// Other servers that come back at once.
     #[arg(long, default_value_t = 1_000)]
     pub domains: u32,
+    /// Numbers of accounts with which the accounts page is measured.
+    #[arg(long, value_delimiter = ',', default_values_t = [1_000, 1_000_000])]
+    pub accounts: Vec<u32>,
     /// Print rows as JSON instead of a table.
     #[arg(long)]
     pub json: bool,

@@ -64,6 +64,7 @@ async fn whole(options: &RunOptions) -> Result<()> {
         Scenario::Room,
         Scenario::PrivateRoom,
         Scenario::Federation,
+        Scenario::Console,
     ];
     let on_postgres = options.engine.contains(&Engine::Postgres)
         && archives.iter().any(|archives| chosen.contains(archives));

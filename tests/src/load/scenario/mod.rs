@@ -3,6 +3,7 @@
 pub mod archive;
 pub mod chat;
 pub mod cloud;
+pub mod console;
 pub mod death;
 pub mod disturbed;
 pub mod fanout;
@@ -68,6 +69,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Death => death::measure(run).await,
         Scenario::Proxy => proxy::measure(run).await,
         Scenario::Cloud => cloud::measure(run).await,
+        Scenario::Console => console::measure(run).await,
         Scenario::Disturbed => disturbed::measure(run).await,
     }
 }
