@@ -16,6 +16,7 @@ mod fuzz;
 mod hostile;
 mod invitations;
 mod loss;
+mod metrics;
 mod models;
 mod operators;
 mod pages;

@@ -472,6 +472,28 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
+    async fn metrics_are_kept_as_long_as_a_chart_can_show_them() {
+        let (config, storage, _) = with_an_account("eider-old-metrics").await;
+        let row = |(step_seconds, day): (u32, i64)| eider_storage::MetricRow {
+            step_seconds,
+            at: Timestamp(day * DAY_US),
+            member: String::new(),
+            seconds: 1,
+            content: "{}".to_owned(),
+        };
+        let rows = [(300, 97), (300, 98), (3_600, 69), (3_600, 70)].map(row);
+        storage.metric_rows_put(&rows).await.unwrap();
+        let now = Some(Timestamp(100 * DAY_US));
+        assert_eq!(once(&*storage, &config, now, &mut AccountId(0)).await, 2);
+        for kept in [&rows[1], &rows[3]] {
+            let left = storage.metric_rows(kept.step_seconds, Timestamp(0), 9);
+            assert_eq!(left.await.unwrap(), std::slice::from_ref(kept));
+        }
+        storage.close().await;
+        std::fs::remove_dir_all(&config.data_directory).unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
     async fn retention_and_quota_remove_the_oldest() {
         let (mut config, storage, anna) = with_an_account("eider-upkeep").await;
         archive(&*storage, anna, 1_000..2_000).await;
