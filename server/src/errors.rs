@@ -17,6 +17,12 @@ pub fn unconfirmed() -> StanzaError {
         .text(UNCONFIRMED)
 }
 
+/// The error for a stanza that a host's `isolated`, `blocklist` or `allowlist` option stops.
+pub fn separated() -> StanzaError {
+    StanzaError::new(StanzaCondition::NotAllowed)
+        .text("the server does not allow communication between these addresses")
+}
+
 /// The error for a request that storage could not serve: `resource-constraint`, try again.
 pub fn storage_error(error: &eider_storage::Error) -> StanzaError {
     match error {

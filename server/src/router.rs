@@ -211,6 +211,9 @@ impl Router {
 
     /// Routes a stanza that a session sent.
     pub fn route(&self, from: &Arc<SessionHandle>, stanza: &Stanza, turn: Turn) -> Step {
+        if self.refuse_separated(from, stanza) {
+            return Step::Done;
+        }
         let config = self.config.borrow().clone();
         if stanza.kind() == Kind::Presence {
             return self.presence(config, from, stanza);

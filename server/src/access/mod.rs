@@ -5,6 +5,7 @@
 
 mod admission;
 mod attempts;
+mod barriers;
 mod gate;
 mod rules;
 mod traffic;
@@ -21,6 +22,7 @@ pub use admission::{
 };
 pub(crate) use attempts::Windows;
 pub use attempts::{Attempt, AttemptLimits, Attempts, Mark, Stubborn};
+pub use barriers::Barriers;
 pub use gate::{Pass, Shed, WeightedGate};
 pub(crate) use rules::within;
 pub use rules::{Rules, Subject};
@@ -30,6 +32,8 @@ pub use traffic::{Class, Classes, Meter, Verdict};
 #[derive(Debug)]
 pub struct Policy {
     current: RwLock<Arc<Compiled>>,
+    /// Which addresses the hosts keep apart.
+    pub barriers: Arc<Barriers>,
 }
 
 #[derive(Debug)]
@@ -41,14 +45,18 @@ struct Compiled {
 impl Policy {
     /// Compiles the sections `access` and `traffic`.
     pub fn new(config: &Config) -> Self {
+        let barriers = Arc::<Barriers>::default();
+        barriers.reload(config);
         Policy {
             current: RwLock::new(Arc::new(Compiled::new(config))),
+            barriers,
         }
     }
 
     /// Replaces what holds from now on.
     pub fn reload(&self, config: &Config) {
         *self.current.write() = Arc::new(Compiled::new(config));
+        self.barriers.reload(config);
     }
 
     /// Whether the rules allow this.

@@ -51,7 +51,7 @@ pub struct Classes {
 }
 
 impl Classes {
-    /// From the section `traffic`.
+    /// From the section `traffic`, and the hosts' `traffic_class`.
     pub fn new(config: &Config) -> Self {
         let classes = config.traffic.all_classes();
         let assign = config.traffic.assign.iter().map(|to| {
@@ -60,12 +60,16 @@ impl Classes {
                 to.class.clone(),
             )
         });
+        let of_hosts = config.hosts.iter().filter_map(|host| {
+            let who = Selector::new(&[], std::slice::from_ref(&host.name), &[]);
+            Some((who, host.traffic_class.clone()?))
+        });
         Classes {
             classes: classes
                 .iter()
                 .map(|class| (class.name.clone(), Arc::new(Class::from(class))))
                 .collect(),
-            assign: assign.collect(),
+            assign: assign.chain(of_hosts).collect(),
         }
     }
 
@@ -358,5 +362,17 @@ mod tests {
         assert_eq!(class("paying@a.example"), "vip");
         assert_eq!(class("root@a.example"), "admin");
         assert_eq!(class("user@a.example"), "normal");
+
+        let mut config = config.clone();
+        config.hosts[0].traffic_class = Some("server".to_owned());
+        let classes = Classes::new(&config);
+        for (account, class) in [("paying@a.example", "vip"), ("root@a.example", "server")] {
+            let subject = Subject {
+                account: Some(account),
+                host: Some("a.example"),
+                address: None,
+            };
+            assert_eq!(classes.of(&subject, &rules).name, class);
+        }
     }
 }

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 use tokio::time::Instant;
 
+use crate::access::Barriers;
 use crate::account::push::{Devices, Registered};
 use crate::cluster::peers::{Peers, messages};
 use crate::config::ConfigWatch;
@@ -159,11 +160,17 @@ pub struct CachedAccount {
     pub push: Option<Box<Devices>>,
     bare: BareJid,
     blocked: HashSet<String>,
+    barriers: Arc<Barriers>,
 }
 
 impl CachedAccount {
     /// Keeps the parts of the account's login record that messages need.
-    pub fn new(bare: BareJid, record: LoginRecord, push: Option<Box<Devices>>) -> CachedAccount {
+    fn new(
+        bare: BareJid,
+        record: LoginRecord,
+        push: Option<Box<Devices>>,
+        barriers: Arc<Barriers>,
+    ) -> CachedAccount {
         CachedAccount {
             id: record.id,
             disabled: record.disabled,
@@ -173,6 +180,7 @@ impl CachedAccount {
             push,
             bare,
             blocked: record.block_list.jids.into_iter().collect(),
+            barriers,
         }
     }
 
@@ -203,8 +211,12 @@ impl CachedAccount {
     }
 
     /// Whether stanzas from or to `jid` are blocked (XEP-0191 §2.1, the four forms of a JID). An account never blocks itself,
-    /// even if it blocks its own domain.
+    /// even if it blocks its own domain. An address beyond a barrier of its host counts as blocked, so that existing subscriptions
+    /// carry nothing across.
     pub fn blocks(&self, jid: &Jid) -> bool {
+        if self.barriers.is_used() && self.barriers.separates(&self.bare.to_jid(), jid) {
+            return true;
+        }
         if self.blocked.is_empty() || jid.bare_str() == self.bare.as_str() {
             return false;
         }
@@ -229,6 +241,8 @@ pub struct AccountCache {
     peers: Peers,
     /// The accounts that may have push registrations, whether they are cached or not.
     pub registered: Registered,
+    /// Which addresses the hosts keep apart.
+    pub barriers: Arc<Barriers>,
 }
 
 impl AccountCache {
@@ -241,7 +255,13 @@ impl AccountCache {
             cache: Cache::new(entries),
             peers,
             registered: Registered::default(),
+            barriers: Arc::default(),
         }
+    }
+
+    /// Makes accounts respect these barriers.
+    pub fn with_barriers(self, barriers: Arc<Barriers>) -> AccountCache {
+        AccountCache { barriers, ..self }
     }
 
     /// Looks an account up in memory only. `None` if it is not cached.
@@ -273,8 +293,14 @@ impl AccountCache {
             }
             _ => None,
         };
-        let known: Known =
-            known.map(|record| Arc::new(CachedAccount::new(account.clone(), record, push)));
+        let known: Known = known.map(|record| {
+            Arc::new(CachedAccount::new(
+                account.clone(),
+                record,
+                push,
+                self.barriers.clone(),
+            ))
+        });
         // The insert fails if `forget` was called in the meantime. The next reader then queries the database again.
         let _ = guard.insert(known.clone());
         Ok(known)
@@ -362,6 +388,7 @@ mod tests {
             push: None,
             bare,
             blocked: blocked.iter().map(|jid| (*jid).to_owned()).collect(),
+            barriers: Arc::default(),
         })
     }
 

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use aws_lc_rs::rand;
 use eider_storage::{
-    AccountId, Credentials, RoomAffiliation, RoomFound, RoomGone, RoomSettings, ScramKeys, Storage,
-    Timestamp,
+    AccountId, Credentials, HOST_ACCOUNTS, RoomAffiliation, RoomFound, RoomGone, RoomSettings,
+    ScramKeys, Storage, Timestamp,
 };
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::sasl;
@@ -53,6 +53,11 @@ impl Account {
         }
     }
 
+    /// The maximum number of accounts on its host.
+    fn host_limit(&self, config: &Config) -> Option<u32> {
+        config.host(&self.host)?.max_accounts
+    }
+
     /// The bare JID.
     pub fn jid(&self) -> String {
         format!("{}@{}", self.localpart, self.host)
@@ -90,6 +95,9 @@ pub enum Error {
     /// It is to be changed and is not there.
     #[error("there is no account {0}")]
     Missing(String),
+    /// The host has its `max_accounts`.
+    #[error("the host has reached its maximum number of accounts")]
+    HostFull,
     /// No mechanism takes this password.
     #[error("{0}")]
     Password(String),
@@ -109,7 +117,9 @@ impl From<Error> for Told {
             Error::Password(why) => Told::Password(why),
             Error::Storage(eider_storage::Error::Unavailable(why)) => Told::Unavailable(why),
             Error::Storage(eider_storage::Error::Unknown(why)) => Told::Unknown(why),
-            Error::Failed(_) | Error::Storage(_) => Told::Failed(error.to_string()),
+            Error::HostFull | Error::Failed(_) | Error::Storage(_) => {
+                Told::Failed(error.to_string())
+            }
         }
     }
 }
@@ -120,6 +130,8 @@ impl From<Told> for Error {
             Told::Exists(account) => Error::Exists(account),
             Told::Missing(account) => Error::Missing(account),
             Told::Password(why) => Error::Password(why),
+            // `Told` is released, so it cannot get another variant.
+            Told::Failed(why) if why == Error::HostFull.to_string() => Error::HostFull,
             Told::Failed(why) => Error::Failed(why),
             Told::Unavailable(why) => eider_storage::Error::Unavailable(why).into(),
             Told::Unknown(why) => eider_storage::Error::Unknown(why).into(),
@@ -497,10 +509,17 @@ async fn add(
     let now = crate::clock::timestamp();
     let (host, localpart) = (&account.host, &account.localpart);
     let made = storage
-        .account_create(host, localpart, &credentials, now, &[])
+        .account_create_within(
+            (host, localpart),
+            &credentials,
+            now,
+            account.host_limit(config),
+            &[],
+        )
         .await;
     made.map(drop).map_err(|e| match e {
         eider_storage::Error::Conflict(_) => Error::Exists(account.jid()),
+        eider_storage::Error::Full(HOST_ACCOUNTS) => Error::HostFull,
         other => other.into(),
     })
 }

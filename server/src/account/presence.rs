@@ -455,7 +455,7 @@ impl Presence {
         }
         for to in from.take_directed() {
             let told = was_shown && own.contacts.state(to.bare_str()).from();
-            if !told && !own.blocks(&to) {
+            if !told && (!own.blocks(&to) || self.is_room(&to)) {
                 self.deliver(&to, stanza).await;
             }
         }

@@ -32,7 +32,9 @@ const OF_LISTENERS: &[&str] = &["address", "port"];
 impl Config {
     /// A digest of each section, the same on all members that are configured alike.
     pub fn digests(&self) -> BTreeMap<String, String> {
-        let mut tree = serde_json::to_value(self).unwrap_or_default();
+        // Stored hosts are the same for all members, but reach each in its own time.
+        let (of_file, _) = self.clone().with_stored_hosts(&[]);
+        let mut tree = serde_json::to_value(of_file).unwrap_or_default();
         for key in OWN {
             take_out(&mut tree, key);
         }

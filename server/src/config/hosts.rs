@@ -13,8 +13,8 @@ section! {
         /// Accounts (bare JIDs) that may administer this host with ad-hoc commands (XEP-0133).
         pub admins: Vec<String> = Vec::new(),
         /// Whether administrators also get the ad-hoc commands that list users, show their rosters and IP addresses, send
-        /// announcements and, if they administer every host, restart or shut down the service.
-        /// Otherwise they can only change accounts, close sessions, and count registered and online users.
+        /// announcements, edit `admins`, `blocklist` and `allowlist` and, if they administer every host, restart or shut down the
+        /// service. Otherwise they can only change accounts, close sessions, and count registered and online users.
         pub extended_admin_commands: bool = false,
         /// Whether administrators can log in to the web console with their password. They then have every scope for this host,
         /// except reading archives.
@@ -28,6 +28,21 @@ section! {
         /// Days after which this host's archived messages are deleted. 0 keeps them forever. If unset,
         /// `archive.retention_days` applies.
         pub archive_retention_days: Option<u32> = None,
+        /// Maximum accounts, however they are created. Existing accounts stay if there are more. If unset, there is no limit.
+        pub max_accounts: Option<u32> = None,
+        /// Maximum total size of the files that the host's accounts have uploaded. If unset, only each account has a quota.
+        pub upload_quota_bytes: Option<u64> = None,
+        /// The traffic class of the host's sessions, including its administrators. A rule in `traffic.assign` takes precedence.
+        pub traffic_class: Option<String> = None,
+        /// Whether the host is cut off from this server's other hosts. No stanza passes between their accounts, rooms and pubsub
+        /// services, in either direction. Remote servers and gateways stay reachable.
+        pub isolated: bool = false,
+        /// Addresses and domains outside the host with which its accounts and services cannot communicate. A domain includes its
+        /// subdomains. The list can have up to 1,000 entries.
+        pub blocklist: Vec<String> = Vec::new(),
+        /// If this list has entries, the host's accounts and services can communicate only with each other and with these
+        /// addresses and domains. It does not override `isolated`, `blocklist` or `federation.rules`.
+        pub allowlist: Vec<String> = Vec::new(),
         /// Whether users can create accounts from a client (XEP-0077). The `registration` section has the limits.
         pub registration: bool = false,
         /// Who may create invitation links. An invitation creates an account even if `registration` is false.
@@ -55,6 +70,10 @@ section! {
         pub further_names: Vec<String> = Vec::new(),
         /// The host's published contact addresses (XEP-0157). Each is a `mailto:`, `xmpp:` or `https:` URI.
         pub contact: Contact = Contact::default(),
+    }
+    derived {
+        /// Whether it comes from the database instead of the configuration file.
+        pub is_stored: bool,
     }
 }
 

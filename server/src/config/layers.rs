@@ -297,13 +297,32 @@ pub(super) fn leave_unread(_: &Path) -> Result<String, String> {
     Ok(format!("{}unread", aws::secrets::REFERENCE))
 }
 
+/// The layer of a stored host, whose keys are those of `fields`. It reads no file.
+pub(super) fn host_options(
+    pairs: impl Iterator<Item = (String, String)>,
+    fields: &[Field],
+) -> Layer {
+    fill(
+        Layer::new("", Writing::CommandLine, leave_unread),
+        pairs,
+        fields,
+    )
+}
+
 fn from_pairs(
     name: &str,
     writing: Writing,
     pairs: impl Iterator<Item = (String, String)>,
     read: ReadSecret,
 ) -> Layer {
-    let (mut layer, fields) = (Layer::new(name, writing, read), &fields());
+    fill(Layer::new(name, writing, read), pairs, &fields())
+}
+
+fn fill(
+    mut layer: Layer,
+    pairs: impl Iterator<Item = (String, String)>,
+    fields: &[Field],
+) -> Layer {
     let mut values = Dict::new();
     for (key, text) in pairs {
         let value = match shape_of(&key, fields) {

@@ -36,6 +36,7 @@ const TABLE_HEADER: &str = "\n| Option | Type | Default | Restart | Counted per 
 /// for every kind of listener. An empty scope marks numbers that are not limits; durations and ports need no entry.
 const SCOPES: &[(&str, &str, &str)] = &[
     ("member", "", "worker_threads"),
+    ("cluster", "hosts", "max_accounts upload_quota_bytes"),
     (
         "cluster",
         "hosts.rooms",

@@ -1,18 +1,27 @@
 //! Normalises the domains and JIDs in the configuration, so that they can be compared as strings, and explains why an invalid
 //! one is invalid.
 
-use eider_xmpp::jid::{BareJid, prepare_domain, prepare_localpart};
+use eider_xmpp::jid::{BareJid, Jid, prepare_domain, prepare_localpart};
 
-use super::Config;
+use super::{Config, Host};
+
+impl Host {
+    pub(super) fn spell(&mut self) {
+        domain(&mut self.name);
+        self.anonymous_domains.iter_mut().for_each(domain);
+        self.admins.iter_mut().for_each(account);
+        for entry in self.blocklist.iter_mut().chain(&mut self.allowlist) {
+            if let Ok(prepared) = Jid::parse(entry.trim()) {
+                *entry = prepared.as_str().to_owned();
+            }
+        }
+    }
+}
 
 impl Config {
     /// Prepares every domain, JID and localpart; what is none stays as it is, to be named by who checks them.
     pub(super) fn spell(&mut self) {
-        for host in &mut self.hosts {
-            domain(&mut host.name);
-            host.anonymous_domains.iter_mut().for_each(domain);
-            host.admins.iter_mut().for_each(account);
-        }
+        self.hosts.iter_mut().for_each(Host::spell);
         self.alerts.recipients.iter_mut().for_each(account);
         self.public_name.iter_mut().for_each(domain);
         self.tls.default_host.iter_mut().for_each(domain);

@@ -53,6 +53,16 @@ pub(super) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     found.problems
 }
 
+/// The problems of a host that is to be added to a valid configuration. Their keys start with `hosts.0`.
+pub(super) fn host_problems(config: &Config, host: &super::Host) -> Vec<Problem> {
+    let mut found = Findings {
+        problems: Vec::new(),
+        place: |_: &str| String::new(),
+    };
+    hosts::one(config, 0, host, &mut found);
+    found.problems
+}
+
 pub(super) struct Findings<P> {
     problems: Vec<Problem>,
     place: P,

@@ -26,7 +26,7 @@ pub fn answer(to: &Arc<SessionHandle>, stanza: Stanza) -> bool {
 /// Whether a joining client gets this presence or history message. It gets nothing from occupants that it blocks, because it
 /// would not see them leave either.
 pub async fn is_shown(to: &SessionHandle, stanza: &Stanza, facts: &AccountCache) -> bool {
-    !(to.may_block() && blocks(facts, to, stanza).await)
+    !(may_block(facts, to) && blocks(facts, to, stanza).await)
 }
 
 /// Whether a stanza is an unavailable presence.
@@ -110,7 +110,7 @@ pub async fn tell(
             continue;
         }
         let handle = &client.handle;
-        if handle.may_block() && blocks(facts, handle, stanza).await {
+        if may_block(facts, handle) && blocks(facts, handle, stanza).await {
             continue;
         }
         let is_live = client.delivery_state == DeliveryState::Live && (wakes || handle.is_awake());
@@ -140,13 +140,27 @@ pub async fn tell_one(
     (stanza, position): (Stanza, i64),
     facts: &AccountCache,
 ) -> Result<(), Refused> {
-    if to.may_block() && blocks(facts, to, &stanza).await {
+    if may_block(facts, to) && blocks(facts, to, &stanza).await {
         return Ok(());
     }
     to.mailbox.push(Delivery::room(stanza, position))
 }
 
+fn may_block(facts: &AccountCache, handle: &SessionHandle) -> bool {
+    handle.may_block() || facts.barriers.is_used()
+}
+
 async fn blocks(facts: &AccountCache, handle: &SessionHandle, stanza: &Stanza) -> bool {
+    // The client may have joined before the barrier was raised.
+    if stanza
+        .from()
+        .is_some_and(|from| facts.barriers.separates(&handle.full, from))
+    {
+        return true;
+    }
+    if !handle.may_block() {
+        return false;
+    }
     let known = match facts.cached(handle.bare.as_str()) {
         Some(known) => known,
         None => facts.load(&handle.bare).await.unwrap_or_default(),

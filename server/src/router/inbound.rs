@@ -185,6 +185,9 @@ impl Router {
             return;
         }
         let visitor = self.remote_domains.visitor(from);
+        if self.refuse_separated(&visitor, &stanza) {
+            return;
+        }
         if let Err(error) = self.strangers(&config, from, to, &stanza).await {
             self.metrics.stanza_error(&error);
             return refuse(&visitor, &stanza, &error);

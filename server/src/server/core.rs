@@ -286,11 +286,8 @@ async fn base(
     let (config, storage, peers) = (ground.config.clone(), &ground.storage, &ground.peers);
     let (ids, resumption_ids) = ids(storage.as_ref()).await?;
     let sessions = Arc::new(Sessions::new(ground.revocations.clone(), peers.clone()));
-    let facts = Arc::new(AccountCache::new(
-        storage.clone(),
-        config.clone(),
-        peers.clone(),
-    ));
+    let facts = AccountCache::new(storage.clone(), config.clone(), peers.clone());
+    let facts = Arc::new(facts.with_barriers(ground.policy.barriers.clone()));
     let (rosters, presence) = presence_over(ground, &sessions, &facts, remote_domains);
     let notices = Notices::load(storage.clone(), sessions.clone()).await?;
     let base = ExtensionParts {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::stanza::Stanza;
+use eider_xmpp::stanza::{Stanza, error_reply};
 
 use crate::account::cache::AccountCache;
 use crate::account::cross_member::kept;
@@ -18,7 +18,7 @@ use crate::cluster::peers::{Peers, Stay, Verdict, messages};
 use crate::cluster::slots::Slot;
 use crate::config::ConfigWatch;
 use crate::destination::Destination;
-use crate::errors::{storage_error, unconfirmed};
+use crate::errors::{separated, storage_error, unconfirmed};
 use crate::pipeline::{Next, Pipeline, Sides};
 use crate::sessions::resends::federation::doubt_of;
 
@@ -119,6 +119,9 @@ impl Post {
         sides: Sides,
     ) -> Result<Next, StanzaError> {
         let from = stanza.from().ok_or_else(not_stored)?;
+        if self.facts.barriers.separates(from, to) {
+            return Ok(Next::End(error_reply(stanza, &separated())));
+        }
         loop {
             let config = self.config.borrow().clone();
             let destination = Destination::of(&config, to);

@@ -142,7 +142,7 @@ pub async fn give(
         stored_at: None,
         expires_at: end(config, asked.purpose, now),
     };
-    reserve(storage, config, &upload).await?;
+    reserve(storage, (config, host), &upload).await?;
     let get = address(config, host, &upload);
     let put = match store.way() {
         Way::Through(_) => get.clone(),
@@ -208,7 +208,7 @@ fn end(config: &Config, purpose: Purpose, now: Timestamp) -> Timestamp {
 
 async fn reserve(
     storage: &dyn Storage,
-    config: &Config,
+    (config, host): (&Config, &Host),
     upload: &Upload,
 ) -> Result<(), StanzaError> {
     let uploads = &config.uploads;
@@ -216,6 +216,7 @@ async fn reserve(
         per_day: uploads.files_per_day,
         bytes_max: uploads.quota_bytes,
         lasting_bytes_max: uploads.lasting_quota_bytes,
+        host_bytes_max: host.upload_quota_bytes,
     };
     let wait = |limit| StanzaError::over(limit).kind(ErrorType::Wait);
     match storage.upload_reserve(upload, limits).await {
@@ -226,6 +227,10 @@ async fn reserve(
                 limits.per_day
             );
             Err(wait("files_per_day").text(text).application(retry(at.0)))
+        }
+        Err(eider_storage::Error::Full(eider_storage::HOST_UPLOADS)) => {
+            let text = format!("This file exceeds the upload quota of {}", host.name);
+            Err(wait("upload_quota_bytes").text(text))
         }
         Err(eider_storage::Error::Full(_)) => {
             let text = "This file exceeds your upload quota, and none of your older files can be deleted to make room";

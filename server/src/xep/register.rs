@@ -106,6 +106,7 @@ fn refuse(condition: StanzaCondition) -> StanzaError {
 pub(super) fn failure(error: &Error) -> StanzaError {
     match error {
         Error::Exists(_) => refuse(StanzaCondition::Conflict),
+        Error::HostFull => StanzaError::over("max_accounts").text(error.to_string()),
         Error::Password(_) => refuse(StanzaCondition::NotAcceptable),
         Error::Missing(_) => refuse(StanzaCondition::RegistrationRequired),
         Error::Storage(error) => storage_error(error),

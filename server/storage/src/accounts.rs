@@ -4,6 +4,9 @@ use async_trait::async_trait;
 
 use crate::{AccountId, ArchivePreferences, BlockList, Error, HookEvent, Timestamp, Watermark};
 
+/// The text of [`Error::Full`] if a host has its maximum number of accounts.
+pub const HOST_ACCOUNTS: &str = "accounts of the host";
+
 /// Keys of one SCRAM mechanism (RFC 5802 §3). The password itself is never stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScramKeys {
@@ -60,7 +63,7 @@ pub struct AccountSummary {
 
 /// Who may log in.
 #[async_trait]
-pub trait Accounts {
+pub trait Accounts: Sync {
     /// Makes an account; `Conflict` where it exists.
     async fn account_create(
         &self,
@@ -68,6 +71,19 @@ pub trait Accounts {
         localpart: &str,
         credentials: &Credentials,
         now: Timestamp,
+        events: &[HookEvent],
+    ) -> Result<AccountId, Error> {
+        self.account_create_within((host, localpart), credentials, now, None, events)
+            .await
+    }
+
+    /// The same, but the result is `Full` if the host has `accounts_max` accounts already.
+    async fn account_create_within(
+        &self,
+        name: (&str, &str),
+        credentials: &Credentials,
+        now: Timestamp,
+        accounts_max: Option<u32>,
         events: &[HookEvent],
     ) -> Result<AccountId, Error>;
 
@@ -122,7 +138,7 @@ pub trait Accounts {
         localpart: &str,
     ) -> Result<Option<AccountSummary>, Error>;
 
-    /// Accounts of a host.
+    /// The number of accounts of a host. It is read from a counter.
     async fn account_count(&self, host: &str) -> Result<u64, Error>;
 
     /// Writes when the account's last session ended and its status text.

@@ -103,13 +103,15 @@ pub trait Invitations {
     async fn invitation_revoke_resets(&self, account: AccountId) -> Result<(), Error>;
 
     /// Uses up an invitation and creates the account, in one transaction. Returns false if the invitation is not usable for this
-    /// account. If the account exists, the result is `Conflict` and the invitation stays unused.
+    /// account. The result is `Conflict` if the account exists, and `Full` if the host has `accounts_max` accounts. The
+    /// invitation then stays unused.
     async fn invitation_register(
         &self,
         id: &str,
         (host, localpart): (&str, &str),
         credentials: &Credentials,
         now: Timestamp,
+        accounts_max: Option<u32>,
         events: &[HookEvent],
     ) -> Result<bool, Error>;
 

@@ -36,6 +36,7 @@ mod rooms;
 mod roster;
 mod sessions;
 mod sqlite;
+mod stored_hosts;
 mod tables;
 mod uploads;
 mod values;
@@ -44,7 +45,9 @@ mod words;
 use std::sync::Arc;
 
 pub use access::{AdminAccess, ApiToken};
-pub use accounts::{AccountSummary, Accounts, Credentials, LastActivity, LoginRecord, ScramKeys};
+pub use accounts::{
+    AccountSummary, Accounts, Credentials, HOST_ACCOUNTS, LastActivity, LoginRecord, ScramKeys,
+};
 pub use archive::{
     Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, ArchivedRow, Commit, CommitError,
     DEBT_SCAN_ROWS_MAX, DebtPage, DebtTotal, DebtTotals, Direction, Forgotten, Keep, MessageKind,
@@ -87,7 +90,12 @@ pub use roster::{
     Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot, Subscription,
 };
 pub use sessions::{SavedSession, SavedSessions, SessionRecord};
-pub use uploads::{Reserved, UPLOAD_SLOT_SECONDS, Upload, UploadLimits, UploadPurpose, Uploads};
+pub use stored_hosts::{
+    HOSTS_VERSION_KEY, StoredHost, StoredHostList, StoredHostState, StoredHosts,
+};
+pub use uploads::{
+    HOST_UPLOADS, Reserved, UPLOAD_SLOT_SECONDS, Upload, UploadLimits, UploadPurpose, Uploads,
+};
 pub use values::{AccountId, Run, Timestamp};
 
 /// Everything the server keeps, behind one handle.
@@ -110,6 +118,7 @@ pub trait Storage:
     + Reports
     + Rooms
     + SavedSessions
+    + StoredHosts
     + Uploads
     + Clients
     + Maintenance
@@ -138,6 +147,7 @@ impl<T> Storage for T where
         + Reports
         + Rooms
         + SavedSessions
+        + StoredHosts
         + Uploads
         + Clients
         + Maintenance

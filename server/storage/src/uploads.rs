@@ -7,6 +7,9 @@ use crate::{AccountId, Error, Timestamp};
 /// For so long after it was made a row takes up the room of its file, though that has not come.
 pub const UPLOAD_SLOT_SECONDS: u64 = 300;
 
+/// The text of [`Error::Full`] if a file would exceed its host's quota.
+pub const HOST_UPLOADS: &str = "files of the host";
+
 /// What a file is for (XEP-0363 §5).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UploadPurpose {
@@ -44,6 +47,8 @@ pub struct UploadLimits {
     pub bytes_max: u64,
     /// Bytes of those for profiles and for good: they make no room for others.
     pub lasting_bytes_max: u64,
+    /// Bytes of all files of the account's host.
+    pub host_bytes_max: Option<u64>,
 }
 
 /// What became of a request to upload.
@@ -64,6 +69,9 @@ pub trait Uploads {
         upload: &Upload,
         limits: UploadLimits,
     ) -> Result<Reserved, Error>;
+
+    /// The total size of a host's files at `now`, including those that may still arrive.
+    async fn upload_host_bytes(&self, host: &str, now: Timestamp) -> Result<u64, Error>;
 
     /// A file by its id.
     async fn upload_get(&self, id: &str) -> Result<Option<Upload>, Error>;

@@ -74,7 +74,14 @@ pub(super) async fn change_stored(
                 crate::clock::timestamp(),
             );
             storage
-                .invitation_register(invitation, name, &keys, now, &[])
+                .invitation_register(
+                    invitation,
+                    name,
+                    &keys,
+                    now,
+                    account.host_limit(config),
+                    &[],
+                )
                 .await
         }
         Change::Password(password) => {
@@ -88,6 +95,7 @@ pub(super) async fn change_stored(
         Ok(true) => Ok(()),
         Ok(false) => Err(Error::Missing(account.jid())),
         Err(eider_storage::Error::Conflict(_)) => Err(Error::Exists(account.jid())),
+        Err(eider_storage::Error::Full(eider_storage::HOST_ACCOUNTS)) => Err(Error::HostFull),
         Err(error) => Err(error.into()),
     }
 }

@@ -41,7 +41,12 @@ impl Presence {
             }
             Err(error) => return Err(storage_error(&error)),
         };
-        if own.blocks(to) {
+        let leaves_room = || {
+            kind == PresenceType::Unavailable
+                && from.has_directed(to.bare_str())
+                && self.is_room(to)
+        };
+        if own.blocks(to) && !leaves_room() {
             return Err(blocked_error());
         }
         let is_remote = matches!(destination, Destination::Remote);

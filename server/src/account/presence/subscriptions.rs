@@ -409,12 +409,19 @@ impl Presence {
         if let Some(rooms) = self.rooms.get() {
             rooms.account_gone(account).await;
         }
-        let own = self.own(account).await?;
+        let config = self.config.borrow().clone();
+        let is_served = config.host(account.domain()).is_some();
+        let own = match is_served {
+            true => self.own(account).await?,
+            false => self.stored(account).await?,
+        };
         let Some(facts) = &own.facts else {
             return Ok(());
         };
+        // A host that is being erased can no longer send to other servers.
+        let can_tell = |jid: &BareJid| is_served || config.host(jid.domain()).is_some();
         let mut effects = Effects::default();
-        for contact in own.contacts.iter() {
+        for contact in own.contacts.iter().filter(|contact| can_tell(&contact.jid)) {
             let entry = Entry {
                 state: contact.state,
                 ..Entry::default()
@@ -426,11 +433,10 @@ impl Presence {
             }
         }
         for request in self.rosters.requests(facts.id).await? {
-            if let Ok(from) = BareJid::parse(&request.from) {
+            if let Some(from) = BareJid::parse(&request.from).ok().filter(can_tell) {
                 effects.tell(account, &from, Request::Unsubscribed);
             }
         }
-        let config = self.config.borrow().clone();
         self.carry_out(&config, effects).await;
         self.rosters.forget(facts.id);
         Ok(())

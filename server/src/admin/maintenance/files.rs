@@ -32,7 +32,7 @@ const HOUR_SECONDS: u64 = 60 * 60;
 
 /// What can go wrong on either side.
 #[derive(Debug, thiserror::Error)]
-enum Error {
+pub(in crate::admin) enum Error {
     #[error(transparent)]
     Storage(#[from] eider_storage::Error),
     #[error(transparent)]
@@ -107,7 +107,7 @@ async fn take_up(storage: &dyn Storage, bucket: &Bucket, quota: u64) -> Result<(
 }
 
 /// Removes files whose time is over, where it is known what time it is, and all that make room or have lost their account.
-async fn remove_ended(
+pub(in crate::admin) async fn remove_ended(
     storage: &dyn Storage,
     store: &dyn BlobStore,
     now: Option<Timestamp>,
@@ -179,6 +179,7 @@ mod tests {
         per_day: 9,
         bytes_max: 9,
         lasting_bytes_max: 9,
+        host_bytes_max: None,
     };
 
     #[tokio::test(flavor = "multi_thread")]

@@ -2,10 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use eider_xmpp::jid::Jid;
+
 use super::Findings;
 use crate::config::federation::BAN_LIST;
 use crate::config::hosts::ban_list;
 use crate::config::{Config, Feature, Host, spelling};
+
+/// The maximum length of a host's `blocklist` and `allowlist`.
+const LIST_ENTRIES_MAX: usize = 1_000;
 
 pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     if config.hosts.is_empty() {
@@ -17,47 +22,89 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
     }
     let mut seen = BTreeSet::new();
     for (i, host) in config.hosts.iter().enumerate() {
-        let key = format!("hosts.{i}.name");
-        if eider_xmpp::jid::prepare_domain(&host.name).is_err() {
-            found.add(&key, &host.name, spelling::domain_fault(&host.name));
-        }
+        one(config, i, host, found);
         if !seen.insert(&host.name) {
             found.add(
-                &key,
+                &format!("hosts.{i}.name"),
                 &host.name,
                 "is listed twice in hosts: remove one entry",
             );
         }
-        for name in &host.further_names {
-            if eider_xmpp::jid::prepare_domain(name).is_err() {
-                let key = format!("hosts.{i}.further_names");
-                found.add(&key, name, spelling::domain_fault(name));
-            }
+    }
+}
+
+/// The rules for a single host, whether it is in the file or in the database.
+pub(super) fn one<P: Fn(&str) -> String>(
+    config: &Config,
+    i: usize,
+    host: &Host,
+    found: &mut Findings<P>,
+) {
+    let key = format!("hosts.{i}.name");
+    if eider_xmpp::jid::prepare_domain(&host.name).is_err() {
+        found.add(&key, &host.name, spelling::domain_fault(&host.name));
+    }
+    for name in &host.further_names {
+        if eider_xmpp::jid::prepare_domain(name).is_err() {
+            let key = format!("hosts.{i}.further_names");
+            found.add(&key, name, spelling::domain_fault(name));
         }
-        found.accounts(&format!("hosts.{i}.admins"), &host.admins);
-        services(i, host, found);
-        let address = host.upload_address.as_deref();
-        if let Some(address) = address.filter(|address| !address.starts_with("https://")) {
-            let what = "must begin with https:// (XEP-0363 §4)";
-            found.add(&format!("hosts.{i}.upload_address"), address, what);
+    }
+    found.accounts(&format!("hosts.{i}.admins"), &host.admins);
+    services(i, host, found);
+    limits(config, i, host, found);
+    let address = host.upload_address.as_deref();
+    if let Some(address) = address.filter(|address| !address.starts_with("https://")) {
+        let what = "must begin with https:// (XEP-0363 §4)";
+        found.add(&format!("hosts.{i}.upload_address"), address, what);
+    }
+    let c = &host.contact;
+    let kinds = [
+        &c.abuse,
+        &c.admin,
+        &c.feedback,
+        &c.sales,
+        &c.security,
+        &c.support,
+        &c.status,
+    ];
+    for address in kinds.into_iter().flatten() {
+        if !address.contains(':') {
+            let what = format!(
+                "must be a URI with mailto:, xmpp: or https:, for example mailto:{address}"
+            );
+            found.add(&format!("hosts.{i}.contact"), address, what);
         }
-        let c = &host.contact;
-        let kinds = [
-            &c.abuse,
-            &c.admin,
-            &c.feedback,
-            &c.sales,
-            &c.security,
-            &c.support,
-            &c.status,
-        ];
-        for address in kinds.into_iter().flatten() {
-            if !address.contains(':') {
-                let what = format!(
-                    "must be a URI with mailto:, xmpp: or https:, for example mailto:{address}"
-                );
-                found.add(&format!("hosts.{i}.contact"), address, what);
-            }
+    }
+}
+
+fn limits<P: Fn(&str) -> String>(config: &Config, i: usize, host: &Host, found: &mut Findings<P>) {
+    if let Some(class) = &host.traffic_class {
+        let classes = config.traffic.all_classes();
+        let names: Vec<_> = classes.iter().map(|class| class.name.as_str()).collect();
+        if !names.contains(&class.as_str()) {
+            let what = format!("must be one of the traffic classes: {}", names.join(", "));
+            found.add(&format!("hosts.{i}.traffic_class"), class, what);
+        }
+    }
+    for (option, list) in [
+        ("blocklist", &host.blocklist),
+        ("allowlist", &host.allowlist),
+    ] {
+        let key = format!("hosts.{i}.{option}");
+        if list.len() > LIST_ENTRIES_MAX {
+            let what = format!(
+                "has {} entries, and may have at most {LIST_ENTRIES_MAX}",
+                list.len()
+            );
+            found.add(&key, "…", what);
+        }
+        for entry in list.iter().filter(|entry| Jid::parse(entry).is_err()) {
+            found.add(
+                &key,
+                entry,
+                "must be an address or a domain, for example eve@example.com or example.com",
+            );
         }
     }
 }

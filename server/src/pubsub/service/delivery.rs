@@ -72,6 +72,12 @@ impl Carrier for Shared {
         if has_expired(message, crate::clock::timestamp()) {
             return true;
         }
+        if message
+            .from()
+            .is_some_and(|service| self.facts.barriers.separates(service, to))
+        {
+            return true;
+        }
         if self.rooms.ban_lists().takes(to, message) {
             return true;
         }

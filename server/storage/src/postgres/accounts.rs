@@ -11,12 +11,14 @@ use crate::codec::{
     encode_credentials, told_by_newest_row,
 };
 use crate::{
-    AccountId, AccountSummary, Accounts, BlockList, Credentials, Error, HookEvent, LastActivity,
-    LoginRecord, PosRange, Timestamp,
+    AccountId, AccountSummary, Accounts, BlockList, Credentials, Error, HOST_ACCOUNTS, HookEvent,
+    LastActivity, LoginRecord, PosRange, Timestamp,
 };
 
 /// Archive rows of a removed account deleted in one transaction.
 const REMOVE_STEP_ROWS: i64 = 1000;
+
+const COUNT: &str = "SELECT accounts FROM host_size WHERE host = $1";
 
 macro_rules! login {
     ($condition:literal) => {
@@ -86,16 +88,24 @@ fn summary(row: &PgRow) -> Result<AccountSummary, Error> {
 
 #[async_trait]
 impl Accounts for Postgres {
-    async fn account_create(
+    async fn account_create_within(
         &self,
-        host: &str,
-        localpart: &str,
+        (host, localpart): (&str, &str),
         credentials: &Credentials,
         now: Timestamp,
+        accounts_max: Option<u32>,
         events: &[HookEvent],
     ) -> Result<AccountId, Error> {
         let statement = create(host, localpart, credentials, now);
-        created(self.write_with(statement, events).await?)
+        if accounts_max.is_none() {
+            return created(self.write_with(statement, events).await?);
+        }
+        let mut lease = self.begin().await?;
+        let result = match create_within(&mut lease, statement, host, accounts_max).await {
+            Ok(id) => hooks::insert(&mut lease, events).await.map(|()| id),
+            failed => failed,
+        };
+        lease.end(result).await
     }
 
     async fn account_login(
@@ -197,9 +207,7 @@ impl Accounts for Postgres {
     }
 
     async fn account_count(&self, host: &str) -> Result<u64, Error> {
-        let row = self
-            .optional(sqlx::query("SELECT count(*) FROM account WHERE host = $1").bind(host))
-            .await?;
+        let row = self.optional(sqlx::query(COUNT).bind(host)).await?;
         Ok(scalar::<i64>(row)?.unwrap_or(0) as u64)
     }
 
@@ -220,7 +228,7 @@ impl Accounts for Postgres {
     }
 }
 
-/// The statement that creates an account. Pass its row to [`created`].
+/// The statement that creates an account. Run it with [`create_within`].
 pub(super) fn create<'a>(
     host: &'a str,
     localpart: &'a str,
@@ -240,7 +248,25 @@ pub(super) fn create<'a>(
         .bind(now.0)
 }
 
-pub(super) fn created(row: Option<PgRow>) -> Result<AccountId, Error> {
+/// Creates an account in a transaction, which must be rolled back after an error. The insert locks the host's counter, so
+/// concurrent transactions cannot exceed the limit.
+pub(super) async fn create_within(
+    lease: &mut Lease,
+    statement: Statement<'_>,
+    host: &str,
+    accounts_max: Option<u32>,
+) -> Result<AccountId, Error> {
+    let id = created(lease.optional(statement).await?)?;
+    if let Some(max) = accounts_max {
+        let count = scalar::<i64>(lease.optional(sqlx::query(COUNT).bind(host)).await?)?;
+        if count > Some(i64::from(max)) {
+            return Err(Error::Full(HOST_ACCOUNTS));
+        }
+    }
+    Ok(id)
+}
+
+fn created(row: Option<PgRow>) -> Result<AccountId, Error> {
     let id = scalar(row)?.map(AccountId);
     id.ok_or(Error::Conflict("the account already exists"))
 }

@@ -65,7 +65,7 @@ pub(super) async fn end_with(
     lease.end(changed).await
 }
 
-async fn insert(lease: &mut Lease, events: &[HookEvent]) -> Result<(), Error> {
+pub(super) async fn insert(lease: &mut Lease, events: &[HookEvent]) -> Result<(), Error> {
     if events.is_empty() {
         return Ok(());
     }

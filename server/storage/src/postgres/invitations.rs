@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
-use super::accounts::{create, created, set_keys};
+use super::accounts::{create, create_within, set_keys};
 use super::pool::Lease;
 use super::{Postgres, get, hooks};
 use crate::invitations::usable;
@@ -69,6 +69,7 @@ async fn register(
     (host, localpart): (&str, &str),
     credentials: &Credentials,
     now: Timestamp,
+    accounts_max: Option<u32>,
 ) -> Result<bool, Error> {
     let sql = concat!(
         "UPDATE invitation SET state = CASE WHEN inviter IS NULL THEN 3 ELSE 1 END,
@@ -82,7 +83,9 @@ async fn register(
         return Ok(false);
     }
     let statement = create(host, localpart, credentials, now);
-    created(lease.optional(statement).await?).map(|_| true)
+    create_within(lease, statement, host, accounts_max)
+        .await
+        .map(|_| true)
 }
 
 async fn reset(
@@ -165,10 +168,11 @@ impl Invitations for Postgres {
         name: (&str, &str),
         credentials: &Credentials,
         now: Timestamp,
+        accounts_max: Option<u32>,
         events: &[HookEvent],
     ) -> Result<bool, Error> {
         let mut lease = self.begin().await?;
-        let result = register(&mut lease, id, name, credentials, now).await;
+        let result = register(&mut lease, id, name, credentials, now, accounts_max).await;
         hooks::end_with(&mut lease, result, events).await
     }
 

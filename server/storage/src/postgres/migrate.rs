@@ -28,10 +28,11 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0019_idempotency_keys.sql"),
     include_str!("../../migrations/postgres/0020_metric_history.sql"),
     include_str!("../../migrations/postgres/0021_access.sql"),
+    include_str!("../../migrations/postgres/0022_hosts.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.
-const LOCKS: [(i64, &str); 6] = [
+const LOCKS: &[(i64, &str)] = &[
     (
         10,
         "LOCK TABLE account, pubsub_node IN SHARE ROW EXCLUSIVE MODE;
@@ -45,6 +46,10 @@ const LOCKS: [(i64, &str); 6] = [
     (15, "LOCK TABLE account IN SHARE ROW EXCLUSIVE MODE;"),
     (16, "LOCK TABLE account IN SHARE ROW EXCLUSIVE MODE;"),
     (17, "LOCK TABLE account IN SHARE ROW EXCLUSIVE MODE;"),
+    (
+        22,
+        "LOCK TABLE account, upload IN SHARE ROW EXCLUSIVE MODE;",
+    ),
 ];
 
 /// The newest migration known.

@@ -36,6 +36,7 @@ mod roster;
 mod sessions;
 mod statement;
 mod stored;
+mod stored_hosts;
 pub(crate) mod tables;
 mod uploads;
 mod writer;

@@ -3,12 +3,13 @@
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
-use super::pool::Lease;
+use super::pool::{Lease, Statement};
 use super::{Postgres, get, scalar};
 use crate::codec::decode_purpose;
 use crate::uploads::{DAY, STEP_ROWS, check_room};
 use crate::{
-    AccountId, Error, Reserved, Timestamp, UPLOAD_SLOT_SECONDS, Upload, UploadLimits, Uploads,
+    AccountId, Error, HOST_UPLOADS, Reserved, Timestamp, UPLOAD_SLOT_SECONDS, Upload, UploadLimits,
+    Uploads,
 };
 
 fn upload(row: &PgRow) -> Result<Upload, Error> {
@@ -31,6 +32,28 @@ async fn lock(lease: &mut Lease, account: i64) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM account WHERE id = $1 FOR NO KEY UPDATE";
     let found = lease.optional(sqlx::query(sql).bind(account)).await?;
     Ok(found.is_some())
+}
+
+fn host_bytes(host: &str, now: Timestamp) -> Statement<'_> {
+    let sql = "SELECT coalesce(sum(size), 0)::bigint FROM upload
+               WHERE host = $1 AND expires_at > $2 AND (stored_at IS NOT NULL OR made_at > $3)";
+    let open = now.minus_seconds(UPLOAD_SLOT_SECONDS);
+    sqlx::query(sql).bind(host).bind(now.0).bind(open.0)
+}
+
+/// The lock makes each upload of the host count those before it.
+async fn check_host_quota(lease: &mut Lease, upload: &Upload, max: u64) -> Result<(), Error> {
+    let sql = "SELECT 1 FROM host_size WHERE host = $1 FOR UPDATE";
+    lease.optional(sqlx::query(sql).bind(&upload.host)).await?;
+    let used = scalar::<i64>(
+        lease
+            .optional(host_bytes(&upload.host, upload.made_at))
+            .await?,
+    )?;
+    match used.unwrap_or(0).unsigned_abs().saturating_add(upload.size) > max {
+        true => Err(Error::Full(HOST_UPLOADS)),
+        false => Ok(()),
+    }
 }
 
 async fn reserve(
@@ -60,6 +83,9 @@ async fn reserve(
         .bind(upload.made_at.minus_seconds(UPLOAD_SLOT_SECONDS).0);
     if let Some(room) = lease.optional(statement).await? {
         check_room(upload, limits, get(&room, 0)?, get(&room, 1)?)?;
+    }
+    if let Some(max) = limits.host_bytes_max {
+        check_host_quota(lease, upload, max).await?;
     }
     let sql = "INSERT INTO upload (id, account, host, name, content_type, size, purpose, made_at, expires_at)
                VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9)";
@@ -136,6 +162,11 @@ impl Uploads for Postgres {
         let mut lease = self.begin().await?;
         let result = reserve(&mut lease, upload, limits).await;
         lease.end(result).await
+    }
+
+    async fn upload_host_bytes(&self, host: &str, now: Timestamp) -> Result<u64, Error> {
+        let used = scalar::<i64>(self.optional(host_bytes(host, now)).await?)?;
+        Ok(used.unwrap_or(0).unsigned_abs())
     }
 
     async fn upload_get(&self, id: &str) -> Result<Option<Upload>, Error> {

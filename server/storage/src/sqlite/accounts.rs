@@ -11,8 +11,8 @@ use crate::codec::{
     encode_credentials, told_by_newest_row,
 };
 use crate::{
-    AccountId, AccountSummary, Accounts, BlockList, Credentials, Error, HookEvent, LastActivity,
-    LoginRecord, Position, Timestamp,
+    AccountId, AccountSummary, Accounts, BlockList, Credentials, Error, HOST_ACCOUNTS, HookEvent,
+    LastActivity, LoginRecord, Position, Timestamp,
 };
 
 /// Archive rows of a removed account deleted in one transaction.
@@ -94,12 +94,12 @@ fn summary(row: &Row<'_>) -> rusqlite::Result<AccountSummary> {
 
 #[async_trait]
 impl Accounts for Sqlite {
-    async fn account_create(
+    async fn account_create_within(
         &self,
-        host: &str,
-        localpart: &str,
+        (host, localpart): (&str, &str),
         credentials: &Credentials,
         now: Timestamp,
+        accounts_max: Option<u32>,
         events: &[HookEvent],
     ) -> Result<AccountId, Error> {
         let (host, localpart, keys) = (
@@ -109,7 +109,7 @@ impl Accounts for Sqlite {
         );
         let events = events.to_vec();
         self.write(move |c| {
-            let id = create(c, (&host, &localpart), &keys, now)?;
+            let id = create(c, (&host, &localpart), &keys, now, accounts_max)?;
             hooks::insert(c, &events).map(|()| id)
         })
         .await
@@ -219,11 +219,7 @@ impl Accounts for Sqlite {
 
     async fn account_count(&self, host: &str) -> Result<u64, Error> {
         let host = host.to_owned();
-        let sql = "SELECT count(*) FROM account WHERE host = ?1";
-        self.read(move |c| {
-            Ok(optional(c, sql, [host], |row| row.get::<_, i64>(0))?.unwrap_or(0) as u64)
-        })
-        .await
+        self.read(move |c| count(c, &host)).await
     }
 
     async fn account_set_last_activity(
@@ -238,11 +234,17 @@ impl Accounts for Sqlite {
     }
 }
 
+fn count(connection: &Connection, host: &str) -> Result<u64, Error> {
+    let sql = "SELECT accounts FROM host_size WHERE host = ?1";
+    Ok(optional(connection, sql, [host], |row| row.get::<_, i64>(0))?.unwrap_or(0) as u64)
+}
+
 pub(super) fn create(
     connection: &Connection,
     (host, localpart): (&str, &str),
     keys: &[u8],
     now: Timestamp,
+    accounts_max: Option<u32>,
 ) -> Result<AccountId, Error> {
     let id: Option<i64> = optional(
         connection,
@@ -252,6 +254,11 @@ pub(super) fn create(
         |row| row.get(0),
     )?;
     let id = id.ok_or(Error::Conflict("the account already exists"))?;
+    if let Some(max) = accounts_max
+        && count(connection, host)? > u64::from(max)
+    {
+        return Err(Error::Full(HOST_ACCOUNTS));
+    }
     let sql = "INSERT INTO archive_owner (owner) VALUES (?1)";
     execute(connection, sql, [id])?;
     Ok(AccountId(id))

@@ -118,6 +118,7 @@ impl Invitations for Sqlite {
         (host, localpart): (&str, &str),
         credentials: &Credentials,
         now: Timestamp,
+        accounts_max: Option<u32>,
         events: &[HookEvent],
     ) -> Result<bool, Error> {
         let (id, host, localpart) = (id.to_owned(), host.to_owned(), localpart.to_owned());
@@ -132,7 +133,7 @@ impl Invitations for Sqlite {
             if execute(connection, sql, [&id, &host, &localpart])? == 0 {
                 return Ok(false);
             }
-            create(connection, (&host, &localpart), &keys, now)?;
+            create(connection, (&host, &localpart), &keys, now, accounts_max)?;
             hooks::insert(connection, &events).map(|()| true)
         })
         .await

@@ -27,6 +27,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0019_idempotency_keys.sql"),
     include_str!("../../migrations/sqlite/0020_metric_history.sql"),
     include_str!("../../migrations/sqlite/0021_access.sql"),
+    include_str!("../../migrations/sqlite/0022_hosts.sql"),
 ];
 
 /// The newest migration known.

@@ -24,6 +24,7 @@ mod reports;
 mod rooms;
 mod roster;
 mod sessions;
+mod stored_hosts;
 pub(crate) mod tables;
 mod uploads;
 mod worker;

@@ -1,13 +1,14 @@
 //! Records of uploaded files on SQLite.
 
 use async_trait::async_trait;
-use rusqlite::{Row, params};
+use rusqlite::{Connection, Row, params};
 
 use super::{Sqlite, all, execute, optional};
 use crate::codec::decode_purpose;
 use crate::uploads::{DAY, STEP_ROWS, check_room};
 use crate::{
-    AccountId, Error, Reserved, Timestamp, UPLOAD_SLOT_SECONDS, Upload, UploadLimits, Uploads,
+    AccountId, Error, HOST_UPLOADS, Reserved, Timestamp, UPLOAD_SLOT_SECONDS, Upload, UploadLimits,
+    Uploads,
 };
 
 /// The row, but for its purpose.
@@ -29,6 +30,14 @@ fn upload(row: &Row<'_>) -> rusqlite::Result<Result<Upload, Error>> {
         stored_at: stored_at.map(Timestamp),
         expires_at,
     }))
+}
+
+fn host_bytes(connection: &Connection, host: &str, now: Timestamp) -> Result<u64, Error> {
+    let sql = "SELECT coalesce(sum(size), 0) FROM upload
+               WHERE host = ?1 AND expires_at > ?2 AND (stored_at IS NOT NULL OR made_at > ?3)";
+    let values = params![host, now.0, now.minus_seconds(UPLOAD_SLOT_SECONDS).0];
+    let used = optional(connection, sql, values, |row| row.get::<_, i64>(0))?;
+    Ok(used.unwrap_or(0).unsigned_abs())
 }
 
 #[async_trait]
@@ -59,6 +68,11 @@ impl Uploads for Sqlite {
             let room = optional(connection, used, values, |row| Ok((row.get(0)?, row.get(1)?)))?;
             let (bound, lasting) = room.unwrap_or_default();
             check_room(&upload, limits, bound, lasting)?;
+            if let Some(max) = limits.host_bytes_max
+                && host_bytes(connection, &upload.host, upload.made_at)?.saturating_add(upload.size) > max
+            {
+                return Err(Error::Full(HOST_UPLOADS));
+            }
             execute(
                 connection,
                 "INSERT INTO upload (id, account, host, name, content_type, size, purpose, made_at, expires_at)
@@ -71,6 +85,11 @@ impl Uploads for Sqlite {
             Ok(Reserved::Yes)
         })
         .await
+    }
+
+    async fn upload_host_bytes(&self, host: &str, now: Timestamp) -> Result<u64, Error> {
+        let host = host.to_owned();
+        self.read(move |c| host_bytes(c, &host, now)).await
     }
 
     async fn upload_get(&self, id: &str) -> Result<Option<Upload>, Error> {

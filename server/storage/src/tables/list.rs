@@ -3,14 +3,19 @@
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;
 
-/// All tables but those made from others (`message_words`, `pubsub_size`), the engine's own, and a cluster's (`member_fence`,
-/// `cluster_founding`, `member_address`): a copy of a database is no member's until one founds a cluster on it, and whoever
-/// starts there must not be led to the members of the first.
+/// All tables but those made from others (`message_words`, `pubsub_size`, `host_size`), the engine's own, and a cluster's
+/// (`member_fence`, `cluster_founding`, `member_address`): a copy of a database is no member's until one founds a cluster on it,
+/// and whoever starts there must not be led to the members of the first.
 pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "meta",
         key: 1,
         columns: &[("key", Text), ("value", Bytes)],
+    },
+    Table {
+        name: "stored_host",
+        key: 1,
+        columns: &[("name", Text), ("state", Integer), ("options", Text)],
     },
     Table {
         name: "account",

@@ -14,6 +14,7 @@ pub const VERSION_5: &str = "DROP TABLE upload, outbox, abuse_report, session_re
     DROP TABLE hook_event;
     DROP TABLE client, invitation;
     DROP TABLE api_token, console_logout, audit_entry;
+    DROP TABLE stored_host, host_size; DROP FUNCTION host_size_more, host_size_less CASCADE;
     DROP TABLE push_registration, push_due;
     DROP TABLE metric_history, idempotency_key;
     DROP TABLE pubsub_child, pubsub_event, pubsub_expiry, pubsub_gone, pubsub_maker, pubsub_size;

@@ -64,7 +64,7 @@ pub async fn events_are_written_only_with_their_change(bench: &mut Bench) {
     // The second round finds neither the account nor the invitation.
     for is_there in [true, false] {
         let done = [
-            s.invitation_register("i", (host, "bob"), &keys, NOW, &with("invited"))
+            s.invitation_register("i", (host, "bob"), &keys, NOW, None, &with("invited"))
                 .await,
             s.account_set_keys(alice, &keys, &with("keys")).await,
             s.account_set_disabled(alice, true, &with("disabled")).await,

@@ -35,7 +35,7 @@ async fn add(s: &Arc<dyn Storage>, new: &InvitationRecord) {
 }
 
 async fn register(s: &Arc<dyn Storage>, id: &str, name: &str) -> Result<bool, Error> {
-    s.invitation_register(id, (HOST, name), &keys(7), NOW, &[])
+    s.invitation_register(id, (HOST, name), &keys(7), NOW, None, &[])
         .await
 }
 
@@ -108,7 +108,7 @@ pub async fn an_invitation_can_fix_the_name(bench: &mut Bench) {
     assert!(!register(s, "i", "eve").await.unwrap());
     let other_host = ("example.net", "bob");
     let created = s
-        .invitation_register("i", other_host, &keys(7), NOW, &[])
+        .invitation_register("i", other_host, &keys(7), NOW, None, &[])
         .await;
     assert!(!created.unwrap());
     assert!(register(s, "i", "bob").await.unwrap());

@@ -83,6 +83,7 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
         per_day: 1,
         bytes_max: 7,
         lasting_bytes_max: 0,
+        host_bytes_max: None,
     };
     s.upload_reserve(&upload, limits).await.unwrap();
     rooms::make(s, "coven", "alice@example.org").await;

@@ -22,6 +22,7 @@ pub mod rooms;
 pub mod roster;
 pub mod search;
 pub mod sessions;
+pub mod stored_hosts;
 pub mod strangers;
 pub mod uploads;
 
@@ -202,6 +203,8 @@ macro_rules! conformance {
             metric_history::rows_are_replaced_read_newest_first_and_expired,
             access::tokens_are_unique_limited_and_removed, access::logouts_stay_until_their_session_expires,
             access::audit_entries_keep_their_first_outcome,
+            stored_hosts::hosts_change_only_from_their_version, stored_hosts::limits_of_a_host_hold_in_a_race,
+            stored_hosts::erasing_spares_other_hosts,
             reports::the_newest_reports_stay,
             clients::clients_are_kept_updated_and_forgotten,
             clients::keys_are_upgraded_only_if_unchanged,

@@ -3,6 +3,12 @@
 /// Calls that take nobody's key, and why that is right.
 pub const NOBODYS: &[(&str, &str)] = &[
     ("account_create", "makes one"),
+    ("account_create_within", "makes one"),
+    ("host_list", "the server's own"),
+    ("host_put", "an administrator's"),
+    ("host_services", "an administrator's"),
+    ("host_erase_step", "an administrator's"),
+    ("upload_host_bytes", "an administrator's"),
     ("account_login", "by name: the login itself"),
     ("account_id", "by name: whom to deliver to"),
     ("account_list", "an administrator's"),

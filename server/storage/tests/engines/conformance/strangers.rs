@@ -39,6 +39,7 @@ const TRAITS: &[&str] = &[
     include_str!("../../../src/rooms.rs"),
     include_str!("../../../src/roster.rs"),
     include_str!("../../../src/sessions.rs"),
+    include_str!("../../../src/stored_hosts.rs"),
     include_str!("../../../src/uploads.rs"),
 ];
 
@@ -50,6 +51,7 @@ const UPLOADS: UploadLimits = UploadLimits {
     per_day: 1,
     bytes_max: 1,
     lasting_bytes_max: 1,
+    host_bytes_max: None,
 };
 const ALICE: &str = "alice@example.org";
 const EVE: &str = "eve@example.org";

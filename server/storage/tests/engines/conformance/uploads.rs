@@ -9,6 +9,7 @@ const LIMITS: UploadLimits = UploadLimits {
     per_day: 100,
     bytes_max: 100,
     lasting_bytes_max: 40,
+    host_bytes_max: None,
 };
 
 /// A file of `size` bytes that is to come, asked for some seconds after [`NOW`].

@@ -1,0 +1,151 @@
+//! Stored hosts, and the limits of a host, on either engine.
+
+use eider_storage::{
+    Error, HOST_ACCOUNTS, HOST_UPLOADS, InvitationRecord, Report, RoomGone, StoredHostState,
+    UploadLimits,
+};
+
+use super::*;
+
+const HOST: &str = "example.org";
+
+pub async fn hosts_change_only_from_their_version(bench: &mut Bench) {
+    let s = &bench.storage;
+    let put =
+        async |name, row, old: &[u8], new: &[u8]| s.host_put(name, row, (old, new)).await.unwrap();
+    let (served, removed) = (StoredHostState::Served, StoredHostState::Removed);
+    assert!(put("b", Some((served, "{}")), b"", b"1").await);
+    assert!(!put("c", Some((served, "{}")), b"", b"x").await);
+    assert!(put("a", Some((served, "{}")), b"1", b"2").await);
+    assert!(put("b", Some((removed, "[]")), b"2", b"3").await);
+    assert!(!put("b", None, b"2", b"x").await);
+    let list = s.host_list(9).await.unwrap();
+    let rows = list
+        .hosts
+        .iter()
+        .map(|row| (&*row.name, row.state, &*row.options));
+    assert_eq!(
+        Vec::from_iter(rows),
+        [("a", served, "{}"), ("b", removed, "[]")]
+    );
+    assert_eq!(list.version, b"3");
+    assert!(put("a", None, b"3", b"4").await);
+    assert_eq!(s.host_list(9).await.unwrap().hosts, list.hosts[1..]);
+}
+
+/// The successful results. All others must be refusals because of this limit.
+async fn winners<T>(
+    tasks: Vec<tokio::task::JoinHandle<Result<T, Error>>>,
+    limit: &'static str,
+) -> Vec<T> {
+    let mut won = Vec::new();
+    for task in tasks {
+        match task.await.unwrap() {
+            Ok(value) => won.push(value),
+            Err(error) => assert_eq!(error, Error::Full(limit)),
+        }
+    }
+    won
+}
+
+pub async fn limits_of_a_host_hold_in_a_race(bench: &mut Bench) {
+    let s = &bench.storage;
+    s.account_create("example.net", "other", &keys(1), NOW, &[])
+        .await
+        .unwrap();
+    let create = |n: u32| {
+        let (s, name) = (s.clone(), format!("user{n}"));
+        tokio::spawn(async move {
+            s.account_create_within((HOST, &name), &keys(1), NOW, Some(5), &[])
+                .await
+        })
+    };
+    let accounts = winners((0..12).map(create).collect(), HOST_ACCOUNTS).await;
+    assert_eq!(
+        (accounts.len(), s.account_count(HOST).await.unwrap()),
+        (5, 5)
+    );
+
+    let limits = UploadLimits {
+        per_day: 9,
+        bytes_max: 99,
+        lasting_bytes_max: 99,
+        host_bytes_max: Some(20),
+    };
+    let reserve = |account: &AccountId| {
+        let (s, file) = (
+            s.clone(),
+            uploads::file(*account, &account.0.to_string(), 10, 0),
+        );
+        tokio::spawn(async move { s.upload_reserve(&file, limits).await })
+    };
+    assert_eq!(
+        winners(accounts.iter().map(reserve).collect(), HOST_UPLOADS)
+            .await
+            .len(),
+        2
+    );
+    assert_eq!(s.upload_host_bytes(HOST, NOW).await.unwrap(), 20);
+    assert_eq!(s.upload_host_bytes("example.net", NOW).await.unwrap(), 0);
+
+    let invitation = invitations::invitation("i", accounts[0]);
+    assert!(s.invitation_add(&invitation, 9).await.unwrap());
+    let register = async || {
+        s.invitation_register("i", (HOST, "guest"), &keys(1), NOW, Some(5), &[])
+            .await
+    };
+    assert_eq!(register().await, Err(Error::Full(HOST_ACCOUNTS)));
+    assert!(s.account_remove(accounts[1], &[]).await.unwrap());
+    assert_eq!(register().await, Ok(true));
+}
+
+pub async fn erasing_spares_other_hosts(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    for host in [HOST, "sub.example.org"] {
+        let invitation = InvitationRecord {
+            host: host.into(),
+            ..invitations::invitation(host, alice)
+        };
+        assert!(s.invitation_add(&invitation, 9).await.unwrap());
+        let report = Report {
+            id: host.into(),
+            host: host.into(),
+            ..reports::report(0)
+        };
+        s.report_add(&report, 9, &[]).await.unwrap();
+        for service in [format!("pubsub.{host}"), format!("alice@{host}")] {
+            s.pubsub_create(&service, "kept", b"{}", 9, NOW)
+                .await
+                .unwrap();
+            s.pubsub_create(&service, "gone", b"{}", 9, NOW)
+                .await
+                .unwrap();
+            let node = s.pubsub_node(&service, "gone").await.unwrap().unwrap();
+            let bob = pubsub::relation("gone", "bob@x", "", "subscribed");
+            s.pubsub_subscribe(&service, node.id, &bob, 9)
+                .await
+                .unwrap();
+            s.pubsub_delete(&service, node.id, Some(b"farewell"))
+                .await
+                .unwrap();
+        }
+    }
+    let gone = RoomGone {
+        until: at(60),
+        address: None,
+        reason: None,
+        owner: Some("alice@example.org".into()),
+    };
+    let room = rooms::make(s, "gone", "alice@example.org").await;
+    s.room_destroy(room, Some(&gone)).await.unwrap();
+    rooms::make(s, "kept", "alice@example.org").await;
+
+    let mut services = s.host_services(HOST, 9).await.unwrap();
+    services.sort();
+    assert_eq!(services, ["conference.example.org", "pubsub.example.org"]);
+    // An invitation, a report, a room's name with its owner, and a notification.
+    assert_eq!(s.host_erase_step(HOST, 9).await.unwrap(), 5);
+    assert_eq!(s.host_erase_step(HOST, 9).await.unwrap(), 0);
+    assert_eq!(s.host_erase_step("sub.example.org", 9).await.unwrap(), 3);
+}
