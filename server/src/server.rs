@@ -166,6 +166,7 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
     let Some(storage) = database::open(reloader, lifecycle).await? else {
         return Ok(());
     };
+    follow_hosts(&begun, &storage).await?;
     let (tls, policy) = follow(reloader)?;
     watch_certificates(reloader, &tls, lifecycle);
     let config = reloader.current();
@@ -223,6 +224,15 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
     begun.commands.send_replace(Answers::Nothing);
     lifecycle::patiently(drain(&reloader.current(), lifecycle, core, &*storage)).await;
     stopped
+}
+
+/// Loads the hosts that were added by command, and keeps them up to date. Certificates and access rules depend on them.
+pub(crate) async fn follow_hosts(begun: &Begun, storage: &Arc<dyn Storage>) -> Result<(), Error> {
+    crate::admin::hosts::load(&**storage, &begun.reloader).await?;
+    let polling = crate::admin::hosts::poll(storage.clone(), begun.reloader.clone());
+    let stop = begun.lifecycle.soft_stop().clone();
+    tokio::spawn(stop.run_until_cancelled_owned(polling));
+    Ok(())
 }
 
 /// Waits until the server is told to stop, or another server has taken over its database.

@@ -27,7 +27,7 @@ pub fn named(text: &str, config: &Config) -> Result<Account, Failure> {
             .collect();
         let what = format!("{} is not a host of this server", account.host);
         let hint = format!(
-            "the configured hosts are: {}; to serve another, add a [[hosts]] section",
+            "the configured hosts are: {}; to serve another, run `eider host add` or add a [[hosts]] section",
             hosts.join(", ")
         );
         return Err(Failure::new(FailureKind::NotFound, what).hint(hint));

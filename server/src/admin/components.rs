@@ -74,18 +74,28 @@ pub async fn load_added(
     storage: &dyn Storage,
     reloader: &Reloader,
 ) -> Result<(), eider_storage::Error> {
+    if let Some(added) = read_added(storage).await? {
+        reloader.add_components(added);
+    }
+    Ok(())
+}
+
+/// The components that were added by command, or `None` if there is no readable list.
+pub(super) async fn read_added(
+    storage: &dyn Storage,
+) -> Result<Option<Vec<ExternalComponent>>, eider_storage::Error> {
     let Some(bytes) = storage.meta_get(KEY).await? else {
-        return Ok(());
+        return Ok(None);
     };
     match serde_json::from_slice::<Stored>(&bytes) {
         Ok(stored) if stored.version == VERSION => {
-            reloader.add_components(stored.components.iter().map(Into::into).collect());
+            return Ok(Some(stored.components.iter().map(Into::into).collect()));
         }
         _ => tracing::error!(
             "cannot parse the stored list of components; those added with `eider component add` are not loaded"
         ),
     }
-    Ok(())
+    Ok(None)
 }
 
 /// What changes the list, while no other command does.

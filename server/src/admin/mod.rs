@@ -19,6 +19,7 @@ pub mod console_links;
 pub mod federation;
 pub mod grant;
 pub mod health;
+pub mod hosts;
 pub mod http;
 pub mod invitations;
 pub mod log;

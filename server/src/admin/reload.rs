@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
+use eider_storage::StoredHostList;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::log::LogControl;
-use crate::config::{Changes, Config, ConfigWatch, Error, ExternalComponent, Sources};
+use crate::config::{Changes, Config, ConfigWatch, Error, ExternalComponent, Problem, Sources};
 
 /// Obeys a configuration; answers what is wrong though the server goes on.
 type Follow = Box<dyn Fn(&Config) -> Vec<String> + Send + Sync>;
@@ -29,6 +30,10 @@ pub struct Reloader {
     before: Mutex<Vec<Follow>>,
     /// Components that were added by command. They stand behind those that the sources name.
     added: Mutex<Vec<ExternalComponent>>,
+    /// Hosts that were added by command.
+    hosts: Mutex<StoredHostList>,
+    /// Held from a read of those hosts until they are applied, so that an older list cannot replace a newer one.
+    pub(super) loading_hosts: tokio::sync::Mutex<()>,
     /// One reload after another: else the older file could be installed last.
     turn: Mutex<()>,
     /// Whether federation was enabled at startup. If not, `listeners.s2s` were never opened.
@@ -45,6 +50,8 @@ impl Reloader {
             log,
             before: Mutex::default(),
             added: Mutex::default(),
+            hosts: Mutex::default(),
+            loading_hosts: tokio::sync::Mutex::default(),
             turn: Mutex::default(),
         }
     }
@@ -90,7 +97,7 @@ impl Reloader {
     /// Every problem found.
     pub fn reload(&self) -> Result<Reload, Error> {
         let _turn = self.turn.lock();
-        let new = match self.sources.load() {
+        let new = match self.sources.load().and_then(|new| self.complete(new)) {
             Ok(new) => new,
             Err(e) => {
                 tracing::error!("configuration not reloaded; keeping the old one: {e}");
@@ -100,7 +107,6 @@ impl Reloader {
         for ignored in new.ignored() {
             tracing::warn!("{ignored}");
         }
-        let new = with_components(new, &self.added.lock());
         let running = self.current();
         let mut changes = Changes::between(&running, &new);
         if new.federation.enabled && !self.opened_s2s {
@@ -120,6 +126,40 @@ impl Reloader {
             );
         }
         Ok(Reload { changes, findings })
+    }
+
+    /// Adds the stored components and hosts to a configuration from the sources. It is refused if a host would go out of service,
+    /// for example because its traffic class is gone.
+    fn complete(&self, config: Config) -> Result<Config, Error> {
+        let config = with_components(config, &self.added.lock());
+        let (config, mut problems) = config.with_stored_hosts(&self.hosts.lock().hosts);
+        let running = self.current();
+        problems.retain(|name, _| running.host(name).is_some_and(|host| host.is_stored));
+        let problems = problems.into_iter().map(|(name, what)| Problem {
+            place: format!("the stored host {name}"),
+            key: String::new(),
+            value: String::new(),
+            what,
+        });
+        let problems: Vec<_> = problems.collect();
+        match problems.is_empty() {
+            true => Ok(config),
+            false => Err(Error::Problems(problems)),
+        }
+    }
+
+    /// The version of the stored hosts that is in effect.
+    pub fn hosts_version(&self) -> Vec<u8> {
+        self.hosts.lock().version.clone()
+    }
+
+    /// Replaces the hosts that were added by command. This reads certificates, so it blocks.
+    pub fn set_hosts(&self, list: StoredHostList) {
+        let _turn = self.turn.lock();
+        if *self.hosts.lock() != list {
+            self.install(with_hosts((*self.current()).clone(), &list));
+            *self.hosts.lock() = list;
+        }
     }
 
     /// Has everybody see a configuration; what is wrong with it all the same.
@@ -149,12 +189,24 @@ impl Reloader {
         let config = with_components(config, &all);
         *added = all;
         drop(added);
+        let config = with_hosts(config, &self.hosts.lock());
         self.install(config);
     }
 }
 
+fn with_hosts(config: Config, list: &StoredHostList) -> Config {
+    let (config, problems) = config.with_stored_hosts(&list.hosts);
+    for (host, problem) in problems {
+        tracing::error!(
+            host,
+            "a stored host is invalid and is not served: {problem}"
+        );
+    }
+    config
+}
+
 /// Where the sources name one too, that counts.
-fn with_components(mut config: Config, added: &[ExternalComponent]) -> Config {
+pub(super) fn with_components(mut config: Config, added: &[ExternalComponent]) -> Config {
     let is_new = |one: &&ExternalComponent| config.component(&one.name).is_none();
     let new: Vec<_> = added.iter().filter(is_new).cloned().collect();
     config.components.extend(new);

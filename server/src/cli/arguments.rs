@@ -32,6 +32,9 @@ enum Command {
     /// the one given with --config, else /etc/eider/eider.toml if /etc/eider exists, else ./eider.toml. Options given with
     /// --set are written into it.
     Init(cli::init::Init),
+    /// Manage the domains that the server serves (virtual hosts)
+    #[command(subcommand)]
+    Host(cli::host::Host),
     /// Manage user accounts
     #[command(subcommand)]
     User(cli::user::User),
@@ -209,6 +212,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             .map_err(|e| Failure::new(FailureKind::Failed, e.to_string()))?;
         match command {
             Command::Init(command) => cli::init::run(global, command).await,
+            Command::Host(command) => cli::host::run(global, command).await,
             Command::User(command) => cli::user::run(global, command).await,
             Command::Invite(command) => cli::invite::run(global, command).await,
             Command::Session(command) => cli::session::run(global, command).await,

@@ -129,6 +129,7 @@ async fn offline(
         recovery::alone(&config).await?;
     }
     let storage = eider_storage::open(&config.storage_config()).await?;
+    let config = crate::admin::hosts::offline_config(&*storage, config).await?;
     let config = ConfigSource::Fixed(Arc::new(config));
     let commands = Arc::new(Commands {
         storage: storage.clone(),

@@ -126,6 +126,8 @@ pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
     end_with_the_lease(&joined.runtime, &member, joined.store.clone(), joined.fatal);
 
     let begun = &member.begun;
+    // The other members could not notify this one while it was starting.
+    crate::admin::hosts::refresh(&*member.storage, &begun.reloader).await;
     let serving = member.clone();
     let serve = move |authenticated| serving.clone().serve(authenticated);
     let open = watch::Sender::new(true);
@@ -177,6 +179,7 @@ async fn compose(
     let config = begun.reloader.current();
     let storage = server::database::open_for(&begun.reloader, joined.run).await?;
     local_ca::share(storage.as_ref(), &config, clock::now()).await?;
+    server::follow_hosts(&begun, &storage).await?;
     let (tls, policy) = server::follow(&begun.reloader)?;
     server::watch_certificates(&begun.reloader, &tls, &begun.lifecycle);
     let records = certificates::share(&joined.store, &begun.reloader, &tls, &begun.lifecycle).await;
@@ -188,15 +191,8 @@ async fn compose(
     let peers = duties::peers(&begun, joined.run, &election);
     peers.set_version_check(record::older_member_check(joined.store.clone()));
     let files = open_files(&begun, &storage).await;
-    let (shown, ended) = ((&tls, &policy), revocations.clone());
-    let built = server::build(
-        &begun,
-        &storage,
-        files.as_ref(),
-        shown,
-        ended,
-        peers.clone(),
-    );
+    let (shown, ended, uploads) = ((&tls, &policy), revocations.clone(), files.as_ref());
+    let built = server::build(&begun, &storage, uploads, shown, ended, peers.clone());
     let core = built.await?;
     core.look_after().await;
     let mirrors = core.dispatcher.mirrors.clone();

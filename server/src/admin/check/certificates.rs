@@ -191,6 +191,21 @@ pub fn check(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
     let readable =
         |file: &PathBuf| KEY_READABLE.found(&[("file", &file.display()), ("user", &user)]);
     findings.extend(open.into_iter().map(readable));
+    findings.extend(judge_hosts(config, &found, now, ordered));
+    findings
+}
+
+/// The same without the findings about files that no host uses.
+pub(super) fn check_hosts(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
+    let time = SystemTime::UNIX_EPOCH + Duration::from_secs(now.unsigned_abs());
+    match Directory::read(config, time) {
+        Ok(found) => judge_hosts(config, &found, now, ordered),
+        Err(_) => check(config, now, ordered),
+    }
+}
+
+fn judge_hosts(config: &Config, found: &Directory, now: i64, ordered: &[String]) -> Vec<Finding> {
+    let (directory, mut findings) = (config.certificate_directory(), Vec::new());
     for host in &config.hosts {
         let values: [(&str, &dyn std::fmt::Display); 2] =
             [("host", &host.name), ("directory", &directory.display())];

@@ -11,7 +11,7 @@ use crate::config::{Config, Host, TlsMode, WebTls};
 use crate::dns::{Dns, is_public};
 use crate::tls::ascii;
 
-const UNREACHABLE: Kind = Kind {
+pub(super) const UNREACHABLE: Kind = Kind {
     id: "dns-unreachable",
     severity: Severity::Warning,
     symptom: Symptom::Ports,

@@ -12,6 +12,7 @@ pub mod database;
 pub mod dns;
 pub mod finding;
 mod handshake;
+pub mod hosts;
 pub mod listeners;
 pub mod logins;
 pub mod page;
@@ -30,6 +31,7 @@ pub use finding::{Finding, FindingInfo, Kind, Severity, Symptom};
 pub fn kinds() -> Vec<&'static Kind> {
     [
         configuration::KINDS,
+        hosts::KINDS,
         listeners::KINDS,
         certificates::KINDS,
         acme::KINDS,

@@ -41,7 +41,9 @@ pub(crate) async fn all(
     config: &Config,
     check: &Options<'_>,
 ) -> Vec<Finding> {
-    let mut findings = configuration::check(config, check.file);
+    let (config, mut findings) = super::hosts::complete(server, config).await;
+    let config = &config;
+    findings.extend(configuration::check(config, check.file));
     findings.extend(cluster::check_configuration(config));
     let status = match server.ask(ServerStatus { member: None }).await {
         Ok(status) => Some(status),

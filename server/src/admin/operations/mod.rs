@@ -43,6 +43,7 @@ mod context;
 mod declaration;
 pub mod devices;
 pub mod federation;
+pub mod hosts;
 pub mod invitations;
 pub mod messages;
 pub mod metrics;
@@ -88,6 +89,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         components::OPERATIONS,
         devices::OPERATIONS,
         federation::OPERATIONS,
+        hosts::OPERATIONS,
         invitations::OPERATIONS,
         messages::OPERATIONS,
         metrics::OPERATIONS,

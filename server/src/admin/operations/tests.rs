@@ -74,6 +74,11 @@ federation-close {"request":"federation","wanted":"close","domain":"far.example"
 component-list {"request":"component","wanted":"list"}
 component-add {"request":"component","wanted":"add","component":{"name":"c","secret":"hunter2","further_names":[],"instances":1,"balancing":null}}
 component-remove {"request":"component","wanted":"remove","name":"c"}
+host-list {"request":"host-list","after":"a","limit":5}
+host-show {"request":"host-show","host":"one.example","check":false,"no_usage":true}
+host-add {"request":"host-add","host":"new.example","options":{"max_accounts":5},"no_dns":true}
+host-set {"request":"host-set","host":"one.example","options":{"registration":true}}
+host-remove {"request":"host-remove","host":"new.example","erase":true}
 certificate-list {"request":"certificate-list"}
 certificate-list {"request":"certificate-list","host":"one.example"}
 token-add {"request":"token-add","name":"t","scopes":["all"],"hosts":["one.example"],"valid_seconds":5}

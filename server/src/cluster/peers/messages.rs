@@ -316,6 +316,9 @@ protocol::messages! {
 
     /// Lists the first `limit` sessions of a run in the order of their JIDs, after the JID `after`, and only those of `host`.
     53 => SessionPage { host: Option<String>, after: Option<String>, limit: u32 } -> Json<Vec<payload::SessionInfo>>;
+
+    /// A command has changed a stored host. The reply is whether the run serves this host after loading the change.
+    54 => HostsChanged { host: String } -> Json<bool>;
 }
 
 /// Encodes a message or a reply with postcard.

@@ -359,6 +359,7 @@ fn federation(lines: &mut Lines) {
     });
     lines.acked(messages::ComponentsChanged {});
     lines.acked(messages::NoticesChanged {});
+    lines.add(messages::HostsChanged { host: "h".into() }, [true]);
     let (host, text) = ("h".to_owned(), "t".to_owned());
     lines.add(messages::Announce { host, text }, [7]);
     lines.add(messages::AlertReport {}, [serde_json::json!({})]);

@@ -498,3 +498,15 @@ impl Handle<Dispatcher> for messages::Wake {
         spawn_handler(receipt, async move { push.receive(self).await });
     }
 }
+
+impl Handle<Dispatcher> for messages::HostsChanged {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        spawn_handler(receipt, async move {
+            let reloader = home.reloader.as_ref()?;
+            crate::admin::hosts::load(&*home.parts.storage, reloader)
+                .await
+                .ok()?;
+            Some(reloader.current().host(&self.host).is_some())
+        });
+    }
+}
