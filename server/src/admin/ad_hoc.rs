@@ -3,6 +3,7 @@
 
 mod changes;
 mod client;
+mod lists;
 mod queries;
 mod stop;
 
@@ -54,6 +55,7 @@ enum Kind {
     Statistics,
     Count(Group),
     List(Group),
+    Edit(lists::List),
     Announce,
     SetMotd,
     EditMotd,
@@ -97,6 +99,8 @@ commands! {
     "get-user-roster", "Get User Roster" => Kind::Roster;
     "get-user-lastlogin", "Get User Last Login Time" => Kind::LastLogin;
     "user-stats", "Get User Statistics" => Kind::Statistics;
+    "edit-blacklist", "Edit Blacklist" => Kind::Edit(lists::BLOCKLIST);
+    "edit-whitelist", "Edit Whitelist" => Kind::Edit(lists::ALLOWLIST);
     "get-registered-users-num", "Get Number of Registered Users" => Kind::Count(Group::Registered);
     "get-disabled-users-num", "Get Number of Disabled Users" => Kind::Count(Group::Disabled);
     "get-online-users-num", "Get Number of Online Users" => Kind::Count(Group::Online);
@@ -113,6 +117,7 @@ commands! {
     "delete-motd", "Delete Message of the Day" => Kind::DeleteMotd;
     "set-welcome", "Set Welcome Message" => Kind::SetWelcome;
     "delete-welcome", "Delete Welcome Message" => Kind::DeleteWelcome;
+    "edit-admin", "Edit Admin List" => Kind::Edit(lists::ADMINS);
     "restart", "Restart Service" => Kind::Restart;
     "shutdown", "Shut Down Service" => Kind::Shutdown;
 }
@@ -188,6 +193,7 @@ impl AdminCommand {
             Kind::Statistics => submission.statistics().await,
             Kind::Count(group) => submission.count(group, self.name).await,
             Kind::List(group) => submission.list(group, self.name).await,
+            Kind::Edit(list) => list.submit(submission).await,
             Kind::Announce => submission.announce().await,
             Kind::SetMotd | Kind::EditMotd => {
                 submission.set_motd(Some(submission.text(MOTD))).await
@@ -259,6 +265,7 @@ impl Command for AdminCommand {
                 let options = ["25", "50", "75", "100", "150", "200", "none"];
                 vec![options.into_iter().fold(field, Field::option)]
             }
+            Kind::Edit(list) => vec![list.field()],
             Kind::Announce => text(ANNOUNCEMENT, "Announcement"),
             Kind::SetMotd | Kind::EditMotd => text(MOTD, "Message of the day"),
             Kind::SetWelcome => text(WELCOME, "Welcome message"),
@@ -270,7 +277,7 @@ impl Command for AdminCommand {
     }
 
     async fn prefill(&self, request: &Request, mut form: Form) -> Form {
-        if !matches!(self.kind, Kind::EditMotd | Kind::SetWelcome) {
+        if !matches!(self.kind, Kind::EditMotd | Kind::SetWelcome | Kind::Edit(_)) {
             return form;
         }
         // After a failure the form stays empty, and submitting it reports the cause.
@@ -278,6 +285,9 @@ impl Command for AdminCommand {
             return form;
         };
         let host = request.to.domain().to_owned();
+        if let Kind::Edit(list) = self.kind {
+            return list.prefill(&client, host, form).await;
+        }
         let texts = client.ask(NoticeShow { host }).await.unwrap_or_default();
         let text = match self.kind {
             Kind::EditMotd => texts.motd,

@@ -8,8 +8,8 @@ pub const SPEC: Spec = Spec {
     number: 133,
     name: "Service Administration",
     version: "1.3.1",
-    status: Status::Partial,
-    note: "without editing the blacklist, whitelist and administrators",
+    status: Status::Complete,
+    note: "the blacklist, whitelist and administrators of a host in the configuration file are read-only",
     features: &[],
     switch: Some(Feature::Commands),
 };
