@@ -4,6 +4,7 @@
 
 mod acme;
 mod alerts;
+mod api;
 mod check;
 mod cloud;
 mod cluster;
