@@ -11,7 +11,7 @@ use http_body_util::{BodyExt as _, Limited};
 use hyper::body::{Body, Incoming};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::{Connect, HttpConnector};
 use hyper_util::rt::TokioExecutor;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -43,8 +43,8 @@ pub fn authorities(path: &Path) -> Result<RootCertStore, String> {
 }
 
 /// An HTTP/1.1 client with a fixed set of trusted CAs and a timeout for each request.
-pub struct Https<B> {
-    client: Client<HttpsConnector<HttpConnector>, B>,
+pub struct Https<B, C = HttpConnector> {
+    client: Client<HttpsConnector<C>, B>,
     within: Duration,
 }
 
@@ -63,6 +63,29 @@ where
         within: Duration,
         plain: bool,
     ) -> Result<Https<B>, rustls::Error> {
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        Https::over(tcp, trusted, within, plain)
+    }
+}
+
+impl<B, C> Https<B, C>
+where
+    B: Body + Send + Unpin + 'static,
+    B::Data: Send,
+    B::Error: Into<Box<dyn Error + Send + Sync>>,
+    HttpsConnector<C>: Connect + Clone + Send + Sync + 'static,
+{
+    /// Like [`Https::new`], but `tcp` opens the connections.
+    ///
+    /// # Errors
+    /// Why there is no TLS.
+    pub fn over(
+        tcp: C,
+        trusted: RootCertStore,
+        within: Duration,
+        plain: bool,
+    ) -> Result<Self, rustls::Error> {
         let provider = rustls::crypto::aws_lc_rs::default_provider();
         let tls = ClientConfig::builder_with_provider(provider.into())
             .with_safe_default_protocol_versions()?
@@ -73,7 +96,8 @@ where
             true => connector.https_or_http(),
             false => connector.https_only(),
         };
-        let client = Client::builder(TokioExecutor::new()).build(connector.enable_http1().build());
+        let connector = connector.enable_http1().wrap_connector(tcp);
+        let client = Client::builder(TokioExecutor::new()).build(connector);
         Ok(Https { client, within })
     }
 

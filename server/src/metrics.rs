@@ -233,6 +233,16 @@ metrics! {
     pub push_waiting: Level = level,
     /// Push registrations removed because their app server kept refusing them.
     pub push_registrations_refused: Counter = counter,
+    /// Calls to hooks and their events, by outcome: accepted, allowed, refused, failed or dropped (a queue was full).
+    pub hook_events: Sampled = sampled_total(&["hook", "outcome"]),
+    /// 1 if the last call to the hook failed or its program is not running, otherwise 0.
+    pub hook_failing: Sampled = sampled(&["hook"]) => Max,
+    /// Events that wait in memory for a hook.
+    pub hook_queue_events: Sampled = sampled(&["hook"]),
+    /// Events that wait in the database for a hook. In a cluster, only the keeper reports this.
+    pub hook_backlog_events: Sampled = sampled(&["hook"]) => Max,
+    /// Age of the oldest event that waits in the database for a hook, in seconds. In a cluster, only the keeper reports this.
+    pub hook_oldest_seconds: Sampled = sampled(&["hook"]) => Max,
     /// Messages detected as duplicates of an earlier transmission.
     pub resends_recognised: Counter = counter,
     /// Panics caught. Each one closed a session or discarded the in-memory state of a room.

@@ -112,11 +112,24 @@ impl Pipeline {
         if let Destination::Component(Component::Rooms, host) = destination {
             return self.to_room(host, &outgoing, stanza);
         }
-        match destination.host() {
+        let mut next = match destination.host() {
             _ if sides == Sides::Sender => self.to_home(&outgoing, stanza),
             Some(host) => self.incoming(host, &outgoing, recipient, stanza),
             None => self.to_remote_domain(&outgoing, stanza),
+        };
+        if let Next::Deliver(message) | Next::Commit(message) = &mut next {
+            let is_offline = || destination.host().is_some() && !self.is_connected(to);
+            let hooks = &self.sessions.hooks;
+            message.events = hooks.message(&message.stanza, message.is_stored(), is_offline);
         }
+        next
+    }
+
+    /// Whether a connected client gets the messages for this address.
+    fn is_connected(&self, to: &Jid) -> bool {
+        let sessions = self.sessions.of(to.bare_str());
+        let mut connected = sessions.iter().filter(|session| session.has_stream());
+        connected.any(|session| session.takes_messages() || session.full == *to)
     }
 
     /// The sender's side of a message whose recipient's side is processed by another member.

@@ -294,6 +294,7 @@ impl Begun {
             accounts: core.extensions.changes.clone(),
             notices: core.extensions.notices.clone(),
             alerts: self.alerts.clone(),
+            hooks: core.parts.sessions.hooks.clone(),
             actor: core.parts.router.clone(),
             attempts: attempts.clone(),
             audit: self.internal.audit.clone(),

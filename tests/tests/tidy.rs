@@ -20,7 +20,7 @@ const UNSAFE_FILES: [&str; 0] = [];
 
 /// Which folder or file of `server/src` may import which, beside [`ANYWHERE`]. Each imports only what stands above it, so
 /// that none needs itself on a detour. Tests may import what they like.
-const IMPORTS: [(&str, &str); 31] = [
+const IMPORTS: [(&str, &str); 32] = [
     ("slots", ""),
     ("https", ""),
     ("dns", ""),
@@ -29,6 +29,7 @@ const IMPORTS: [(&str, &str); 31] = [
     ("spec", "config"),
     ("destination", "config spec"),
     ("peers", "config destination slots spec"),
+    ("hooks", "config destination https peers slots spec"),
     ("ban_lists", "config"),
     ("uploads", "aws config"),
     ("tls", "aws config https"),
@@ -39,14 +40,14 @@ const IMPORTS: [(&str, &str); 31] = [
     ("calls", "config dns listener tls"),
     ("web", "access uploads config listener stream tls"),
     ("cluster", "config slots"),
-    ("sessions", "peers slots stream"),
+    ("sessions", "hooks peers slots stream"),
     (
         "account",
-        "access config destination peers pubsub sessions slots spec stream",
+        "access config destination hooks peers pubsub sessions slots spec stream",
     ),
     (
         "xep",
-        "access account calls uploads config peers pubsub sessions spec stream",
+        "access account calls uploads config hooks peers pubsub sessions spec stream",
     ),
     ("pipeline", "account config destination sessions spec"),
     (
@@ -68,11 +69,11 @@ const IMPORTS: [(&str, &str); 31] = [
     ("pages", "account config stream tls web"),
     (
         "admin",
-        "access account calls uploads services config dns peers s2s sessions stream tls web xep",
+        "access account calls uploads hooks services config dns peers s2s sessions stream tls web xep",
     ),
     (
         "server",
-        "access account admin aws uploads c2s calls cluster services config listener pages peers pubsub router s2s sessions slots stream tls web xep",
+        "access account admin aws uploads c2s calls cluster hooks services config listener pages peers pubsub router s2s sessions slots stream tls web xep",
     ),
     ("cli", "admin config dns https s2s server uploads xep"),
     ("lib", ""),
@@ -91,7 +92,8 @@ const LAYERS: [(&str, &str); 10] = [
     ("web::pages", "pages"),
 ];
 /// What knows no other part, and what every part may import.
-const ANYWHERE: &str = "clock errors fault lifecycle metrics networks sealed_ids tasks text trace";
+const ANYWHERE: &str =
+    "clock errors fault lifecycle metrics networks programs sealed_ids tasks text trace";
 
 struct Source {
     /// Relative to the repository.

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use aws_lc_rs::rand;
 use eider_storage::{
-    AccountId, Credentials, HOST_ACCOUNTS, RoomAffiliation, RoomFound, RoomGone, RoomSettings,
-    ScramKeys, Storage, Timestamp,
+    AccountId, Credentials, HOST_ACCOUNTS, HookEvent, RoomAffiliation, RoomFound, RoomGone,
+    RoomSettings, ScramKeys, Storage, Timestamp,
 };
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::sasl;
@@ -26,6 +26,7 @@ pub use crate::cluster::peers::payload::Change;
 use crate::cluster::peers::payload::Told;
 use crate::cluster::peers::{Peers, messages};
 use crate::config::Config;
+use crate::hooks::account_events;
 use crate::metrics::Metrics;
 use crate::sessions::control::Control;
 use crate::sessions::{SessionHandle, Sessions};
@@ -73,6 +74,17 @@ impl Change {
             Change::Remove => "account removed",
             Change::Enable(true) => "account enabled",
             Change::Enable(false) => "account disabled",
+        }
+    }
+
+    /// The same for hooks.
+    fn word(&self) -> &'static str {
+        match self {
+            Change::Add(_) => "created",
+            Change::Password(_) => "password",
+            Change::Remove => "removed",
+            Change::Enable(true) => "enabled",
+            Change::Enable(false) => "disabled",
         }
     }
 
@@ -376,9 +388,9 @@ impl AccountChanges {
         asking: Option<&SessionHandle>,
         invitation: Option<&str>,
     ) -> Result<usize, Error> {
-        let jid = account.jid();
+        let (jid, storage) = (account.jid(), self.storage.as_ref());
+        let events = account_events(storage, config, (&account.host, &jid), change.word()).await?;
         if matches!(change, Change::Remove) {
-            let storage = self.storage.as_ref();
             // An address can have affiliations without having an account.
             if storage
                 .account_id(&account.host, &account.localpart)
@@ -389,10 +401,9 @@ impl AccountChanges {
             }
             self.leaving(&jid).await;
         }
-        let storage = self.storage.as_ref();
         let done = match invitation {
-            Some(id) => invited::change_stored(storage, config, account, change, id).await,
-            None => change_stored(storage, config, account, change).await,
+            Some(id) => invited::change_stored(storage, config, account, change, id, &events).await,
+            None => change_stored(storage, config, account, change, &events).await,
         };
         // Also where the outcome is not known: storage has the word.
         self.facts.forget(&jid);
@@ -457,13 +468,28 @@ async fn change_stored(
     config: &Config,
     account: &Account,
     change: &Change,
+    events: &[HookEvent],
 ) -> Result<(), Error> {
-    match change {
-        Change::Add(password) => add(storage, config, account, password).await,
-        Change::Password(password) => passwd(storage, config, account, password).await,
-        Change::Remove => remove(storage, account).await,
-        Change::Enable(on) => enable(storage, account, *on).await,
-    }
+    let done = match change {
+        Change::Add(password) => return add(storage, config, account, password, events).await,
+        Change::Password(password) => {
+            let id = id(storage, account).await?;
+            let credentials = credentials(password, config.login.iterations).await?;
+            storage.invitation_revoke_resets(id).await?;
+            storage.account_set_keys(id, &credentials, events).await?
+        }
+        Change::Remove => {
+            storage
+                .account_remove(id(storage, account).await?, events)
+                .await?
+        }
+        Change::Enable(on) => {
+            let id = id(storage, account).await?;
+            storage.account_set_disabled(id, !on, events).await?
+        }
+    };
+    done.then_some(())
+        .ok_or_else(|| Error::Missing(account.jid()))
 }
 
 /// The keys of a new password, all mechanisms. Costs milliseconds of a core: runs on a blocking thread.
@@ -504,6 +530,7 @@ async fn add(
     config: &Config,
     account: &Account,
     password: &str,
+    events: &[HookEvent],
 ) -> Result<(), Error> {
     let credentials = credentials(password, config.login.iterations).await?;
     let now = crate::clock::timestamp();
@@ -514,7 +541,7 @@ async fn add(
             &credentials,
             now,
             account.host_limit(config),
-            &[],
+            events,
         )
         .await;
     made.map(drop).map_err(|e| match e {
@@ -522,43 +549,6 @@ async fn add(
         eider_storage::Error::Full(HOST_ACCOUNTS) => Error::HostFull,
         other => other.into(),
     })
-}
-
-async fn passwd(
-    storage: &dyn Storage,
-    config: &Config,
-    account: &Account,
-    password: &str,
-) -> Result<(), Error> {
-    let id = id(storage, account).await?;
-    let credentials = credentials(password, config.login.iterations).await?;
-    storage.invitation_revoke_resets(id).await?;
-    let done = storage.account_set_keys(id, &credentials, &[]).await?;
-    if done {
-        Ok(())
-    } else {
-        Err(Error::Missing(account.jid()))
-    }
-}
-
-async fn remove(storage: &dyn Storage, account: &Account) -> Result<(), Error> {
-    let id = id(storage, account).await?;
-    let done = storage.account_remove(id, &[]).await?;
-    if done {
-        Ok(())
-    } else {
-        Err(Error::Missing(account.jid()))
-    }
-}
-
-async fn enable(storage: &dyn Storage, account: &Account, on: bool) -> Result<(), Error> {
-    let id = id(storage, account).await?;
-    let done = storage.account_set_disabled(id, !on, &[]).await?;
-    if done {
-        Ok(())
-    } else {
-        Err(Error::Missing(account.jid()))
-    }
 }
 
 pub(super) async fn id(storage: &dyn Storage, account: &Account) -> Result<AccountId, Error> {

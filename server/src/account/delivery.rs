@@ -166,6 +166,7 @@ impl LocalDelivery {
                 push.wake(wake, message.is_stored());
             }
         }
+        (self.sessions.hooks).delivered(&message.events, message.is_stored());
         if let Some(outward) = message.outward {
             let outbound = Outbound {
                 stanza: message.stanza.clone(),

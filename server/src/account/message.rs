@@ -1,7 +1,8 @@
 //! A message on its way from `pipeline.rs` through the archive writer to its delivery.
 
 use eider_storage::{
-    AccountId, MessageKind, OwnerRow, Position, ResendKey, RowFlags, Timestamp, Tombstone,
+    AccountId, HookEvent, MessageKind, OwnerRow, Position, ResendKey, RowFlags, Timestamp,
+    Tombstone,
 };
 use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::{MessageType, Stanza};
@@ -42,6 +43,8 @@ pub struct Message {
     pub tombstones: Vec<Tombstone>,
     /// The devices that may have to be woken for it. Their markers are committed with its rows.
     pub wakes: Vec<Wake>,
+    /// The events for hooks. They are committed with the message if that is stored.
+    pub events: Vec<HookEvent>,
     /// Set if the sender's home is another member, which waits for this confirmation.
     pub receipt: Option<Receipt>,
 }
@@ -90,6 +93,7 @@ impl Message {
             resend_key: None,
             tombstones: Vec::new(),
             wakes: Vec::new(),
+            events: Vec::new(),
             receipt: None,
         }
     }

@@ -292,6 +292,7 @@ impl Presence {
             initial
         });
         from.set_arriving(false);
+        self.sessions.hooks.presence(&from.full, &stamped);
         self.note_change(from);
         // Read again: who was approved meanwhile either finds the presence set or stands here.
         let own = self.own(&from.bare).await;
@@ -450,6 +451,7 @@ impl Presence {
         let own = own.unwrap_or_default();
         if was_shown {
             self.note_change(from);
+            self.sessions.hooks.presence(&from.full, stanza);
             self.to_own(from, stanza);
             self.broadcast(&own, stanza, None).await;
         }

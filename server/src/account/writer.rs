@@ -363,6 +363,7 @@ impl WriterTask {
                 .extend(rows.map(|row| row.owner_row(stored, message, now, acknowledged)));
             let markers = stored.wakes.iter().flat_map(Wake::markers);
             commit.push_due.extend(markers);
+            commit.hook_events.extend_from_slice(&stored.events);
             let kept = stored.outward.and_then(Outward::kept);
             commit.outbox.extend(kept.map(|seq| OutboxRow {
                 seq,

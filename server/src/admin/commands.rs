@@ -24,6 +24,7 @@ use crate::account::notices::Notices;
 use crate::calls::Calls;
 use crate::config::{Config, ConfigWatch};
 use crate::gateways::Components;
+use crate::hooks::Hooks;
 use crate::lifecycle::Lifecycle;
 use crate::metrics::Metrics;
 use crate::s2s::Federation;
@@ -40,6 +41,8 @@ pub struct Live {
     pub notices: Arc<Notices>,
     /// Its alerts and fullest limits.
     pub alerts: Arc<Board>,
+    /// Its hooks.
+    pub hooks: Hooks,
     /// Sends stanzas in the name of its accounts and hosts.
     pub actor: Arc<dyn Actor>,
     /// Tries to log in to it.

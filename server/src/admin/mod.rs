@@ -16,6 +16,7 @@ mod cluster;
 pub mod commands;
 pub mod components;
 pub mod console_links;
+pub(crate) mod courier;
 pub mod federation;
 pub mod grant;
 pub mod health;

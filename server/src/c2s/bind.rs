@@ -471,6 +471,8 @@ impl Binding {
             peer = ?peer,
             "session started"
         );
+        let hooks = &self.parts.sessions.hooks;
+        hooks.login(&handle.full, peer, self.identity.mechanism.as_str());
         Ok(handle)
     }
 

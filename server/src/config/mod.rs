@@ -17,6 +17,7 @@ pub mod compatibility;
 pub mod components;
 pub mod federation;
 pub mod first_account;
+pub mod hooks;
 pub mod hosts;
 mod ignored;
 pub mod invitations;
@@ -70,6 +71,7 @@ pub use federation::{
     Direction, Federation, FederationDomain, FederationRule, ServerProof, is_within,
 };
 pub use first_account::FirstAccount;
+pub use hooks::{Hook, HookApi, HookEventKind, HookFallback, HookFilter};
 pub use hosts::{
     ArchiveDefault, ArchiveForce, Contact, Feature, Host, NodeMakers, PubsubService, RoomCreators,
     RoomDefaults, RoomService, ban_list,
@@ -145,6 +147,10 @@ section! {
         /// Gateways and other external components (XEP-0114), each with its own domain. `eider component add` adds one
         /// without editing the configuration.
         pub components: Vec<ExternalComponent> = Vec::new(),
+        /// Webhooks, programs and JIDs that are notified of events, or asked to allow messages, registrations and room joins.
+        pub hooks: Vec<Hook> = Vec::new(),
+        /// The targets that hooks from `eider hook add`, the HTTP API and the console may have. By default, none are allowed.
+        pub hook_api: HookApi = HookApi::default(),
         /// Access rules. For each action, the first matching rule decides. If no rule matches, anyone may connect, log in,
         /// register (on hosts with `registration = true`) and send to remote domains, and only the host's `admins` may
         /// administer.

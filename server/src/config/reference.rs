@@ -105,6 +105,7 @@ const SCOPES: &[(&str, &str, &str)] = &[
     ),
     ("item", "federation", "ban_list_entries"),
     ("cluster", "components", "instances"),
+    ("cluster", "hooks", "backlog_events backlog_bytes"),
     (
         "connection",
         "traffic.classes",

@@ -176,6 +176,9 @@ impl Changes {
         if old.components != new.components {
             keys.insert("components".to_owned());
         }
+        if old.hooks != new.hooks {
+            keys.insert("hooks".to_owned());
+        }
         let (restart, applied) = keys.into_iter().partition(|key| needs_restart(key));
         Self { applied, restart }
     }

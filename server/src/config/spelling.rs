@@ -41,6 +41,10 @@ impl Config {
                 .chain(component.hosts.iter_mut().flatten())
                 .for_each(domain);
         }
+        for hook in &mut self.hooks {
+            hook.hosts.iter_mut().for_each(domain);
+            hook.jid.iter_mut().for_each(account);
+        }
         let federation = &mut self.federation;
         for one in &mut federation.domains {
             domain(&mut one.name);

@@ -76,8 +76,10 @@ impl Task {
             debt: false,
         };
         let full_text = self.shared.config.borrow().archive.full_text && is_kept;
+        let hooks = &self.shared.sessions.hooks;
         let message = Message {
             wakes,
+            events: hooks.room_message(&self.jid, &from, &stanza, is_kept),
             rows: is_kept.then_some(row).into_iter().collect(),
             text: full_text.then(|| hints::body_text(&stanza)).flatten(),
             tombstones: std::mem::take(&mut burial.tombstones),
@@ -90,6 +92,13 @@ impl Task {
             burial,
             done,
         });
+    }
+
+    /// Sends a message that is not stored and has no earlier one to wait for.
+    pub(super) fn pass(&mut self, stanza: Stanza, from: &Jid) -> Effects {
+        let hooks = &self.shared.sessions.hooks;
+        hooks.delivered(&hooks.room_message(&self.jid, from, &stanza, false), false);
+        self.apply(Event::Committed(stanza, 0))
     }
 
     /// Stores a change and then applies it. If the outcome of the write is unknown, the room is reloaded.

@@ -470,8 +470,8 @@ impl Task {
             Effect::Send(to, stanza) => self.send(&to, stanza),
             Effect::Tell(frame) => return self.tell(&frame).await,
             Effect::Read(to, heard) => self.read_on(to, heard, Duration::ZERO),
-            Effect::Commit(stanza, _, false) if self.committing.is_empty() => {
-                return self.apply(Event::Committed(stanza, 0));
+            Effect::Commit(stanza, from, false) if self.committing.is_empty() => {
+                return self.pass(stanza, &from);
             }
             Effect::Commit(stanza, from, is_kept) => {
                 self.commit(stanza, from, is_kept, Burial::default(), done.take())

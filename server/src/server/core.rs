@@ -33,6 +33,7 @@ use crate::cluster::peers::{Peers, Taker};
 use crate::cluster::slots::{Slot, Slots};
 use crate::config::ConfigWatch;
 use crate::gateways::{self, Components, ComponentsParts, OutboundRouter};
+use crate::hooks::Hooks;
 use crate::metrics::Metrics;
 use crate::muc::{Rooms, RoomsParts};
 use crate::pubsub::service::{PubsubParts, PubsubServices};
@@ -285,7 +286,17 @@ async fn base(
 ) -> Result<(ExtensionParts, Arc<Presence>, SealedIds), eider_storage::Error> {
     let (config, storage, peers) = (ground.config.clone(), &ground.storage, &ground.peers);
     let (ids, resumption_ids) = ids(storage.as_ref()).await?;
-    let sessions = Arc::new(Sessions::new(ground.revocations.clone(), peers.clone()));
+    let mut sessions = Sessions::new(ground.revocations.clone(), peers.clone());
+    let courier = crate::admin::courier::courier(ground.answers.clone());
+    sessions.hooks = Hooks::start(
+        config.clone(),
+        storage.clone(),
+        peers.clone(),
+        courier,
+        &ground.metrics,
+    )
+    .await?;
+    let sessions = Arc::new(sessions);
     let facts = AccountCache::new(storage.clone(), config.clone(), peers.clone());
     let facts = Arc::new(facts.with_barriers(ground.policy.barriers.clone()));
     let (rosters, presence) = presence_over(ground, &sessions, &facts, remote_domains);

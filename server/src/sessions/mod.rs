@@ -29,6 +29,7 @@ use parking_lot::Mutex;
 
 use self::remote_sessions::RemoteSessions;
 use crate::cluster::peers::Peers;
+use crate::hooks::Hooks;
 use crate::sessions::control::Control;
 use crate::sessions::ledger::{Acknowledged, Ledger};
 use crate::stream::Revocations;
@@ -141,6 +142,8 @@ pub struct Sessions {
     pub revocations: Arc<Revocations>,
     /// The other members of the cluster.
     pub peers: Peers,
+    /// The hooks that are notified of what sessions do, or asked to allow it.
+    pub hooks: Hooks,
     /// Other members' sessions that are known here, and local sessions that are known on other members.
     pub remote_sessions: RemoteSessions,
     hasher: RandomState,
@@ -160,6 +163,7 @@ impl Sessions {
         Sessions {
             revocations,
             peers,
+            hooks: Hooks::default(),
             remote_sessions: RemoteSessions::default(),
             hasher: RandomState::default(),
             shards,

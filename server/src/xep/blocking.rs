@@ -16,6 +16,7 @@ use crate::account::cache::AccountCache;
 use crate::account::presence::Presence;
 use crate::account::strangers::PerMinute;
 use crate::config::Feature;
+use crate::hooks::report_events;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
@@ -186,7 +187,11 @@ impl Blocking {
                 messages: said.messages,
             };
             let most = request.config.limits.abuse_reports;
-            match self.storage.report_add(&report, most, &[]).await {
+            let added = async {
+                let events = report_events(&*self.storage, &request.config, &report).await?;
+                self.storage.report_add(&report, most, &events).await
+            };
+            match added.await {
                 Ok(()) => tracing::info!(%account, reported = report.reported, "abuse reported"),
                 Err(error) => tracing::warn!(%account, %error, "cannot store an abuse report"),
             }

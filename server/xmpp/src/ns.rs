@@ -310,6 +310,8 @@ namespaces! {
     DISPLAYED = "urn:xmpp:mds:displayed:0";
     /// XEP-0492
     NOTIFICATION_SETTINGS = "urn:xmpp:notification-settings:1";
+    /// Eider's own: the copy of an event that a hook sends to a JID
+    EIDER_HOOK = "urn:eider:hook:0";
     /// Tigase's extension of XEP-0357
     TIGASE_ENCRYPT = "tigase:push:encrypt:0";
     /// Tigase's extension of XEP-0357

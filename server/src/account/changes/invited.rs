@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use eider_storage::Storage;
+use eider_storage::{HookEvent, Storage};
 use eider_xmpp::jid::BareJid;
 
 use super::{Account, AccountChanges, Change, Error, credentials, id, no_answer};
@@ -64,6 +64,7 @@ pub(super) async fn change_stored(
     account: &Account,
     change: &Change,
     invitation: &str,
+    events: &[HookEvent],
 ) -> Result<(), Error> {
     let iterations = config.login.iterations;
     let done = match change {
@@ -80,14 +81,16 @@ pub(super) async fn change_stored(
                     &keys,
                     now,
                     account.host_limit(config),
-                    &[],
+                    events,
                 )
                 .await
         }
         Change::Password(password) => {
             let id = id(storage, account).await?;
             let keys = credentials(password, iterations).await?;
-            storage.invitation_reset(invitation, id, &keys, &[]).await
+            storage
+                .invitation_reset(invitation, id, &keys, events)
+                .await
         }
         Change::Remove | Change::Enable(_) => Ok(false),
     };

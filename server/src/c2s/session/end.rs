@@ -105,6 +105,7 @@ impl Session {
         if is_drained && self.suspend().await {
             return;
         }
+        (self.parts.sessions.hooks).logout(&self.handle.full, end.reason());
         self.end_mirror();
         if let Some(account) = self.account() {
             let id = self.sm.as_ref().and_then(|sm| sm.id.as_deref());
@@ -285,6 +286,7 @@ fn note_end(parts: &SessionParts, handle: &SessionHandle, reason: &'static str) 
 pub async fn after_panic(parts: &SessionParts, handle: &Arc<SessionHandle>) {
     parts.metrics.panics.inc();
     note_end(parts, handle, "panic");
+    parts.sessions.hooks.logout(&handle.full, "panic");
     let session = parts.resumables.remove_session(handle.key);
     if let Some(account) = handle.account {
         parts.resends.lost(account, session, Instant::now());

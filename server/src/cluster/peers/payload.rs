@@ -193,3 +193,16 @@ pub struct Client {
     /// Whether it has a valid FAST token. Otherwise it logs in with the password each time.
     pub has_token: bool,
 }
+
+/// The state of one hook on one member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HookState {
+    /// The name under which its events are stored.
+    pub queue: String,
+    /// The number of events that wait in memory.
+    pub waiting: u64,
+    /// Whether the last call failed, or its program is not running.
+    pub is_failing: bool,
+    /// The time, in microseconds, and the cause of the last failure.
+    pub last_error: Option<(i64, String)>,
+}

@@ -80,6 +80,7 @@ impl Core {
         self.close_pubsub().await;
         self.close_rooms().await;
         self.close_outbound().await;
+        self.parts.sessions.hooks.stop();
         let writer = self.writer.clone();
         drop(self);
         if tokio::time::timeout(Duration::from_secs(10), &mut *writer.lock().await)

@@ -3,23 +3,9 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process_group};
-use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::process::Command;
 
-/// What of its output is shown: the end, where programs say what went wrong.
-const SHOWN_BYTES: usize = 500;
-
-/// Ends the command and all that it has started.
-struct Group(Option<Pid>);
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        if let Some(group) = self.0 {
-            let _ = kill_process_group(group, Signal::KILL);
-        }
-    }
-}
+use crate::programs::{spawn, tail};
 
 /// Calls the command with these further arguments. Its output is the reason where it fails.
 pub async fn call(command: &[String], more: &[&str], lasts: Duration) -> Result<(), String> {
@@ -27,17 +13,14 @@ pub async fn call(command: &[String], more: &[&str], lasts: Duration) -> Result<
         return Err("acme.dns_command is not set".to_owned());
     };
     let called = format!("{program} {}", more.join(" "));
-    let mut child = Command::new(program)
-        .args(arguments)
-        .args(more)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .process_group(0)
-        .spawn()
-        .map_err(|error| format!("{program} cannot be started: {error}"))?;
-    let id = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
-    let group = Group(id);
+    let (mut child, group) = spawn(
+        Command::new(program)
+            .args(arguments)
+            .args(more)
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped()),
+    )?;
     let (out, err) = (child.stdout.take(), child.stderr.take());
     let mut said = (Vec::new(), Vec::new());
     let ended = tokio::time::timeout(lasts, async {
@@ -67,18 +50,10 @@ pub async fn call(command: &[String], more: &[&str], lasts: Duration) -> Result<
     })
 }
 
-/// Reads to the end, and keeps the last of it.
-async fn tail(from: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
-    let Some(mut from) = from else { return };
-    let mut buffer = [0; 4096];
-    while let Ok(read @ 1..) = from.read(&mut buffer).await {
-        kept.extend_from_slice(&buffer[..read]);
-        kept.drain(..kept.len().saturating_sub(SHOWN_BYTES));
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use rustix::process::Pid;
+
     use super::*;
 
     async fn shell(script: &str, lasts: Duration) -> Result<(), String> {
