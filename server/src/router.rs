@@ -4,6 +4,7 @@ mod blocked;
 mod cross_member;
 mod delegated;
 mod duplicates;
+mod filters;
 mod inbound;
 mod iq;
 mod pending_requests;

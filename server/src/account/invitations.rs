@@ -10,6 +10,7 @@ use std::time::Duration;
 
 pub use eider_storage::InvitationKind as Kind;
 use eider_storage::{InvitationRecord, PendingContact, Storage, Timestamp};
+use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
 
 use crate::access::{Policy, Subject};
@@ -85,6 +86,9 @@ pub enum Error {
     /// SASLprep rejects the password.
     #[error("{0}")]
     BadPassword(String),
+    /// A hook has refused the registration, or has not answered.
+    #[error("{0}")]
+    Filtered(StanzaError),
     /// A cluster member cannot handle invitations yet.
     #[error("invitations are unavailable until all cluster members are upgraded")]
     Upgrading,
@@ -239,10 +243,16 @@ impl Invitations {
     ///
     /// # Errors
     /// If the token, the name or the password cannot be used, or the database or the account's home fails.
-    pub async fn redeem(&self, token: &str, name: &str, password: &str) -> Result<BareJid, Error> {
+    pub async fn redeem(
+        &self,
+        token: &str,
+        name: &str,
+        password: &str,
+        peer: IpAddr,
+    ) -> Result<BareJid, Error> {
         match self.find(token).await? {
             found if found.kind == Kind::Reset => Err(Error::Invalid),
-            found => self.accept(&found, name, password).await,
+            found => self.accept(&found, name, password, peer).await,
         }
     }
 
@@ -250,9 +260,9 @@ impl Invitations {
     ///
     /// # Errors
     /// If the token or the password cannot be used, or the database or the account's home fails.
-    pub async fn reset(&self, token: &str, password: &str) -> Result<BareJid, Error> {
+    pub async fn reset(&self, token: &str, password: &str, peer: IpAddr) -> Result<BareJid, Error> {
         match self.find(token).await? {
-            found if found.kind == Kind::Reset => self.accept(&found, "", password).await,
+            found if found.kind == Kind::Reset => self.accept(&found, "", password, peer).await,
             _ => Err(Error::Invalid),
         }
     }
@@ -266,6 +276,7 @@ impl Invitations {
         invitation: &Invitation,
         name: &str,
         password: &str,
+        peer: IpAddr,
     ) -> Result<BareJid, Error> {
         self.check_members()?;
         let config = self.config();
@@ -279,7 +290,12 @@ impl Invitations {
         }
         let change = match invitation.kind {
             Kind::Reset => Change::Password(password.to_owned()),
-            Kind::Account | Kind::Contact => Change::Add(password.to_owned()),
+            Kind::Account | Kind::Contact => {
+                let hooks = &self.changes.sessions.hooks;
+                let allowed = hooks.check_registration(&jid, peer, Some(&invitation.id));
+                allowed.await.map_err(Error::Filtered)?;
+                Change::Add(password.to_owned())
+            }
         };
         let (this, invitation) = (self.clone(), invitation.clone());
         to_its_end(async move { this.apply(config, invitation, jid, change).await }).await
@@ -435,7 +451,9 @@ mod tests {
         has_older.store(true, Ordering::Relaxed);
         let created = invitations.create(new()).await;
         assert!(matches!(created, Err(Error::Upgrading)));
-        let redeemed = invitations.redeem(&token, "romeo", PASSWORD).await;
+        let redeemed = invitations
+            .redeem(&token, "romeo", PASSWORD, [192, 0, 2, 1].into())
+            .await;
         assert!(matches!(redeemed, Err(Error::Upgrading)));
         assert!(invitations.find(&token).await.is_ok());
     }

@@ -4,6 +4,7 @@
 //! commit, so that a burst of messages shares commits.
 
 use std::collections::VecDeque;
+use std::task::{Context, Poll};
 use std::time::Instant;
 
 use eider_xmpp::stanza::{Kind, Stanza};
@@ -18,6 +19,8 @@ use crate::router::{After, Turn};
 pub enum State {
     /// Read from the client, but not routed yet.
     Unread,
+    /// It waits for the answer of a filter, and is then routed or finished.
+    Filtering(BoxFuture<'static, After>),
     /// A message that waits for its commit.
     Committing(oneshot::Receiver<Stored>),
     /// An asynchronous handler is running.
@@ -42,6 +45,8 @@ pub struct Entry {
     pub state: State,
     /// Whether stream management counts it: it was read after `<enable/>` (XEP-0198 §4).
     pub counted: bool,
+    /// Whether the filters have seen it. A stanza can be routed several times, but is filtered once.
+    pub is_filtered: bool,
     /// When it was read, if it is one of the stanzas that are timed.
     pub read_at: Option<Instant>,
 }
@@ -63,6 +68,7 @@ impl Inbox {
             stanza,
             state: State::Unread,
             counted,
+            is_filtered: false,
             read_at,
         }));
     }
@@ -105,6 +111,24 @@ impl Inbox {
         item
     }
 
+    /// Polls the filter of a message that follows committing ones, so that filtered messages share commits too. Returns whether
+    /// it has answered.
+    pub fn poll_filter(&mut self, cx: &mut Context<'_>) -> bool {
+        for item in &mut self.items {
+            if let Item::Stanza(entry) = item
+                && let State::Filtering(filter) = &mut entry.state
+            {
+                entry.state = match filter.as_mut().poll(cx) {
+                    Poll::Pending => return false,
+                    Poll::Ready(After::Reroute) => State::Unread,
+                    Poll::Ready(After::Done) => State::Finished,
+                };
+                return true;
+            }
+        }
+        false
+    }
+
     /// The next stanza that may start: the oldest item, or a message that follows only committing or finished items. The `Turn`
     /// says whether earlier messages are still committing.
     pub fn startable(&mut self) -> Option<(&mut Entry, Turn)> {
@@ -118,7 +142,7 @@ impl Inbox {
                     let may = first || entry.stanza.kind() == Kind::Message;
                     return may.then_some((entry, turn));
                 }
-                State::Running(_) => return None,
+                State::Filtering(_) | State::Running(_) => return None,
                 State::Committing(_) => turn = Turn::AfterCommits,
                 State::Finished => {}
             }

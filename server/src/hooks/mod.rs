@@ -8,6 +8,7 @@ mod backlog;
 mod copies;
 mod delivery;
 mod events;
+mod filters;
 mod program;
 mod running;
 mod target;

@@ -32,46 +32,11 @@ fn may_be_kept(stanza: &Stanza) -> bool {
 impl InboundRoute for Router {
     fn arrive(&self, stanza: Stanza) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let Some((from, to)) = stanza.from().zip(stanza.to()) else {
-                return;
-            };
-            // What a component says for an account begins at the home of that.
-            let is_for_account = wraps_message(&self.config.borrow(), &stanza);
-            let said = is_for_account
-                .then(|| privilege::message(&stanza))
-                .flatten();
-            let name = said.as_ref().and_then(Stanza::from).unwrap_or(to);
-            let peers = &self.sessions.peers;
-            // Only the keeper follows ban lists.
-            let entered = match self.rooms.ban_lists().is_notice(to, &stanza) {
-                true => peers.enter_slot(Slot::KEEPER),
-                false => peers.enter(name),
-            };
-            match entered {
-                // It stays here, in the lane: a stream at another member may be bringing the same message.
-                Ok(_stay) if may_be_kept(&stanza) => {
-                    let _lane = peers.lane_of_arrivals(from).await;
-                    self.resends.federation.untell(from);
-                    self.arrive_locally(stanza, Turn::Admitted).await;
-                }
-                Ok(stay) => {
-                    drop(stay);
-                    self.arrive_locally(stanza, Turn::Now).await;
-                }
-                Err(slot) => {
-                    let doubt = self.resends.federation.to_tell(from, to);
-                    let arrived = messages::Arrived {
-                        stanza: stanza.clone(),
-                        doubt,
-                    };
-                    let answer = peers.ask(slot, &arrived);
-                    if arrived.route().is_lasting {
-                        // It can wait for its home without limit, and must not block the stream meanwhile.
-                        handled([answer]).await;
-                    } else if answer.get().await.is_none() {
-                        self.unconfirmed(&self.remote_domains.visitor(from), &stanza);
-                    }
-                }
+            // Boxed, so that stanzas that are not filtered do not carry its state.
+            if !self.sessions.hooks.filters_stanzas()
+                || Box::pin(self.allows_arrival(&stanza)).await
+            {
+                self.admit(stanza).await;
             }
         })
     }
@@ -102,7 +67,7 @@ impl InboundRoute for Router {
             };
             if stored != Some(true) {
                 // As if the other server had said it: whoever sent it, a room too, has to know.
-                self.arrive(reply).await;
+                self.admit(reply).await;
             }
             stored.is_some()
         })
@@ -125,6 +90,51 @@ impl InboundRoute for Router {
 }
 
 impl Router {
+    /// Handles a stanza that needs no more filtering, or passes it to the home of its addressee.
+    async fn admit(&self, stanza: Stanza) {
+        let Some((from, to)) = stanza.from().zip(stanza.to()) else {
+            return;
+        };
+        // What a component says for an account begins at the home of that.
+        let is_for_account = wraps_message(&self.config.borrow(), &stanza);
+        let said = is_for_account
+            .then(|| privilege::message(&stanza))
+            .flatten();
+        let name = said.as_ref().and_then(Stanza::from).unwrap_or(to);
+        let peers = &self.sessions.peers;
+        // Only the keeper follows ban lists.
+        let entered = match self.rooms.ban_lists().is_notice(to, &stanza) {
+            true => peers.enter_slot(Slot::KEEPER),
+            false => peers.enter(name),
+        };
+        match entered {
+            // It stays here, in the lane: a stream at another member may be bringing the same message.
+            Ok(_stay) if may_be_kept(&stanza) => {
+                let _lane = peers.lane_of_arrivals(from).await;
+                self.resends.federation.untell(from);
+                self.arrive_locally(stanza, Turn::Admitted).await;
+            }
+            Ok(stay) => {
+                drop(stay);
+                self.arrive_locally(stanza, Turn::Now).await;
+            }
+            Err(slot) => {
+                let doubt = self.resends.federation.to_tell(from, to);
+                let arrived = messages::Arrived {
+                    stanza: stanza.clone(),
+                    doubt,
+                };
+                let answer = peers.ask(slot, &arrived);
+                if arrived.route().is_lasting {
+                    // It can wait for its home without limit, and must not block the stream meanwhile.
+                    handled([answer]).await;
+                } else if answer.get().await.is_none() {
+                    self.unconfirmed(&self.remote_domains.visitor(from), &stanza);
+                }
+            }
+        }
+    }
+
     /// A stanza that the run with its stream has passed on to the home of its addressee. Its parcel keeps the slot here.
     pub async fn arrive_from_member(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
         let sides = stanza.from().zip(stanza.to());

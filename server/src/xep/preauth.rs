@@ -169,10 +169,10 @@ impl Stream {
             let text = format!("this invitation is for the user name {name}");
             return Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text));
         }
-        let accepted = self
-            .shared
-            .invitations
-            .accept(invitation, &username, &password);
+        let accepted =
+            self.shared
+                .invitations
+                .accept(invitation, &username, &password, self.peer.ip());
         accepted.await.map_err(|error| stanza_error(&error))?;
         Ok(None)
     }
@@ -191,6 +191,7 @@ pub(super) fn stanza_error(error: &Error) -> StanzaError {
         Error::Upgrading => {
             StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait)
         }
+        Error::Filtered(error) => return error.clone(),
         Error::Account(error) => return super::register::failure(error),
     };
     refusal.text(error.to_string())

@@ -257,6 +257,8 @@ impl Registration {
         if is_reserved.map_err(|error| storage_error(&error))? {
             return Err(refuse(StanzaCondition::Conflict));
         }
+        let hooks = &self.parts.changes.sessions.hooks;
+        hooks.check_registration(&jid, peer.ip(), None).await?;
         let (config, change) = (Arc::new(config.clone()), Change::Add(password));
         let made = self
             .parts

@@ -19,6 +19,12 @@ impl Session {
                 return Move::End(SessionEnd::Overflow);
             }
             match self.poll_head(cx) {
+                Move::None
+                    if self.parts.sessions.hooks.filters_stanzas()
+                        && self.inbox.poll_filter(cx) =>
+                {
+                    moved = true
+                }
                 Move::None => break,
                 Move::Some => moved = true,
                 Move::End(end) => return Move::End(end),
@@ -81,7 +87,13 @@ impl Session {
                 entry.state = State::Finished;
                 continue;
             }
-            entry.state = match self.parts.router.route(&self.handle, &entry.stanza, turn) {
+            let (router, stanza) = (&self.parts.router, &entry.stanza);
+            let is_new = !std::mem::replace(&mut entry.is_filtered, true);
+            if is_new && let Some(filter) = router.filter(&self.handle, stanza) {
+                entry.state = State::Filtering(filter);
+                continue;
+            }
+            entry.state = match router.route(&self.handle, stanza, turn) {
                 Step::Done => State::Finished,
                 Step::Committing(answer) => State::Committing(answer),
                 Step::Run(future) => State::Running(future),
@@ -157,9 +169,11 @@ fn poll_entry(entry: &mut Entry, cx: &mut Context<'_>) -> Poll<Completion> {
             Ok(Err(_)) => Completion::NotStored,
             Err(_) => Completion::Unconfirmed,
         }),
-        State::Running(future) => future.as_mut().poll(cx).map(|after| match after {
-            After::Done => Completion::Handled,
-            After::Reroute => Completion::Again,
-        }),
+        State::Filtering(future) | State::Running(future) => {
+            future.as_mut().poll(cx).map(|after| match after {
+                After::Done => Completion::Handled,
+                After::Reroute => Completion::Again,
+            })
+        }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Path, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
+use eider_xmpp::error::ErrorType;
 use eider_xmpp::jid::BareJid;
 
 use super::html::{Html, html};
@@ -44,9 +45,10 @@ pub async fn submit(
         Ok(password) => password,
         Err(problem) => return again(problem),
     };
+    let peer = visitor.address.ip();
     let done = match invitation.kind {
-        Kind::Reset => invitations.reset(&token, password).await,
-        Kind::Account | Kind::Contact => invitations.redeem(&token, name, password).await,
+        Kind::Reset => invitations.reset(&token, password, peer).await,
+        Kind::Account | Kind::Contact => invitations.redeem(&token, name, password, peer).await,
     };
     match done {
         Ok(account) => finished(&visitor, invitation.kind, &account),
@@ -70,6 +72,12 @@ pub fn explain(texts: &Texts, error: Error) -> Problem {
             Problem::input(texts.short_password.with("number", minimum))
         }
         Error::BadPassword(_) => Problem::input(&texts.bad_password),
+        Error::Filtered(error) if error.kind == ErrorType::Wait => {
+            Problem::unavailable(texts, &error)
+        }
+        Error::Filtered(error) => {
+            Problem::new(StatusCode::FORBIDDEN, error.text.unwrap_or_default())
+        }
         Error::Upgrading => Problem::unavailable(texts, &Error::Upgrading),
         Error::Account(error) => Problem::unavailable(texts, &error),
     }

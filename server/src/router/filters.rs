@@ -1,0 +1,82 @@
+//! Asks the hooks that filter messages and room joins, before a stanza is routed (`hooks/filters.rs`).
+//!
+//! The member that has read a stanza asks once, and holds no slot of the recipient meanwhile.
+
+use std::sync::Arc;
+
+use eider_xmpp::element::Element;
+use eider_xmpp::error::StanzaError;
+use eider_xmpp::ns;
+use eider_xmpp::payload::privilege;
+use eider_xmpp::stanza::{Fragment, Kind, MessageType, Stanza, error_reply};
+use futures_util::future::BoxFuture;
+
+use super::privileged::wraps_message;
+use super::{After, Router, answer};
+use crate::destination::Destination;
+use crate::sessions::SessionHandle;
+
+fn refusal(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
+    let reply = error_reply(stanza, error)?;
+    if reply.kind() != Kind::Presence {
+        return Some(reply);
+    }
+    // XEP-0045 §7.2.5: clients recognise a failed join by this element.
+    let x = Fragment::new(&Element::new("x", ns::MUC));
+    Some(reply.rewrite().append(&x).build())
+}
+
+impl Router {
+    /// The future that asks about a session's stanza, if a hook filters it. An allowed stanza must then be routed.
+    pub fn filter(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+    ) -> Option<BoxFuture<'static, After>> {
+        let hooks = &self.sessions.hooks;
+        if !hooks.filters_stanzas() {
+            return None;
+        }
+        let question = hooks.about_stanza(&from.full, stanza, from.peer())?;
+        let (from, stanza) = (from.clone(), stanza.clone());
+        Some(Box::pin(async move {
+            let Err(error) = question.ask().await else {
+                return After::Reroute;
+            };
+            answer(&from, refusal(&stanza, &error));
+            After::Done
+        }))
+    }
+
+    /// Whether the filters allow a stanza from a remote server or a component. If not, its sender has been answered.
+    pub(super) async fn allows_arrival(&self, stanza: &Stanza) -> bool {
+        let Some((from, to)) = stanza.from().zip(stanza.to()) else {
+            return true;
+        };
+        if self.rooms.ban_lists().is_notice(to, stanza) {
+            return true;
+        }
+        let config = self.config.borrow().clone();
+        // A message that a component sends for an account is filtered as that account's.
+        let is_for_account =
+            config.component(from.domain()).is_some() && wraps_message(&config, stanza);
+        let wrapped = is_for_account.then(|| privilege::message(stanza)).flatten();
+        let asked = wrapped.as_ref().unwrap_or(stanza);
+        let hooks = &self.sessions.hooks;
+        let Some(question) = hooks.about_stanza(asked.from().unwrap_or(from), asked, None) else {
+            return true;
+        };
+        let Err(error) = question.ask().await else {
+            return true;
+        };
+        // A remote room removes an occupant who answers with an error.
+        let is_silent = matches!(
+            stanza.message_type(),
+            MessageType::Groupchat | MessageType::Headline
+        ) && matches!(Destination::of(&config, to), Destination::Account(_));
+        if !is_silent {
+            answer(&self.remote_domains.visitor(from), refusal(stanza, &error));
+        }
+        false
+    }
+}
