@@ -21,6 +21,7 @@ pub mod federation;
 pub mod grant;
 pub mod health;
 pub mod hosts;
+pub mod hooks;
 pub mod http;
 pub mod invitations;
 pub mod log;

@@ -80,6 +80,9 @@ enum Command {
     /// Manage gateways and other external components
     #[command(subcommand)]
     Component(cli::component::Component),
+    /// Manage webhooks and other hooks
+    #[command(subcommand)]
+    Hook(cli::hook::Hook),
     /// List or renew TLS certificates
     #[command(subcommand)]
     Certificate(cli::certificate::Certificate),
@@ -231,6 +234,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Metric(command) => cli::metric::run(global, command).await,
             Command::Federation(command) => cli::federation::run(global, command).await,
             Command::Component(command) => cli::component::run(global, command).await,
+            Command::Hook(command) => cli::hook::run(global, command).await,
             Command::Certificate(command) => cli::certificate::run(global, command).await,
             Command::Console(command) => cli::console::run(global, command).await,
             Command::Token(command) => cli::token::run(global, command).await,

@@ -12,6 +12,7 @@ pub mod database;
 pub mod dns;
 pub mod finding;
 mod handshake;
+mod hooks;
 pub mod hosts;
 pub mod listeners;
 pub mod logins;
@@ -42,6 +43,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         uploads::KINDS,
         calls::KINDS,
         push::KINDS,
+        hooks::KINDS,
         database::KINDS,
         cluster::KINDS,
         same_config::KINDS,

@@ -40,6 +40,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("file", "example.org.pem"),
     ("free", "500"),
     ("header", "access-control-allow-origin"),
+    ("hook", "crm"),
     ("host", "example.org"),
     ("issuer", "CN=Example CA"),
     ("key", "RSA 2048"),

@@ -5,12 +5,13 @@ use std::path::Path;
 use std::time::UNIX_EPOCH;
 
 use super::{
-    Finding, acme, calls, certificates, cluster, configuration, database, dns, listeners, logins,
-    services, system, uploads, web,
+    Finding, acme, calls, certificates, cluster, configuration, database, dns, hooks, listeners,
+    logins, services, system, uploads, web,
 };
 use crate::admin::operations::Operation;
 use crate::admin::operations::certificates::CertificateList;
 use crate::admin::operations::cluster::ClusterShow;
+use crate::admin::operations::hooks::HookList;
 use crate::admin::operations::server::{CallsShow, DatabaseShow, ServerStatus};
 use crate::admin::operations::uploads::UploadSlot;
 use crate::admin::operations::users::UserList;
@@ -67,11 +68,8 @@ pub(crate) async fn all(
     let seconds = seconds.as_secs().cast_signed();
     findings.extend(listeners::check(config, running, seconds).await);
     // Without an answer it has just stopped, or is of an older version.
-    let all = CertificateList {
-        host: None,
-        after: None,
-        limit: None,
-    };
+    let (host, after, limit) = (None, None, None);
+    let all = CertificateList { host, after, limit };
     let shown = match running {
         true => server.ask(all).await,
         false => Ok(Vec::new()),
@@ -85,14 +83,8 @@ pub(crate) async fn all(
     findings.extend(services::check_certificates(config, now, &ordered));
     findings.extend(acme::check_orders(&shown));
     findings.extend(status.iter().flat_map(logins::check));
-    if running && config.cluster.is_on() {
-        // Without an answer it has just stopped, or runs with another configuration: both are told elsewhere.
-        if let Ok(status) = server.ask(ClusterShow { seen_here: false }).await {
-            findings.extend(cluster::check(&status).await);
-        }
-    }
-    if running && config.calls.is_on() {
-        findings.extend(call_findings(server, config, check).await);
+    if running {
+        findings.extend(service_findings(server, config, check).await);
     }
     if !check.no_dns {
         match Dns::new(check.dns_server) {
@@ -113,6 +105,29 @@ pub(crate) async fn all(
     of_database.retain(|one| !findings.contains(one));
     findings.extend(of_database);
     findings.extend(system::check(config, now, status.as_ref()));
+    findings
+}
+
+/// Checks the cluster, calls and hooks of a running server.
+async fn service_findings(
+    server: &impl Server,
+    config: &Config,
+    check: &Options<'_>,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if config.cluster.is_on() {
+        // Without an answer it has just stopped, or runs with another configuration: both are told elsewhere.
+        if let Ok(status) = server.ask(ClusterShow { seen_here: false }).await {
+            findings.extend(cluster::check(&status).await);
+        }
+    }
+    if config.calls.is_on() {
+        findings.extend(call_findings(server, config, check).await);
+    }
+    let (host, after, limit) = (None, None, None);
+    // Without an answer, the server has just stopped, or is of an older version.
+    let all = server.ask(HookList { host, after, limit }).await;
+    findings.extend(hooks::check(&all.unwrap_or_default()));
     findings
 }
 

@@ -138,7 +138,16 @@ pub(in crate::admin) async fn remove(
         return Err(Failure::new(FailureKind::Failed, what).hint(hint));
     }
     erase::run(context, &name).await?;
-    let changed = change(context, &name, &|_| Ok(None)).await?.result;
+    crate::admin::hooks::erase_host(context, &name).await?;
+    // A new keeper may have finished the erasure first.
+    let forget = |snapshot: &Snapshot| match snapshot.row(&name) {
+        Some(row) if row.state != StoredHostState::Erasing => {
+            let what = format!("the host {name} was added again during its erasure");
+            Err(Failure::new(FailureKind::Failed, what))
+        }
+        _ => Ok(None),
+    };
+    let changed = change(context, &name, &forget).await?.result;
     tracing::info!(host = name, "host erased by command");
     Ok(changed)
 }

@@ -43,6 +43,7 @@ mod context;
 mod declaration;
 pub mod devices;
 pub mod federation;
+pub mod hooks;
 pub mod hosts;
 pub mod invitations;
 pub mod messages;
@@ -90,6 +91,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         devices::OPERATIONS,
         federation::OPERATIONS,
         hosts::OPERATIONS,
+        hooks::OPERATIONS,
         invitations::OPERATIONS,
         messages::OPERATIONS,
         metrics::OPERATIONS,

@@ -79,6 +79,10 @@ host-show {"request":"host-show","host":"one.example","check":false,"no_usage":t
 host-add {"request":"host-add","host":"new.example","options":{"max_accounts":5},"no_dns":true}
 host-set {"request":"host-set","host":"one.example","options":{"registration":true}}
 host-remove {"request":"host-remove","host":"new.example","erase":true}
+hook-list {"request":"hook-list","host":"one.example","after":"a","limit":5}
+hook-add {"request":"hook-add","name":"a","host":"one.example","events":["login"],"filters":["message"],"on_failure":"allow","url":"https://u:hunter2@x/hunter2","timeout_ms":5}
+hook-remove {"request":"hook-remove","name":"a","host":"one.example"}
+hook-test {"request":"hook-test","name":"a","host":"one.example"}
 certificate-list {"request":"certificate-list"}
 certificate-list {"request":"certificate-list","host":"one.example"}
 token-add {"request":"token-add","name":"t","scopes":["all"],"hosts":["one.example"],"valid_seconds":5}

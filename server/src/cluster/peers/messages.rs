@@ -319,6 +319,9 @@ protocol::messages! {
 
     /// A command has changed a stored host. The reply is whether the run serves this host after loading the change.
     54 => HostsChanged { host: String } -> Json<bool>;
+
+    /// Asks for the state of each hook on a run. With `reload`, a command has changed the added hooks.
+    55 => HookStates { reload: bool } -> Json<Vec<payload::HookState>>;
 }
 
 /// Encodes a message or a reply with postcard.

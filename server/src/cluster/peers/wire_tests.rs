@@ -359,6 +359,13 @@ fn federation(lines: &mut Lines) {
     });
     lines.acked(messages::ComponentsChanged {});
     lines.acked(messages::NoticesChanged {});
+    let state = super::payload::HookState {
+        queue: "q".into(),
+        waiting: 1,
+        is_failing: true,
+        last_error: Some((2, "e".into())),
+    };
+    lines.add(messages::HookStates { reload: true }, [vec![state]]);
     lines.add(messages::HostsChanged { host: "h".into() }, [true]);
     let (host, text) = ("h".to_owned(), "t".to_owned());
     lines.add(messages::Announce { host, text }, [7]);

@@ -510,3 +510,15 @@ impl Handle<Dispatcher> for messages::HostsChanged {
         });
     }
 }
+
+impl Handle<Dispatcher> for messages::HookStates {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let hooks = home.parts.sessions.hooks.clone();
+        spawn_handler(receipt, async move {
+            if self.reload {
+                hooks.reload().await.ok()?;
+            }
+            Some(hooks.all().iter().map(|hook| hook.state()).collect())
+        });
+    }
+}

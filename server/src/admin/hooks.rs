@@ -1,0 +1,269 @@
+//! Lists hooks with the state that all members report, and adds and removes them at run time.
+
+use std::sync::Arc;
+
+use aws_lc_rs::rand;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use eider_storage::{HookBacklog, Timestamp};
+use eider_xmpp::jid::BareJid;
+use serde::{Deserialize, Serialize};
+
+use super::accounts::date;
+use super::operations::Context;
+use super::operations::hooks::HookAdd;
+use super::protocol::{Failure, FailureKind, Password};
+use crate::cluster::peers::messages;
+use crate::cluster::peers::payload::HookState;
+use crate::config::hooks::SECRET_PREFIX;
+use crate::config::{Hook, HookEventKind, HookFallback, HookFilter};
+use crate::hooks::added::Added;
+use crate::hooks::{Running, discard};
+
+/// The most added hooks of one host, and of the server itself.
+const PER_HOST_MAX: usize = 8;
+/// The most added hooks of all hosts together.
+const ADDED_MAX: usize = 256;
+
+/// A hook and its state on all members.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct HookInfo {
+    /// Its name.
+    pub name: String,
+    /// Whether the configuration file defines it. If not, it was added at run time and can be removed.
+    pub configured: bool,
+    /// Its URL, the name of its program, or `xmpp:` and its JID.
+    pub target: String,
+    /// The hosts whose events it gets. If empty, it gets all events.
+    pub hosts: Vec<String>,
+    /// The events of which it is notified.
+    pub events: Vec<HookEventKind>,
+    /// The actions that it filters.
+    pub filters: Vec<HookFilter>,
+    /// What happens if a filter does not answer.
+    pub on_failure: Option<HookFallback>,
+    /// The number of events that it has not accepted yet. Null if the database cannot be read.
+    pub pending: Option<u64>,
+    /// When the oldest stored event among them happened.
+    pub oldest_pending: Option<String>,
+    /// Whether the last call from any member failed, or its program is not running.
+    pub failing: bool,
+    /// The cause of the last failure since the server started.
+    pub last_error: Option<String>,
+    /// When that failure happened.
+    pub last_error_at: Option<String>,
+}
+
+/// A hook that has just been added.
+#[derive(Debug, Clone, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct HookAdded {
+    /// Its name.
+    pub name: String,
+    /// The key with which requests to its URL are signed. It is not shown again.
+    pub secret: Option<Password>,
+}
+
+/// A test event that a hook has accepted.
+#[derive(Debug, Clone, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct HookTested {
+    /// How long the answer took.
+    pub milliseconds: u64,
+}
+
+pub(super) fn missing(name: &str) -> Failure {
+    Failure::new(FailureKind::NotFound, format!("there is no hook {name}")).hint("eider hook list")
+}
+
+/// All hooks, or those that were added for a host. Configured hooks belong to the operator, whichever hosts they name.
+pub(super) fn visible(context: &Context, host: Option<&str>) -> Result<Vec<Arc<Running>>, Failure> {
+    let mut all = context.live()?.hooks.all();
+    if let Some(host) = host {
+        all.retain(|one| one.definition.limits.is_some() && one.definition.hook.hosts == [host]);
+    }
+    Ok(all)
+}
+
+/// The states on the other members, which first read the added hooks again if `reload` is set.
+async fn ask_members(context: &Context, reload: bool) -> Result<Vec<HookState>, Failure> {
+    let peers = &context.live()?.accounts.sessions.peers;
+    let message = messages::HookStates { reload };
+    let outcomes = peers.ask_all_once_upgraded(&message).await;
+    Ok(context.answers(outcomes).await.concat())
+}
+
+pub(super) async fn list(context: &Context, host: Option<&str>) -> Result<Vec<HookInfo>, Failure> {
+    let all = visible(context, host)?;
+    if all.is_empty() {
+        return Ok(Vec::new());
+    }
+    let (states, backlogs) = tokio::join!(
+        ask_members(context, false),
+        context.storage().hook_backlogs()
+    );
+    let (mut states, backlogs) = (states?, backlogs.ok());
+    states.extend(all.iter().map(|one| one.state()));
+    let infos = all
+        .iter()
+        .map(|one| info(one, &states, backlogs.as_deref()));
+    Ok(infos.collect())
+}
+
+fn info(running: &Running, states: &[HookState], backlogs: Option<&[HookBacklog]>) -> HookInfo {
+    let (hook, queue) = (&running.definition.hook, &running.definition.queue);
+    let states = || states.iter().filter(|state| state.queue == *queue);
+    let stored = backlogs.and_then(|all| all.iter().find(|backlog| backlog.queue == *queue));
+    let in_memory: u64 = states().map(|state| state.waiting).sum();
+    let last_error = states().filter_map(|state| state.last_error.as_ref()).max();
+    let jid = hook.jid.as_ref().map(|jid| format!("xmpp:{jid}"));
+    let target = hook.url.clone().or(jid).or(hook.command.first().cloned());
+    HookInfo {
+        name: hook.name.clone(),
+        configured: running.definition.limits.is_none(),
+        target: target.unwrap_or_default(),
+        hosts: hook.hosts.clone(),
+        events: hook.events.clone(),
+        filters: hook.filters.clone(),
+        on_failure: hook.on_failure,
+        pending: backlogs.map(|_| in_memory + stored.map_or(0, |stored| stored.events)),
+        oldest_pending: stored.map(|stored| date(stored.oldest)),
+        failing: states().any(|state| state.is_failing),
+        last_error: last_error.map(|(_, error)| error.clone()),
+        last_error_at: last_error.map(|(at, _)| date(Timestamp(*at))),
+    }
+}
+
+fn random<const BYTES: usize>() -> [u8; BYTES] {
+    let mut bytes = [0; BYTES];
+    rand::fill(&mut bytes).expect("the system has randomness");
+    bytes
+}
+
+fn unique<T: Ord>(mut all: Vec<T>) -> Vec<T> {
+    all.sort();
+    all.dedup();
+    all
+}
+
+/// Checks a request, and builds the hook with a new secret.
+fn prepare(context: &Context, new: HookAdd) -> Result<Added, Failure> {
+    if let Some(host) = &new.host {
+        context.require_host(host)?;
+    }
+    let secret = || format!("{SECRET_PREFIX}{}", STANDARD.encode(random::<32>()));
+    let normalised =
+        |jid: String| BareJid::parse(&jid).map_or(jid, |parsed| parsed.as_str().to_owned());
+    let added = Added {
+        queue: format!("{}#{:016x}", new.name, u64::from_be_bytes(random())),
+        name: new.name,
+        events: unique(new.events),
+        filters: unique(new.filters),
+        on_failure: new.on_failure,
+        hosts: Vec::from_iter(new.host),
+        secret: new.url.is_some().then(secret),
+        url: new.url,
+        jid: new.jid.map(normalised),
+        timeout_ms: new.timeout_ms.unwrap_or(Hook::default().timeout_ms),
+    };
+    if added.url.is_some() == added.jid.is_some() {
+        return Err(Failure::new(
+            FailureKind::Usage,
+            "give either a url or a jid",
+        ));
+    }
+    if let Some((key, what)) = added.hook().faults().first() {
+        return Err(Failure::new(FailureKind::Usage, format!("{key} {what}")));
+    }
+    let allowed = &context.config.hook_api;
+    let (is_allowed, option) = match added.url {
+        Some(_) => (!allowed.networks.is_empty(), "hook_api.networks"),
+        None => (allowed.allow_jids, "hook_api.allow_jids"),
+    };
+    if !is_allowed {
+        let what = format!("this target is not allowed, because {option} is not set");
+        return Err(Failure::new(FailureKind::Usage, what)
+            .hint("set it in the configuration file, then run `eider reload`"));
+    }
+    Ok(added)
+}
+
+pub(super) async fn add(context: &Context, new: HookAdd) -> Result<HookAdded, Failure> {
+    let (live, added) = (context.live()?, prepare(context, new)?);
+    if live.accounts.sessions.peers.has_older_member() {
+        let what = "hooks cannot be added until all cluster members are upgraded";
+        return Err(Failure::new(FailureKind::Failed, what));
+    }
+    let (name, secret) = (added.name.clone(), added.secret.clone().map(Password));
+    let is_configured = context.config.hooks.iter().any(|hook| hook.name == name);
+    let stored = live.hooks.change(context.storage(), |all| {
+        if is_configured || all.iter().any(|other| other.name == name) {
+            let what = format!("the hook {name} already exists");
+            return Err(Failure::new(FailureKind::Exists, what).hint("choose another name"));
+        }
+        let of_host = all.iter().filter(|other| other.hosts == added.hosts);
+        if of_host.count() >= PER_HOST_MAX || all.len() >= ADDED_MAX {
+            let what = format!(
+                "at most {PER_HOST_MAX} hooks can be added for a host, and {ADDED_MAX} in total"
+            );
+            return Err(Failure::new(FailureKind::Usage, what).hint("eider hook remove NAME"));
+        }
+        all.push(added);
+        Ok(())
+    });
+    spread(context, stored.await).await?;
+    tracing::info!(name, "hook added by command");
+    Ok(HookAdded { name, secret })
+}
+
+pub(super) async fn remove(
+    context: &Context,
+    name: &str,
+    host: Option<&str>,
+) -> Result<(), Failure> {
+    let hooks = &context.live()?.hooks;
+    let removed = hooks.change(context.storage(), |all| {
+        let is_meant =
+            |one: &Added| one.name == name && host.is_none_or(|host| one.hosts == [host]);
+        match all.iter().position(is_meant) {
+            Some(at) => Ok(all.remove(at).queue),
+            None if host.is_none() && context.config.hooks.iter().any(|hook| hook.name == name) => {
+                let what = format!("the hook {name} is defined in the configuration");
+                Err(Failure::new(FailureKind::Usage, what)
+                    .hint("remove it there, then run `eider reload`"))
+            }
+            None => Err(missing(name)),
+        }
+    });
+    let queue = spread(context, removed.await).await?;
+    discard(context.storage(), &queue).await;
+    tracing::info!(name, "hook removed by command");
+    Ok(())
+}
+
+/// Removes the hooks that were added for a host, so that they get nothing from a later host of the same name.
+pub(super) async fn erase_host(context: &Context, host: &str) -> Result<(), Failure> {
+    let live = context.commands.live.as_ref();
+    let hooks = live.map(|live| live.hooks.clone()).unwrap_or_default();
+    let removed = hooks.change(context.storage(), |all| {
+        let removed = all.extract_if(.., |one| one.hosts == [host]);
+        Ok::<Vec<Added>, Failure>(removed.collect())
+    });
+    // The other members read the list again within seconds, and the host has no events meanwhile.
+    for hook in removed.await? {
+        discard(context.storage(), &hook.queue).await;
+    }
+    Ok(())
+}
+
+/// Makes the other members read the list after a change. This member does so if the database has not confirmed the write, which
+/// may have been stored nevertheless.
+async fn spread<T>(context: &Context, changed: Result<T, Failure>) -> Result<T, Failure> {
+    if changed
+        .as_ref()
+        .is_err_and(|failure| failure.kind == FailureKind::Database)
+    {
+        let _ = context.live()?.hooks.reload().await;
+    }
+    let value = changed?;
+    ask_members(context, true).await?;
+    Ok(value)
+}
