@@ -3,6 +3,7 @@
 
 mod changes;
 mod client;
+mod custom;
 mod lists;
 mod queries;
 mod stop;
@@ -12,6 +13,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+
+pub use self::custom::custom_commands;
 
 use self::client::{Client, Submission};
 use super::operations::notices::NoticeShow;

@@ -83,6 +83,8 @@ enum Command {
     /// Manage webhooks and other hooks
     #[command(subcommand)]
     Hook(cli::hook::Hook),
+    /// Run one of the custom commands of the configuration, or list them
+    Run(cli::run::Run),
     /// List or renew TLS certificates
     #[command(subcommand)]
     Certificate(cli::certificate::Certificate),
@@ -235,6 +237,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Federation(command) => cli::federation::run(global, command).await,
             Command::Component(command) => cli::component::run(global, command).await,
             Command::Hook(command) => cli::hook::run(global, command).await,
+            Command::Run(command) => cli::run::run(global, command).await,
             Command::Certificate(command) => cli::certificate::run(global, command).await,
             Command::Console(command) => cli::console::run(global, command).await,
             Command::Token(command) => cli::token::run(global, command).await,

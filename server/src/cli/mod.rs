@@ -37,6 +37,7 @@ pub mod request;
 mod restore;
 pub mod room;
 mod roster;
+mod run;
 mod send;
 pub mod serve;
 pub mod session;

@@ -13,6 +13,7 @@ pub mod archive;
 pub mod calls;
 pub mod cluster;
 mod cluster_wide;
+pub mod commands;
 pub mod compatibility;
 pub mod components;
 pub mod federation;
@@ -63,6 +64,7 @@ pub use aliases::key_list;
 pub use archive::Archive;
 pub use calls::Calls;
 pub use cluster::{Cloud, Cluster};
+pub use commands::CustomCommand;
 pub use compatibility::Compatibility;
 pub use components::{
     Balancing, ExternalComponent, Permission, name_fault as component_name_fault,
@@ -151,6 +153,9 @@ section! {
         pub hooks: Vec<Hook> = Vec::new(),
         /// The targets that hooks from `eider hook add`, the HTTP API and the console may have. By default, none are allowed.
         pub hook_api: HookApi = HookApi::default(),
+        /// Your own administrative commands. Each runs a program, and is available with `eider run`, in the HTTP API, in the
+        /// console and as an ad-hoc command.
+        pub commands: Vec<CustomCommand> = Vec::new(),
         /// Access rules. For each action, the first matching rule decides. If no rule matches, anyone may connect, log in,
         /// register (on hosts with `registration = true`) and send to remote domains, and only the host's `admins` may
         /// administer.

@@ -45,6 +45,9 @@ impl Config {
             hook.hosts.iter_mut().for_each(domain);
             hook.jid.iter_mut().for_each(account);
         }
+        for command in &mut self.commands {
+            command.hosts.iter_mut().for_each(domain);
+        }
         let federation = &mut self.federation;
         for one in &mut federation.domains {
             domain(&mut one.name);

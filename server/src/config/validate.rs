@@ -25,6 +25,7 @@ pub(super) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     super::invitations::validate(config, &mut found);
     super::push::validate(config, &mut found);
     super::hooks::validate(config, &mut found);
+    super::commands::validate(config, &mut found);
     super::alerts::validate(config, &mut found);
     limits(config, &mut found);
     streams(config, &mut found);

@@ -219,7 +219,8 @@ fn discovery_routes(
 ) -> Vec<Route> {
     let mut commands = ad_hoc::commands(&parts.answers, &parts.policy);
     commands.extend(xep::commands::invitations::commands(invitations));
-    let commands = Arc::new(Commands::new(commands));
+    let custom = ad_hoc::custom_commands(&parts.answers, &parts.policy);
+    let commands = Arc::new(Commands::new(commands, custom));
     let disco = Arc::new(Disco {
         pep: pep.clone(),
         accounts: accounts.clone(),

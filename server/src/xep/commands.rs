@@ -59,10 +59,10 @@ pub enum Outcome {
 #[async_trait]
 pub trait Command: Send + Sync {
     /// Its node.
-    fn node(&self) -> &'static str;
+    fn node(&self) -> &str;
 
     /// What people read.
-    fn name(&self) -> &'static str;
+    fn name(&self) -> &str;
 
     /// Whether this requester may use it.
     fn is_allowed(&self, request: &Request) -> bool;
@@ -79,25 +79,30 @@ pub trait Command: Send + Sync {
     async fn run(&self, request: &Request, form: &Form) -> Outcome;
 }
 
+/// Builds the commands that the configuration defines for the host of a request.
+pub type Configured = Box<dyn Fn(&Request) -> Vec<Arc<dyn Command>> + Send + Sync>;
+
 /// An execution between its stages.
 struct Execution {
     requester: Jid,
     service: BareJid,
-    node: &'static str,
+    node: String,
     since: Instant,
 }
 
 /// All commands, and executions that wait for their form.
 pub struct Commands {
-    commands: Vec<Box<dyn Command>>,
+    commands: Vec<Arc<dyn Command>>,
+    configured: Configured,
     executions: Mutex<HashMap<String, Execution>>,
 }
 
 impl Commands {
-    /// These commands.
-    pub fn new(commands: Vec<Box<dyn Command>>) -> Commands {
+    /// These built-in commands, and those of the configuration.
+    pub fn new(commands: Vec<Box<dyn Command>>, configured: Configured) -> Commands {
         Commands {
-            commands,
+            commands: commands.into_iter().map(Arc::from).collect(),
+            configured,
             executions: Mutex::default(),
         }
     }
@@ -117,11 +122,13 @@ impl Commands {
         }]
     }
 
-    fn find(&self, node: &str) -> Option<&dyn Command> {
-        self.commands
-            .iter()
-            .find(|command| command.node() == node)
-            .map(Box::as_ref)
+    fn all(&self, request: &Request) -> Vec<Arc<dyn Command>> {
+        [self.commands.clone(), (self.configured)(request)].concat()
+    }
+
+    fn find(&self, request: &Request, node: &str) -> Option<Arc<dyn Command>> {
+        let mut all = self.all(request).into_iter();
+        all.find(|command| command.node() == node)
     }
 
     /// §2.2: the commands that the requester may use.
@@ -130,8 +137,8 @@ impl Commands {
             return Vec::new();
         }
         let allowed = self
-            .commands
-            .iter()
+            .all(request)
+            .into_iter()
             .filter(|command| command.is_allowed(request));
         allowed
             .map(|command| Item {
@@ -152,7 +159,7 @@ impl Commands {
             ns::COMMANDS => Identity::new("automation", "command-list"),
             node => {
                 let command = self
-                    .find(node)
+                    .find(request, node)
                     .filter(|command| command.is_allowed(request))?;
                 Identity::new("automation", "command-node").named(command.name())
             }
@@ -172,14 +179,14 @@ impl Commands {
             return Err(Error::BadAction.to_error());
         }
         let command = self
-            .find(&asked.node)
+            .find(request, &asked.node)
             .ok_or_else(|| Error::NoSuchCommand.to_error())?;
         if !command.is_allowed(request) {
             return Err(Error::Forbidden.to_error());
         }
         match &asked.session_id {
-            None => self.start(request, &asked, command).await,
-            Some(id) => self.go_on(request, &asked, command, id).await,
+            None => self.start(request, &asked, &*command).await,
+            Some(id) => self.go_on(request, &asked, &*command, id).await,
         }
     }
 
@@ -224,7 +231,7 @@ impl Commands {
         let execution = Execution {
             requester: request.from.clone(),
             service: request.to.clone(),
-            node: command.node(),
+            node: command.node().to_owned(),
             since: now,
         };
         executions.insert(id.to_owned(), execution);

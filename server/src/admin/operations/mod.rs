@@ -40,6 +40,7 @@ pub mod check;
 pub mod cluster;
 pub mod components;
 mod context;
+pub mod custom;
 mod declaration;
 pub mod devices;
 pub mod federation;
@@ -88,6 +89,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         check::OPERATIONS,
         cluster::OPERATIONS,
         components::OPERATIONS,
+        custom::OPERATIONS,
         devices::OPERATIONS,
         federation::OPERATIONS,
         hosts::OPERATIONS,

@@ -83,6 +83,8 @@ hook-list {"request":"hook-list","host":"one.example","after":"a","limit":5}
 hook-add {"request":"hook-add","name":"a","host":"one.example","events":["login"],"filters":["message"],"on_failure":"allow","url":"https://u:hunter2@x/hunter2","timeout_ms":5}
 hook-remove {"request":"hook-remove","name":"a","host":"one.example"}
 hook-test {"request":"hook-test","name":"a","host":"one.example"}
+command-list {"request":"command-list","host":"one.example","after":"a","limit":5}
+command-run {"request":"command-run","name":"a","host":"one.example","arguments":{"b":"hunter2"}}
 certificate-list {"request":"certificate-list"}
 certificate-list {"request":"certificate-list","host":"one.example"}
 token-add {"request":"token-add","name":"t","scopes":["all"],"hosts":["one.example"],"valid_seconds":5}
