@@ -33,6 +33,7 @@ use crate::admin::commands::{
 };
 use crate::admin::http::Internal;
 use crate::admin::log::LogControl;
+use crate::admin::metrics::host_limits;
 use crate::admin::reload::Reloader;
 use crate::admin::{alerts, components, health, maintenance, socket};
 use crate::c2s::bind;
@@ -347,6 +348,9 @@ pub(crate) fn start_maintenance(
         }
     });
     let stop = lifecycle.soft_stop().clone();
+    let metrics = core.parts.metrics.clone();
+    let measuring = host_limits::run(metrics, storage.clone(), reloader.watch());
+    tokio::spawn(stop.clone().run_until_cancelled_owned(measuring));
     let invitations = core.extensions.invitations.clone();
     let finishing = async move { invitations.finish_pending().await };
     tokio::spawn(stop.clone().run_until_cancelled_owned(finishing));

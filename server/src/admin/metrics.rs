@@ -1,6 +1,7 @@
 //! Metrics for administrators: the current values of all members, and the history that charts show.
 
 mod history;
+pub mod host_limits;
 pub mod recorder;
 
 use std::collections::BTreeMap;
