@@ -134,7 +134,10 @@ impl Evaluator {
         });
 
         // A crash before they are saved repeats the announcement. The other order could lose it.
-        changes.iter().for_each(log);
+        for change in &changes {
+            log(change);
+            live.hooks.alert(None, json!(change));
+        }
         self.outbox.add(&options.recipients, &changes);
         self.outbox.flush(live, config, can_store).await;
         self.own.save(storage).await;
