@@ -15,6 +15,7 @@ mod docs;
 mod fast;
 mod fuzz;
 mod hostile;
+mod hosts;
 mod invitations;
 mod loss;
 mod metrics;

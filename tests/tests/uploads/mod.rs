@@ -1,7 +1,7 @@
 //! Files that users upload (XEP-0363): up and down by the port for browsers, into a folder or a bucket, and gone with their
 //! account.
 
-mod bench;
+pub(crate) mod bench;
 mod bucket;
 mod check;
 mod commands;
