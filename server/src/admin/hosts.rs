@@ -10,6 +10,7 @@ use std::time::Duration;
 use eider_storage::{Error, HOSTS_VERSION_KEY, Storage, StoredHost, StoredHostState};
 use eider_xmpp::jid::prepare_domain;
 
+pub use self::change::is_open_to_host_admins;
 pub(super) use self::change::{add, remove, set};
 pub use self::info::{HostChanged, HostDetails, HostInfo, HostSource, HostState};
 use super::operations::Context;

@@ -15,6 +15,7 @@ pub mod clients;
 mod cluster;
 pub mod commands;
 pub mod components;
+pub mod console;
 pub mod console_links;
 pub(crate) mod courier;
 pub mod federation;

@@ -36,6 +36,12 @@ const HOST_ADMIN_OPTIONS: &[&str] = &[
     "rooms.defaults.",
 ];
 
+/// Whether the administrator of a single host may change this option.
+pub fn is_open_to_host_admins(key: &str) -> bool {
+    let covers = |open: &&str| key == *open || (open.ends_with('.') && key.starts_with(open));
+    HOST_ADMIN_OPTIONS.iter().any(covers)
+}
+
 /// The state and options to store, or `None` to delete the row.
 type Row = Option<(StoredHostState, String)>;
 
@@ -86,10 +92,9 @@ pub(in crate::admin) async fn set(
         return Err(usage("no option is named"));
     }
     let is_open = |key: &String| {
-        let covers = |open: &&str| key == open || (open.ends_with('.') && key.starts_with(open));
         // An administrator may appoint others (XEP-0133 §4.29). A token must not: they would get scopes that it lacks.
         let appoints = key == "admins" && context.caller.front_end == FrontEnd::AdHoc;
-        context.caller.hosts == Limit::All || appoints || HOST_ADMIN_OPTIONS.iter().any(covers)
+        context.caller.hosts == Limit::All || appoints || is_open_to_host_admins(key)
     };
     if let Some(key) = options.keys().find(|key| !is_open(key)) {
         let what = format!("only an administrator of the whole server may change {key}");

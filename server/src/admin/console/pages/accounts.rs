@@ -1,0 +1,233 @@
+//! The list of accounts, and one account with its sessions, devices, contacts and files.
+
+use serde_json::json;
+
+use super::sessions;
+use crate::admin::console::cell::{self, Action, Cell, Tone, text};
+use crate::admin::console::format::url;
+use crate::admin::console::view::{Details, Page, Section, Table};
+use crate::admin::console::visit::{LIMIT, Visit};
+use crate::admin::operations::devices::ClientList;
+use crate::admin::operations::rosters::RosterShow;
+use crate::admin::operations::sessions::SessionList;
+use crate::admin::operations::uploads::UploadList;
+use crate::admin::operations::users::{UserFind, UserList};
+use crate::admin::protocol::{AccountInfo, Failure};
+
+/// The tabs of an account: their parameter, label and operation.
+const TABS: [(&str, &str, &str); 4] = [
+    ("summary", "Summary", "user-find"),
+    ("devices", "Devices", "client-list"),
+    ("contacts", "Contacts", "roster-show"),
+    ("uploads", "Uploads", "upload-list"),
+];
+
+/// One page of the selected host's accounts, with the links to other pages.
+async fn read(visit: &Visit) -> Result<(Vec<AccountInfo>, Vec<Action>), Failure> {
+    let prefix = visit.query.get("prefix");
+    let prefix = prefix.map(|text| super::localpart(text).to_lowercase());
+    let after = visit.query.get("after");
+    let arguments =
+        json!({ "host": visit.host(), "prefix": prefix, "after": after, "limit": LIMIT });
+    let mut accounts = visit.ask::<UserList>(arguments).await?;
+    let pages = visit.pages(&mut accounts, |one| super::localpart(&one.account));
+    Ok((accounts, pages))
+}
+
+fn with_filters(visit: &Visit, page: Page) -> Page {
+    let prefix = visit.filter("prefix", "User name starts with");
+    page.filter(visit.host_filter(false))
+        .filter(Some(prefix.control("search")))
+}
+
+fn empty(visit: &Visit) -> &'static str {
+    match visit.query.get("prefix") {
+        Some(_) => "No user name starts with this text.",
+        None => "This host has no accounts yet. Add one, or create an invitation.",
+    }
+}
+
+fn state(account: &AccountInfo) -> Cell {
+    match account.enabled {
+        true => cell::badge(Tone::Good, "Enabled"),
+        false => cell::badge(Tone::Warn, "Disabled"),
+    }
+}
+
+fn last_seen(account: &AccountInfo) -> Cell {
+    cell::time(account.last_seen.as_deref().unwrap_or_default())
+}
+
+fn toggle(visit: &Visit, account: &AccountInfo) -> Option<Action> {
+    let (label, enabled) = match account.enabled {
+        true => ("Disable", "false"),
+        false => ("Enable", "true"),
+    };
+    let fixed = [("account", account.account.as_str()), ("enabled", enabled)];
+    visit.action(label, "user-enable", &fixed)
+}
+
+pub async fn list(visit: Visit) -> Result<Page, Failure> {
+    let (accounts, pages) = read(&visit).await?;
+    let rows = accounts.iter().map(|one| {
+        let name = one.account.as_str();
+        let password = visit.action("Set password", "user-passwd", &[("account", name)]);
+        [
+            text(name).link(visit.account_link(name)),
+            state(one),
+            cell::time(&one.created),
+            last_seen(one),
+            cell::buttons(name, [password, toggle(&visit, one)]),
+        ]
+    });
+    let columns = ["Account", "State", "Created", "Last logout", ""];
+    let table = Table::new(&columns, rows, empty(&visit)).pages(pages);
+    let host = visit.host();
+    let page = Page::new("Accounts", &format!("The users of {host}."))
+        .action(visit.action("Invite", "invitation-create", &[("host", &host)]))
+        .action(visit.primary("Add account", "user-add", &[]))
+        .section(Section::new("", table));
+    Ok(with_filters(&visit, page))
+}
+
+pub async fn show(visit: Visit) -> Result<Page, Failure> {
+    let arguments = json!({ "account": visit.require("account")? });
+    let account = visit.ask::<UserFind>(arguments).await?;
+    let name = account.account.as_str();
+    let own = [("account", name)];
+    let host = name.rsplit('@').next().unwrap_or_default();
+    let list = url("/console/accounts", &[("host", host)]);
+    let archive = visit.link("archive-conversations", "/console/accounts/archive", &own);
+    let details = Details::new([
+        ("State", state(&account)),
+        ("Created", cell::time(&account.created)),
+        ("Last logout", last_seen(&account)),
+    ]);
+    let about = Section::new("Account", details)
+        .action(visit.action("Set password", "user-passwd", &own))
+        .action(visit.action("Reset link", "invitation-reset", &own))
+        .action(toggle(&visit, &account))
+        .action(visit.action("Remove", "user-remove", &[own[0], ("back", &list)]));
+    let tabs = TABS.iter().filter(|tab| visit.may(tab.2));
+    let tabs: Vec<(&str, &str)> = tabs.map(|tab| (tab.0, tab.1)).collect();
+    let selected = visit.query.get("tab").or(tabs.first().map(|tab| tab.0));
+    let is_first = selected == tabs.first().map(|tab| tab.0);
+    let part = match selected {
+        Some("devices") => devices(&visit, name).await,
+        Some("contacts") => contacts(&visit, name).await,
+        Some("uploads") => files(&visit, name).await,
+        _ => online(&visit, name).await,
+    };
+    let mut page = Page::new(name, "")
+        .action(archive.map(|href| Action::link("Read archive", href)))
+        .action(sessions::trace_button(&visit, name))
+        .action(visit.primary("Send message", "message-send", &[("to", name)]))
+        .section(is_first.then_some(about))
+        .section(part);
+    page.tabs = visit.tabs("tab", &tabs);
+    Ok(page)
+}
+
+async fn online(visit: &Visit, account: &str) -> Option<Section> {
+    let after = visit.query.get("after");
+    let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
+    let found = visit.ask::<SessionList>(arguments).await;
+    Section::of("Sessions", found, |found| {
+        sessions::table(visit, found, "This account is offline.")
+    })
+}
+
+async fn devices(visit: &Visit, account: &str) -> Option<Section> {
+    let after = visit.query.get("after");
+    let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
+    let found = visit.ask::<ClientList>(arguments).await;
+    let section = Section::of("Devices", found, |mut found| {
+        let pages = visit.pages(&mut found, |one| one.id.clone());
+        let rows = found.into_iter().map(|one| {
+            let name = one.software.unwrap_or_else(|| "Unknown client".to_owned());
+            let fixed = [("account", account), ("revoke", one.id.as_str())];
+            let revoke = visit.action("Log out", "client-revoke", &fixed);
+            let state = match one.connected {
+                true => cell::badge(Tone::Good, "Connected"),
+                false => cell::badge(Tone::Neutral, "Offline"),
+            };
+            [
+                text(&name).note(one.device.unwrap_or_default()),
+                state,
+                cell::optional(one.resource),
+                cell::time(&one.first_seen),
+                cell::time(&one.last_seen),
+                cell::buttons(&name, [revoke]),
+            ]
+        });
+        let columns = ["Device", "State", "Resource", "First seen", "Last seen", ""];
+        let empty = "No device has identified itself. Clients do so when they log in with SASL2.";
+        Table::new(&columns, rows, empty).pages(pages)
+    })?;
+    Some(section.action(visit.action("Test push", "push-test", &[("account", account)])))
+}
+
+async fn contacts(visit: &Visit, account: &str) -> Option<Section> {
+    let after = visit.query.get("after");
+    let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
+    let found = visit.ask::<RosterShow>(arguments).await;
+    let section = Section::of("Contacts", found, |mut found| {
+        let pages = visit.pages(&mut found, |one| one.jid.clone());
+        let rows = found.into_iter().map(|one| {
+            let fixed = [("account", account), ("contact", one.jid.as_str())];
+            let remove = visit.action("Remove", "roster-remove", &fixed);
+            [
+                text(&one.jid).link(visit.account_link(&one.jid)),
+                cell::optional(one.name),
+                text(one.subscription).note(if one.pending { "requested" } else { "" }),
+                text(one.groups.join("\n")),
+                cell::buttons(&one.jid, [remove]),
+            ]
+        });
+        let columns = ["Contact", "Name", "Subscription", "Groups", ""];
+        Table::new(&columns, rows, "This account has no contacts.").pages(pages)
+    })?;
+    Some(section.action(visit.action("Add contact", "roster-set", &[("account", account)])))
+}
+
+async fn files(visit: &Visit, account: &str) -> Option<Section> {
+    let after = visit.query.get("after");
+    let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
+    let found = visit.ask::<UploadList>(arguments).await;
+    Section::of("Uploads", found, |mut found| {
+        let pages = visit.pages(&mut found, |one| one.id.clone());
+        let rows = found.iter().map(|one| {
+            let fixed = [("account", account), ("id", one.id.as_str())];
+            [
+                text(&one.name),
+                cell::size(one.bytes),
+                cell::time(&one.created),
+                cell::buttons(&one.name, [visit.action("Delete", "upload-delete", &fixed)]),
+            ]
+        });
+        let columns = ["File", "Size", "Uploaded", ""];
+        Table::new(&columns, rows, "This account has no files.").pages(pages)
+    })
+}
+
+/// Files are stored by account, so this page starts with the accounts.
+pub async fn uploads(visit: Visit) -> Result<Page, Failure> {
+    if let Some(account) = visit.query.get("account") {
+        let all = Action::link("Other accounts", "/console/uploads".to_owned());
+        return Ok(Page::new("Uploads", &format!("The files of {account}."))
+            .action(Some(all))
+            .section(files(&visit, account).await));
+    }
+    let (accounts, pages) = read(&visit).await?;
+    let rows = accounts.iter().map(|one| {
+        let href = url("/console/uploads", &[("account", &one.account)]);
+        [
+            text(&one.account).link(visit.account_link(&one.account)),
+            last_seen(one),
+            cell::buttons(&one.account, [Some(Action::link("Show files", href))]),
+        ]
+    });
+    let table = Table::new(&["Account", "Last logout", ""], rows, empty(&visit)).pages(pages);
+    let page = Page::new("Uploads", "Choose an account to see or delete its files.");
+    Ok(with_filters(&visit, page.section(Section::new("", table))))
+}
