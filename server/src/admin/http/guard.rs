@@ -9,7 +9,7 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 
-use super::Peer;
+use super::{Peer, login};
 use crate::admin::api;
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::config::Config;
@@ -74,7 +74,7 @@ pub(super) fn check<B>(
     };
     // A login link can be clicked on another site. Its page carries no rights, and cannot be framed.
     let is_link = request.method() == Method::GET
-        && request.uri().path() == "/console/login"
+        && request.uri().path() == login::PATH
         && header("sec-fetch-mode") == Some("navigate");
     let is_own_site = |site: &str| matches!(site, "same-origin" | "none") || is_link;
     match header("origin").is_none_or(is_own_origin)

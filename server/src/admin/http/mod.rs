@@ -8,7 +8,9 @@ mod bearer;
 mod connection;
 mod failures;
 mod guard;
+mod login;
 mod probes;
+mod session;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, Weak};
@@ -18,19 +20,21 @@ use axum::Router;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::Request;
 use axum::middleware::{Next, from_fn_with_state};
-use axum::response::Response;
+use axum::response::{Redirect, Response};
+use axum::routing::get;
 use futures_util::StreamExt as _;
 
 pub use self::connection::serve;
 use self::failures::Failures;
 pub use self::probes::for_load_balancers;
-use super::api;
+use self::session::Sessions;
 use super::audit::Backlog;
 use super::commands::{Answers, Commands};
 use super::console_links::ConsoleLinks;
 use super::operations::Caller;
 use super::protocol::{Failure, FailureKind};
 use super::socket::Starting;
+use super::{api, console};
 use crate::config::ConfigWatch;
 use crate::lifecycle::Lifecycle;
 use crate::stream::StreamParts;
@@ -49,6 +53,7 @@ pub struct Internal {
     lifecycle: Lifecycle,
     /// Weak, because the listener outlives the rest of the server.
     logins: OnceLock<Weak<StreamParts>>,
+    sessions: Sessions,
     failures: Failures,
 }
 
@@ -62,6 +67,7 @@ struct Peer {
 impl Internal {
     /// Until [`Internal::open`] is called and `answers` has the commands, only the probes are served.
     pub fn new(config: ConfigWatch, answers: Starting, lifecycle: Lifecycle) -> Arc<Self> {
+        let sessions = Sessions::new(&config.borrow());
         Arc::new(Self {
             links: Arc::default(),
             audit: Arc::default(),
@@ -69,6 +75,7 @@ impl Internal {
             answers,
             lifecycle,
             logins: OnceLock::new(),
+            sessions,
             failures: Failures::default(),
         })
     }
@@ -95,8 +102,12 @@ impl Internal {
     /// Everything except the probes.
     fn routes(self: &Arc<Self>) -> Router {
         Router::new()
+            .route("/", get(|| async { Redirect::to(login::HOME) }))
             .merge(api::routes().route_layer(from_fn_with_state(self.clone(), bearer::require)))
             .merge(api::public_routes())
+            .merge(console::routes().route_layer(from_fn_with_state(self.clone(), login::require)))
+            .merge(console::assets())
+            .merge(login::routes(self.clone()))
     }
 
     /// Passes an authenticated request to its handler. A streamed response, such as a trace, ends when `is_valid` says no.
