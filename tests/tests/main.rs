@@ -2,6 +2,7 @@
 //!
 //! `scripts.rs` is a second binary because it has a command line of its own.
 
+mod access;
 mod acme;
 mod alerts;
 mod api;

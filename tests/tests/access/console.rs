@@ -1,0 +1,147 @@
+//! Logins to the console, and the end of its sessions.
+
+use anyhow::{Context as _, Result, ensure};
+use eider_tests::harness::{Answer, Kind, Server};
+use serde_json::json;
+
+use super::{HOSTS, eider, expect, is_audited, page};
+
+const ENDED: &str = "session has ended";
+
+async fn log_in(server: &Server, form: &str) -> Result<Answer> {
+    server
+        .http(
+            "POST",
+            "/console/login",
+            &[("origin", &server.http_url())],
+            form,
+        )
+        .await
+}
+
+#[tokio::test]
+async fn a_link_survives_a_preview_and_works_once() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let printed = eider(&server, "console").await?;
+    let tunnel = format!("ssh -N -L 127.0.0.1:{0}:127.0.0.1:{0} ", server.http_port);
+    ensure!(printed.contains(&tunnel), "{printed}");
+    let link = printed
+        .split_whitespace()
+        .find_map(|word| word.strip_prefix(&server.http_url()));
+    let link = link.context("no link")?;
+    let (_, form) = link.split_once('?').context("no query")?;
+    ensure!(page(&server, "", "/console").await?.header("location") == "/console/login");
+    ensure!(page(&server, "", link).await?.cookie().is_err());
+
+    let answer = log_in(&server, form).await?;
+    ensure!(
+        answer
+            .header("set-cookie")
+            .ends_with("; Path=/console; HttpOnly; SameSite=Strict"),
+        "{answer:?}"
+    );
+    let cookie = answer.cookie()?;
+    expect(&page(&server, &cookie, "/console").await?, 200, "")?;
+    expect(&page(&server, &cookie, "/api/v1/status").await?, 401, "")?;
+    expect(&log_in(&server, form).await?, 403, "already been used")?;
+    expect(
+        &log_in(&server, "account=a@localhost&password=pencil").await?,
+        403,
+        "console_login",
+    )?;
+
+    let web_client = format!("https://127.0.0.1:{}", server.web_port);
+    let log_out = async |origin: &str| {
+        server
+            .http(
+                "POST",
+                "/console/logout",
+                &[("cookie", &cookie), ("origin", origin)],
+                "",
+            )
+            .await
+    };
+    expect(&log_out(&web_client).await?, 403, "another site")?;
+    expect(&page(&server, &cookie, "/console").await?, 200, "")?;
+    expect(&log_out(&server.http_url()).await?, 303, "")?;
+    expect(&page(&server, &cookie, "/console").await?, 403, ENDED)?;
+    for line in [
+        "console-link - done",
+        "console-login - done",
+        "console-login - refused",
+        "console-logout - done",
+    ] {
+        is_audited(&server, line)?;
+    }
+
+    let token = server.token("app --scope all").await?;
+    let link = server.api(&token, "console-link", json!({})).await?.json();
+    let form = link["result"]["path"]
+        .as_str()
+        .and_then(|path| path.split_once('?'));
+    let cookie = log_in(&server, form.context("no link")?.1)
+        .await?
+        .cookie()?;
+    eider(&server, "token remove app").await?;
+    expect(&page(&server, &cookie, "/console").await?, 403, ENDED)
+}
+
+#[tokio::test]
+async fn an_administrator_gets_their_host_for_as_long_as_their_login_would_succeed() -> Result<()> {
+    let server = Server::start(Kind::Eider, HOSTS)?;
+    for account in ["root@one.example", "root@two.example", "anna@one.example"] {
+        eider(&server, &format!("user add {account}")).await?;
+    }
+    for (form, refusal) in [
+        (
+            "account=root@one.example&password=wrong",
+            "Wrong address or password",
+        ),
+        ("account=hunter2&password=", "Wrong address or password"),
+        (
+            "account=anna@one.example&password=pencil",
+            "does not administer",
+        ),
+        (
+            "account=root@two.example&password=pencil",
+            "does not administer",
+        ),
+    ] {
+        expect(&log_in(&server, form).await?, 403, refusal)?;
+    }
+    is_audited(
+        &server,
+        "root@one.example console console-login one.example refused",
+    )?;
+    ensure!(!eider(&server, "audit").await?.contains("hunter2"));
+
+    let session = async || {
+        log_in(&server, "account=root@one.example&password=pencil")
+            .await?
+            .cookie()
+    };
+    let cookie = session().await?;
+    expect(
+        &page(&server, &cookie, "/console/accounts?host=one.example").await?,
+        200,
+        "anna@one.example",
+    )?;
+    let other = page(&server, &cookie, "/console/accounts?host=two.example").await?;
+    ensure!(!other.body.contains("root@two.example"), "{other:?}");
+
+    eider(&server, "user passwd root@one.example").await?;
+    expect(&page(&server, &cookie, "/console").await?, 403, ENDED)?;
+
+    let cookie = session().await?;
+    eider(&server, "user disable root@one.example").await?;
+    expect(&page(&server, &cookie, "/console").await?, 403, ENDED)?;
+    eider(&server, "user enable root@one.example").await?;
+    expect(&page(&server, &cookie, "/console").await?, 403, ENDED)?;
+
+    let cookie = session().await?;
+    server.change_config(
+        "hosts = [{ name = 'one.example', console_login = true }, { name = 'two.example' }]",
+    )?;
+    eider(&server, "reload").await?;
+    expect(&page(&server, &cookie, "/console").await?, 403, ENDED)
+}
