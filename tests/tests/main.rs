@@ -15,6 +15,7 @@ mod database_away;
 mod docs;
 mod fast;
 mod fuzz;
+mod hooks;
 mod hostile;
 mod hosts;
 mod invitations;

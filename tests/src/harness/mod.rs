@@ -14,6 +14,7 @@ pub mod postgres;
 mod prometheus;
 mod prosody;
 mod relay;
+mod webhook;
 
 pub use admin::{Answer, exchange};
 pub use authority::{Authority, Looks, trusting};
@@ -27,6 +28,7 @@ pub use places::{NAMED, eider, older, repository, require_root, temporary_direct
 pub use postgres::free_port;
 pub use prometheus::Prometheus;
 pub use relay::Relay;
+pub use webhook::{WEBHOOK_SECRET, Webhook, WebhookCall};
 
 use anyhow::{Context, Result, bail, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, future::ready};
