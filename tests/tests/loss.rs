@@ -89,6 +89,31 @@ fn nothing_is_lost_on_the_way_to_another_server() {
     ]));
 }
 
+#[test]
+fn nothing_is_lost_for_a_hook() {
+    block_on(lossless(&[
+        "--hooks",
+        "--rooms",
+        "--rate=40",
+        "--hits=0",
+        "--blind=2",
+        "--power-cuts=1",
+        "--drains=0",
+    ]));
+}
+
+/// The keeper, which sends the stored events, is killed.
+#[test]
+fn nothing_is_lost_for_a_hook_of_a_cluster() {
+    block_on(lossless(&[
+        "--hooks",
+        "--members=3",
+        "--rate=40",
+        "--blind=1",
+        "--only=home killed",
+    ]));
+}
+
 /// The keeper reaches its clients alone, and another goes on.
 #[test]
 fn nothing_is_lost_when_the_home_is_cut_off_as_root() {

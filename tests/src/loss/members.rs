@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use super::channel::Doors;
 use super::crowd::{self, Crowd};
 use super::delay::{self, Proxies};
+use super::hooks::Hooks;
 use super::remote::{self, Remote};
 use super::run::Options;
 use super::verdict::Verdict;
@@ -68,17 +69,16 @@ pub fn config(options: &Options, host: &str) -> String {
     )
 }
 
-async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verdict)> {
-    let mut remote = Remote::start(options).await?;
-    let mut extra =
-        config(options, HOST) + &remote.as_ref().map(Remote::config).unwrap_or_default();
+/// Starts the cluster, with these further sections in its configuration.
+fn start(options: &Options, sections: &str) -> Result<Cluster> {
+    let mut extra = config(options, HOST) + sections;
     if let Some(seconds) = options.settle {
         extra += &format!("\n[cluster]\nsettle_seconds = {seconds}\n");
     }
     if options.delays.is_some() {
         extra += delay::CONFIG;
     }
-    let cluster = block_in_place(|| {
+    block_in_place(|| {
         let cluster = match options.scale {
             Some(_) => scale::begin(options.members, &extra),
             None if options.upgrade => upgrade::begin(options.members, &extra),
@@ -87,7 +87,14 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
         }?;
         cluster.stands_a_death()?;
         anyhow::Ok(cluster)
-    })?;
+    })
+}
+
+async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verdict)> {
+    let (mut remote, hooks) = (Remote::start(options).await?, Hooks::start(options).await?);
+    let mut sections = remote.as_ref().map(Remote::config).unwrap_or_default();
+    sections.extend(hooks.iter().map(|hooks| hooks.section.as_str()));
+    let cluster = start(options, &sections)?;
     let proxies = match options.delays {
         Some(_) => Some(Proxies::start(&cluster).await?),
         None => None,
@@ -128,9 +135,12 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
         crowd.talks().await?;
     }
     let seen = crowd.end().await?;
+    if let Some(hooks) = &hooks {
+        hooks.wait(&seen).await;
+    }
     cluster.members.iter().for_each(|member| member.kill());
     let storage = eider_storage::open(&Config::Postgres(PostgresConfig::new(&cluster.dsn))).await?;
-    Ok((met, remote::judge(&seen, storage, remote).await?))
+    Ok((met, remote::judge(&seen, storage, remote, hooks).await?))
 }
 
 fn doors(cluster: &Cluster) -> Result<Doors> {

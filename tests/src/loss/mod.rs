@@ -17,6 +17,7 @@ mod crowd;
 mod cuts;
 mod delay;
 mod founders;
+mod hooks;
 mod members;
 mod occupant;
 mod outbox;

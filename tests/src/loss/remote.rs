@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use super::Moment;
 use super::channel::Doors;
 use super::crowd;
+use super::hooks::Hooks;
 use super::run::Options;
 use super::verdict::{Seen, Verdict, verdict};
 use crate::harness::{Kind, Relay, Server, free_port};
@@ -103,6 +104,7 @@ pub async fn judge(
     seen: &Seen,
     storage: Arc<dyn Storage>,
     remote: Option<Remote>,
+    hooks: Option<Hooks>,
 ) -> Result<Verdict> {
     let mut far = None;
     if let Some(Remote { server, .. }) = &remote {
@@ -110,7 +112,10 @@ pub async fn judge(
         let file = server.directory.join("data/eider.sqlite");
         far = Some(eider_storage::open(&Config::Sqlite(SqliteConfig::new(file))).await?);
     }
-    let verdict = verdict(seen, storage.as_ref(), far.as_deref()).await;
+    let mut verdict = verdict(seen, storage.as_ref(), far.as_deref()).await;
+    if let (Some(hooks), Ok(verdict)) = (hooks, &mut verdict) {
+        hooks.judge(verdict, seen, storage.as_ref()).await?;
+    }
     for storage in far.into_iter().chain([storage]) {
         storage.close().await;
     }

@@ -48,10 +48,10 @@ pub struct Rooms {
 
 /// What they sent and heard.
 pub struct Heard {
-    record: Record,
+    pub(super) record: Record,
     places: Vec<Place>,
     lists: Lists,
-    addresses: BTreeMap<u32, String>,
+    pub(super) addresses: BTreeMap<u32, String>,
 }
 
 impl Rooms {

@@ -11,6 +11,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 
 use super::channel::Doors;
 use super::crowd::{self, Crowd};
+use super::hooks::Hooks;
 use super::powercut::PowerCut;
 use super::remote::{self, Remote};
 use super::verdict::Verdict;
@@ -137,6 +138,9 @@ pub struct Options {
     /// that server so often, and cuts the network.
     #[arg(long, conflicts_with_all = ["rooms", "cuts", "address"])]
     pub remote: bool,
+    /// A webhook filters every message and is notified of it. No event may be missing or out of order.
+    #[arg(long, conflicts_with_all = ["remote", "address", "upgrade", "cuts", "partitions", "outages", "delays"])]
+    pub hooks: bool,
     /// Accounts do not archive: only debts are kept.
     #[arg(long)]
     pub no_archive: bool,
@@ -394,6 +398,10 @@ async fn one(
         host: HOST,
     };
     let mut server = start(options, site, &plan).await?;
+    let hooks = Hooks::start(options).await?;
+    if let Some(hooks) = &hooks {
+        server.configure(&hooks.section).await?;
+    }
     let clients = server.clients();
     let address = clients.endpoint.address;
     let mut doors = Doors::new(clients, vec![address]);
@@ -426,9 +434,12 @@ async fn one(
         };
     }
     let seen = crowd.end().await?;
+    if let Some(hooks) = &hooks {
+        hooks.wait(&seen).await;
+    }
     server.kill();
     let storage = server.storage(site, &plan).await?;
-    Ok((killed, remote::judge(&seen, storage, remote).await?))
+    Ok((killed, remote::judge(&seen, storage, remote, hooks).await?))
 }
 
 /// Kills at random times, and starts again each time.

@@ -1,0 +1,179 @@
+//! A webhook that is told of every message and filters it too. What it accepted must match each archive: complete, once and in
+//! order.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use eider_storage::{AccountId, RoomFound, Storage, Timestamp};
+use parking_lot::Mutex;
+use raft_store::random::Random as _;
+use serde_json::Value;
+use tokio::task::JoinSet;
+
+use super::record::Message;
+use super::run::Options;
+use super::verdict::{Seen, Verdict, archived};
+use crate::harness::{WEBHOOK_SECRET, Webhook};
+
+const NAME: &str = "loss";
+const OPTIONS: &str =
+    "events = ['message', 'room_message']\nfilters = ['message']\non_failure = 'refuse'";
+/// One notification in this many is refused, so that the server has to repeat it.
+const REFUSE_EACH: u64 = 100;
+/// At the end, the server has this long to send the next outstanding event.
+const LAST_EVENTS: Duration = Duration::from_secs(60);
+
+/// The events that the receiver has accepted, without their repetitions.
+#[derive(Default, Clone)]
+struct Accepted {
+    ids: HashSet<String>,
+    /// The messages for each account and room, by its number, in the order of their first acceptance.
+    messages: HashMap<u32, Vec<Message>>,
+    repetitions: usize,
+}
+
+impl Accepted {
+    fn note(&mut self, event: &Value) {
+        if !self.ids.insert(event["id"].to_string()) {
+            self.repetitions += 1;
+        } else if let Some(message) = event["data"]["body"].as_str().and_then(Message::parse) {
+            self.messages
+                .entry(message.recipient)
+                .or_default()
+                .push(message);
+        }
+    }
+
+    /// How many of these messages have no event yet.
+    fn lacks(&self, expected: &[Message]) -> usize {
+        let got: HashSet<&Message> = self.messages.values().flatten().collect();
+        expected.iter().filter(|one| !got.contains(one)).count()
+    }
+}
+
+/// The running receiver.
+pub struct Hooks {
+    /// The configuration that makes the server call it.
+    pub section: String,
+    accepted: Arc<Mutex<Accepted>>,
+    _task: JoinSet<()>,
+}
+
+impl Hooks {
+    /// Starts it, if the options ask for it.
+    pub async fn start(options: &Options) -> Result<Option<Hooks>> {
+        if !options.hooks {
+            return Ok(None);
+        }
+        let mut webhook = Webhook::start().await?;
+        let (section, random) = (webhook.section(NAME, OPTIONS), options.random("hook"));
+        let (accepted, mut task) = (Arc::<Mutex<Accepted>>::default(), JoinSet::new());
+        let noted = accepted.clone();
+        task.spawn(async move {
+            loop {
+                let Ok(call) = webhook.call().await else {
+                    continue;
+                };
+                if call.event["type"] == "filter.message" {
+                    call.answer(200, r#"{"allow":true}"#);
+                } else if call.verify(WEBHOOK_SECRET).is_ok() && random.below(REFUSE_EACH) > 0 {
+                    noted.lock().note(&call.answer(200, ""));
+                }
+            }
+        });
+        Ok(Some(Hooks {
+            section,
+            accepted,
+            _task: task,
+        }))
+    }
+
+    /// Waits while the running server sends the events of acknowledged messages.
+    pub async fn wait(&self, seen: &Seen) {
+        let expected = acknowledged(seen);
+        let (mut lacking, mut since) = (usize::MAX, Instant::now());
+        while lacking > 0 && since.elapsed() < LAST_EVENTS {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+            let now = self.accepted.lock().lacks(&expected);
+            if now < lacking {
+                (lacking, since) = (now, Instant::now());
+            }
+        }
+    }
+
+    /// Compares the events with what the killed server has stored, and adds the differences to the verdict.
+    pub async fn judge(
+        &self,
+        verdict: &mut Verdict,
+        seen: &Seen,
+        storage: &dyn Storage,
+    ) -> Result<()> {
+        let mut accepted = self.accepted.lock().clone();
+        let (events, repetitions) = (accepted.ids.len(), accepted.repetitions);
+        println!(
+            "    the hook accepted {events} events, and {repetitions} repetitions with the same id"
+        );
+        let lacking = accepted.lacks(&acknowledged(seen));
+        if lacking > 0 {
+            verdict.find(format!(
+                "the hook got no event for {lacking} acknowledged messages"
+            ));
+            verdict.undelivered += lacking;
+        }
+        // Nobody waited for the events of messages that were stored but never acknowledged.
+        for (_, waiting) in storage.hook_events(NAME, u32::MAX, u64::MAX).await? {
+            accepted.note(&serde_json::from_slice(&waiting.body)?);
+        }
+        for (recipient, messages) in &accepted.messages {
+            let place = format!("in the hook's events for {recipient}");
+            verdict.in_order(&place, messages);
+            if messages.iter().collect::<HashSet<_>>().len() < messages.len() {
+                verdict.twice += verdict.find(format!("{place}: one message has two ids"));
+            }
+        }
+        for (recipient, id) in archives(seen, storage).await? {
+            let mut archive = archived(storage, id).await?;
+            archive.retain(|message| message.recipient == recipient);
+            let events = accepted.messages.remove(&recipient).unwrap_or_default();
+            let differs = |at: &usize| events.get(*at) != archive.get(*at);
+            if let Some(at) = (0..events.len().max(archive.len())).find(differs) {
+                let (event, stored) = (events.get(at), archive.get(at));
+                let finding = format!(
+                    "event {at} for {recipient} is {event:?}, but the archive has {stored:?}"
+                );
+                verdict.unlike_archive += verdict.find(finding);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn acknowledged(seen: &Seen) -> Vec<Message> {
+    let in_rooms = seen.rooms.iter().map(|rooms| &rooms.record);
+    let records = in_rooms.chain([&seen.record]);
+    records
+        .flat_map(|record| record.acknowledged().into_values().flatten())
+        .collect()
+}
+
+/// The number and the key of each account and room that has an archive.
+async fn archives(seen: &Seen, storage: &dyn Storage) -> Result<Vec<(u32, AccountId)>> {
+    let mut found = Vec::new();
+    for (number, jid) in &seen.accounts.archiving {
+        let (localpart, host) = jid.split_once('@').context("no account")?;
+        let id = storage.account_id(host, localpart).await?;
+        found.push((*number, id.with_context(|| format!("{jid} is gone"))?));
+    }
+    for (number, jid) in seen.rooms.iter().flat_map(|rooms| &rooms.addresses) {
+        let (name, service) = jid.split_once('@').context("no room")?;
+        let Some(RoomFound::Room(room, ..)) =
+            storage.room_find(service, name, Timestamp(0)).await?
+        else {
+            bail!("{jid} is gone");
+        };
+        found.push((*number, room.id));
+    }
+    Ok(found)
+}
