@@ -10,6 +10,7 @@ mod check;
 mod cloud;
 mod cluster;
 mod commands;
+mod console;
 mod cost;
 mod database_away;
 mod docs;

@@ -33,7 +33,7 @@ const WAYS: [(Way, &str, &str); 3] = [
 ];
 
 /// The clients, in the order they run, the seconds each may take, and the ways it comes by.
-const CLIENTS: [(&str, u64, &[Way]); 13] = [
+const CLIENTS: [(&str, u64, &[Way]); 14] = [
     ("slixmpp", 180, &[Directly, Members]),
     ("aioxmpp", 180, &[Directly]),
     ("nbxmpp", 180, &[Directly]),
@@ -46,8 +46,9 @@ const CLIENTS: [(&str, u64, &[Way]); 13] = [
     ("smack", 900, &[Directly]),
     ("converse", 180, &[Directly, Nginx, Members]),
     ("pages", 180, &[Directly]),
-    // It is the last, so that the others run without the OMEMO directory.
+    // These two change the configuration, so they are the last.
     ("omemo", 180, &[Directly]),
+    ("console", 900, &[Directly]),
 ];
 
 struct Outcome {
@@ -61,6 +62,11 @@ struct Outcome {
 const CONFIG: &str = "hosts = [{ name = 'localhost', registration = true, \
     admins = ['smack-romeo@localhost', 'pages-romeo@localhost'] }]\n\
     [registration]\nper_address_per_hour = 1000\n";
+
+/// What the console needs in addition, to have something on each page.
+const CONSOLE_CONFIG: &str = "archive.admin_access = true\nhook_api.allow_jids = true\n\
+    commands = [{ name = 'greet', description = 'Prints a name.', command = ['printenv', 'ARG_PERSON'], \
+    arguments = [{ name = 'person', description = 'Whom to greet.' }] }]";
 
 /// What clients connect to on 127.0.0.1: the ports for STARTTLS, for direct TLS and for browsers.
 type Ports = [u16; 3];
@@ -85,6 +91,12 @@ async fn run(name: &'static str, seconds: u64, server: &Server, ports: Ports) ->
     let began = Instant::now();
     println!("\n== {name}");
     let mut command = Command::new("timeout");
+    if name == "console" {
+        let eider = server.command_line()?;
+        let words = std::iter::once(eider.get_program()).chain(eider.get_args());
+        let words: Vec<_> = words.map(|word| word.to_string_lossy()).collect();
+        command.env("EIDER_COMMAND", serde_json::to_string(&words)?);
+    }
     command
         .args(["--kill-after=10", &seconds.to_string()])
         .arg(directory.join("run"))
@@ -161,6 +173,9 @@ async fn run_all(clients: &[(&'static str, u64)], kind: Kind, way: Way) -> Resul
             let directory = omemo_directory(server);
             let config = format!("web.omemo_directory = '{}'", directory.display());
             reconfigure(&servers, &config).await?;
+        }
+        if *name == "console" {
+            reconfigure(&servers, CONSOLE_CONFIG).await?;
         }
         outcomes.push(run(name, *seconds, server, ports).await?);
     }

@@ -1,0 +1,275 @@
+// An administrator logs in with `eider console`, works by keyboard, and visits every page of a server with hostile users.
+// Each page is seen in one theme and width, in turn. With EIDER_TESTS_SCREENSHOTS, it is seen and saved in all four.
+import { execFileSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { request } from "node:https";
+import { connect } from "node:tls";
+import axe from "axe-core";
+import { checkWindows, env, finish, freshWindow, screenshot, shows, step } from "./browser.js";
+
+/** @typedef {import("puppeteer-core").Page} Page */
+/** @typedef {(xml: string, until?: RegExp) => Promise<string>} Send */
+
+const HOST = env.EIDER_HOST;
+const [ROMEO, JULIET] = [env.EIDER_ROMEO, env.EIDER_JULIET];
+const [ROOM, PUBSUB] = [`balcony@conference.${HOST}`, `pubsub.${HOST}`];
+const MARKUP = "<img src=x onerror=alert(1)>";
+const HOSTILE = `\u2069\u202e${MARKUP} gpj.exe`;
+const HOSTILE_XML = HOSTILE.replace("<", "&lt;");
+const VIEWS = [["light", 1440], ["dark", 390], ["dark", 1440], ["light", 390]];
+const AXE_RULES = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
+const ca = readFileSync(env.EIDER_CA);
+
+/** @param {string} words */
+function eider(words) {
+  const [program, ...options] = JSON.parse(env.EIDER_COMMAND);
+  return JSON.parse(execFileSync(program, [...options, "--json", ...words.split(" ")]).toString());
+}
+
+/** @param {string} options of `eider console` */
+function loginLink(options) {
+  const url = new URL(eider(`console ${options}`).url);
+  url.hostname = HOST;
+  return url;
+}
+
+const link = loginLink("--scope all,archive:read");
+const { token } = eider("token add deployment --scope all");
+
+/**
+ * @param {string} operation
+ * @param {object} input
+ */
+async function api(operation, input) {
+  const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+  const url = `http://127.0.0.1:${link.port}/api/v1/${operation}`;
+  const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(input) });
+  if (!response.ok) throw new Error(`${operation}: ${await response.text()}`);
+}
+
+/**
+ * Logs in with SASL2, so that the account gets a device.
+ * @param {string} account
+ * @param {string} software
+ * @returns {Promise<Send>} sends XML, and waits for a pattern in the answer
+ */
+async function client(account, software) {
+  const socket = connect({ host: "127.0.0.1", port: Number(env.EIDER_DIRECT_PORT), servername: HOST, ca });
+  const send = (xml, until = /<iq [^>]*type=.result/) =>
+    new Promise((resolve, reject) => {
+      let received = "";
+      socket.removeAllListeners("data").on("data", (data) => {
+        received += data;
+        if (/<(failure|error|stream:error)/.test(received)) reject(new Error(received));
+        if (until.test(received)) resolve(received);
+      });
+      socket.write(xml);
+    });
+  const header = `<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='${HOST}' version='1.0'>`;
+  await send(header, /<\/stream:features>/);
+  const secret = Buffer.from(`\0${account.split("@")[0]}\0${env.EIDER_PASSWORD}`).toString("base64");
+  await send(
+    `<authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>${secret}</initial-response>
+     <user-agent id='${randomUUID()}'><software>${software}</software><device>${software}</device></user-agent>
+     <bind xmlns='urn:xmpp:bind:0'><tag>phone</tag></bind></authenticate>`,
+    /<\/stream:features>|<stream:features\/>/,
+  );
+  return send;
+}
+
+/** Gives every page something to show. */
+async function populate() {
+  const romeo = await client(ROMEO, HOSTILE_XML);
+  await client(JULIET, "Conversations");
+  const iq = (to, payload, type = "set") => `<iq type='${type}' id='${randomUUID()}' to='${to}'>${payload}</iq>`;
+  await romeo(iq(PUBSUB, `<pubsub xmlns='http://jabber.org/protocol/pubsub'><create node='${HOSTILE_XML}'/></pubsub>`));
+  const report = `<report xmlns='urn:xmpp:reporting:1' reason='urn:xmpp:reporting:spam'><text>${HOSTILE_XML}</text></report>`;
+  await romeo(iq(ROMEO, `<block xmlns='urn:xmpp:blocking'><item jid='tybalt@${HOST}'>${report}</item></block>`));
+  const file = `<request xmlns='urn:xmpp:http:upload:0' filename='&lt;b>sonnet.txt' size='3000'/>`;
+  const slot = await romeo(iq(`upload.${HOST}`, file, "get"), /<\/iq>/);
+  const url = slot.match(/<put url=["']([^"']+)/)[1].replaceAll("&amp;", "&");
+  await new Promise((resolve, reject) => request(url, { method: "PUT", ca, family: 4 }, resolve).on("error", reject).end("x".repeat(3000)));
+  await api("roster-set", { account: ROMEO, contact: JULIET, name: HOSTILE, groups: ["Verona", "שלום"] });
+  await api("room-create", { room: ROOM, owner: ROMEO });
+  await api("room-set", { room: ROOM, fields: [["roomname", HOSTILE]], affiliations: [[JULIET, "member"]] });
+  await api("message-send", { from: JULIET, to: ROMEO, body: `${HOSTILE} ${"wherefore".repeat(30)}` });
+  await api("motd-set", { host: HOST, text: "Maintenance on Sunday at 02:00 UTC." });
+  await api("host-add", { host: "verona.test", no_dns: true });
+  await api("hook-add", { name: "moderators", events: ["report", "alert"], jid: JULIET });
+  await api("component-add", { component: { name: `irc.${HOST}`, secret: randomUUID(), further_names: [] } });
+  return romeo;
+}
+
+const page = await freshWindow();
+const errors = [];
+page.on("pageerror", (error) => errors.push(error.message));
+await page.evaluateOnNewDocument(() => {
+  document.addEventListener("securitypolicyviolation", (event) => console.error(`CSP: ${event.violatedDirective}`));
+});
+let inspected = 0;
+
+/** @param {string} path below /console */
+const visit = (path) => page.goto(`${link.origin}/console${path}`);
+
+/**
+ * Checks that what the window shows now contains a text, fits its width and passes axe-core.
+ * @param {string} name of the screenshot
+ * @param {string} text
+ */
+async function inspect(name, text) {
+  await shows(page, "body", text);
+  await page.evaluate(axe.source);
+  for (const [theme, width] of env.EIDER_TESTS_SCREENSHOTS ? VIEWS : [VIEWS[inspected++ % VIEWS.length]]) {
+    await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: theme }]);
+    await page.setViewport({ width, height: 900 });
+    await screenshot(page, `console-${name}-${theme}-${width}`);
+    const problems = await page.evaluate(async (rules) => {
+      const { violations } = await window.axe.run({ runOnly: rules, resultTypes: ["violations"], preload: false });
+      const found = violations.map((one) => `${one.id} in ${one.nodes[0].html}`);
+      if (document.documentElement.scrollWidth > innerWidth) found.push("it scrolls sideways");
+      if (/[\u202e\u2069]/.test(document.body.innerText)) found.push("it contains a direction mark");
+      if (document.querySelector("img[onerror]")) found.push("it contains a stranger's HTML");
+      return found;
+    }, AXE_RULES);
+    if (problems.length) throw new Error(`${theme}, ${width} pixels: ${problems.join("; ")}`);
+  }
+  await page.setViewport({ width: 1440, height: 900 });
+}
+
+/**
+ * Presses Tab until a control with this text has the focus, and then Enter.
+ * @param {string} text
+ */
+async function press(text) {
+  for (let tabs = 0; tabs < 200; tabs++) {
+    await page.keyboard.press("Tab");
+    const focused = await page.evaluate(() => document.activeElement.matches("a, button") && document.activeElement.textContent);
+    if (focused && focused.trim() === text) return page.keyboard.press("Enter");
+  }
+  throw new Error(`the keyboard does not reach "${text}"`);
+}
+
+/** @param {string} text */
+const follow = (text) => Promise.all([page.waitForNavigation(), press(text)]);
+
+/** @param {string} text */
+const open = (text) => press(text).then(() => page.waitForSelector("dialog[open]"));
+
+let romeo;
+await step("the server gets users, rooms and files", async () => {
+  romeo = await populate();
+});
+await step("the login page explains how to log in", async () => {
+  await visit("/login");
+  await inspect("login", "eider console");
+});
+await step("the link of `eider console` opens the overview", async () => {
+  await page.goto(link.href);
+  await page.waitForSelector(".tile");
+});
+await step("an account is added and removed by keyboard, after a confirmation", async () => {
+  const account = `mercutio@${HOST}`;
+  await follow("Accounts");
+  await open("Add account");
+  await page.keyboard.type(account);
+  await page.keyboard.press("Tab");
+  await page.keyboard.type(env.EIDER_PASSWORD);
+  await inspect("add-account", "Creates an account");
+  await follow("Add account");
+  await shows(page, "#status", "The account was created");
+  await follow(account);
+  await open("Remove");
+  await inspect("remove-account", "cannot be undone");
+  await page.keyboard.press("Escape");
+  await page.waitForSelector("dialog", { hidden: true });
+  await page.keyboard.press("Enter");
+  await page.waitForSelector("dialog[open]");
+  await follow("Remove account");
+  await shows(page, "#status", "The account was removed");
+  if ((await page.$eval("table", (table) => table.textContent)).includes(account)) throw new Error("it is still listed");
+});
+await step("an invitation has a QR code with its link", async () => {
+  await visit("/invitations");
+  await open("Create invitation");
+  await follow("Create invitation");
+  const path = `${env.HOME}/code.png`;
+  await page.screenshot({ path });
+  const scanned = execFileSync("zbarimg", ["--quiet", "--raw", "--nodbus", "-Sdisable", "-Sqrcode.enable", path]);
+  await inspect("invitation", scanned.toString().trim());
+});
+await step("a custom command runs with its argument", async () => {
+  await visit("/operations");
+  await open("Run: greet");
+  await page.keyboard.type("Benvolio");
+  await follow("Run command");
+  await inspect("command", "Benvolio");
+});
+await step("a trace shows headers as they pass", async () => {
+  await visit(`/sessions/trace?account=${ROMEO}`);
+  await page.waitForSelector("#trace[data-started]");
+  await romeo("<iq type='get' id='ping'><ping xmlns='urn:xmpp:ping'/></iq>");
+  await inspect("trace", "urn:xmpp:ping");
+});
+
+const account = `/accounts/show?account=${ROMEO}`;
+/** The name of each page, its path, and a text that it must show. */
+const PAGES = [
+  ["overview", "", "Closest to a limit"],
+  ["charts", "/charts", "Commit time"],
+  ["alerts", "/alerts", "open_files"],
+  ["check", "/check", "Fix:"],
+  ["accounts", "/accounts", JULIET],
+  ["account", account, "Active"],
+  ["devices", `${account}&tab=devices`, MARKUP],
+  ["contacts", `${account}&tab=contacts`, MARKUP],
+  ["archive", `/accounts/archive?account=${ROMEO}&reason=report+17&with=${JULIET}`, MARKUP],
+  ["sessions", "/sessions", JULIET],
+  ["invitations", "/invitations", `Any name at ${HOST}`],
+  ["reports", "/reports", MARKUP],
+  ["announcements", "/announcements", "Maintenance on Sunday"],
+  ["rooms", "/rooms", MARKUP],
+  ["room", `/rooms/show?room=${ROOM}`, JULIET],
+  ["pubsub", "/pubsub", MARKUP],
+  ["node", `/pubsub/show?service=${PUBSUB}&node=${encodeURIComponent(HOSTILE)}`, ROMEO],
+  ["uploads", "/uploads", ROMEO],
+  ["files", `/uploads?account=${ROMEO}`, "sonnet.txt"],
+  ["federation", "/federation", "Federation is disabled"],
+  ["components", "/components", `irc.${HOST}`],
+  ["members", "/members", "Ready"],
+  ["hosts", "/hosts", "verona.test"],
+  ["host", "/hosts/show?host=verona.test", "registration"],
+  ["certificates", "/certificates", "Expires"],
+  ["hooks", "/hooks", "moderators"],
+  ["add-hook", "/run/hook-add", "offline_message"],
+  ["tokens", "/tokens", "deployment"],
+  ["audit", "/audit", "report 17"],
+  ["operations", "/operations", "vcard-set"],
+];
+for (const [name, path, text] of PAGES) {
+  await step(`the page "${name}" shows its data, and is accessible`, async () => {
+    await visit(path);
+    await inspect(name, text);
+  });
+}
+await step("every page of the menu has been visited, and a phone can open the menu", async () => {
+  await page.setViewport({ width: 390, height: 900 });
+  await visit("/tokens");
+  await press("Menu");
+  const paths = await page.$$eval("#menu a", (links) => links.map((one) => one.pathname.replace("/console", "")));
+  const missing = paths.filter((path) => !PAGES.some((one) => one[1] === path));
+  if (missing.length) throw new Error(missing.join());
+  await screenshot(page, "console-menu");
+  await follow("Log out");
+  await shows(page, "h1", "Log in");
+});
+await step("the administrator of one host gets their own overview", async () => {
+  await page.goto(loginLink("--host verona.test").href);
+  await page.waitForSelector("#menu");
+  await inspect("host-overview", "The hosts that you administer");
+});
+await step("no script has failed", async () => {
+  if (errors.length) throw new Error(errors.join("; "));
+});
+await checkWindows();
+await finish();
