@@ -1,6 +1,5 @@
 //! Operations that show the current alerts, and the limits that are closest to being reached. Neither needs the database.
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation};
@@ -23,7 +22,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for AlertList {
     type Output = Vec<Alert>;
     const DECLARATION: Declaration = Declaration::reads("metrics", "alert-list");
@@ -36,7 +34,6 @@ impl Operation for AlertList {
     }
 }
 
-#[async_trait]
 impl Operation for LimitList {
     type Output = Vec<LimitUse>;
     const DECLARATION: Declaration = Declaration::reads("metrics", "limit-list");

@@ -1,6 +1,5 @@
 //! Operations that read an account's archived messages. They are disabled by default, need a reason, and are audited.
 
-use async_trait::async_trait;
 use eider_storage::{
     AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Position, Timestamp,
 };
@@ -63,7 +62,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for ArchiveConversations {
     type Output = Vec<Conversation>;
     const DECLARATION: Declaration = Declaration::reads("archive", "archive-conversations")
@@ -93,7 +91,6 @@ impl Operation for ArchiveConversations {
     }
 }
 
-#[async_trait]
 impl Operation for ArchiveMessages {
     type Output = MessagePage;
     const DECLARATION: Declaration = Declaration::reads("archive", "archive-messages")

@@ -1,6 +1,5 @@
 //! The operation that reads the audit log.
 
-use async_trait::async_trait;
 use eider_storage::AuditEntry;
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
@@ -82,7 +81,6 @@ pub(super) fn domain(host: Option<String>) -> Result<Option<String>, Failure> {
     }
 }
 
-#[async_trait]
 impl Operation for AuditList {
     type Output = Vec<AuditInfo>;
     const DECLARATION: Declaration = Declaration::reads("audit", "audit-list")

@@ -1,6 +1,5 @@
 //! Operations on TLS certificates.
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Paging};
@@ -31,7 +30,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for CertificateList {
     type Output = Vec<CertificateInfo>;
     const DECLARATION: Declaration =
@@ -57,7 +55,6 @@ impl Operation for CertificateList {
     }
 }
 
-#[async_trait]
 impl Operation for CertificateRenew {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("certificates", "certificate-renew");

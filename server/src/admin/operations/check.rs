@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
@@ -41,7 +40,6 @@ impl Server for Arc<Commands> {
     }
 }
 
-#[async_trait]
 impl Operation for Check {
     type Output = Vec<FindingInfo>;
     const DECLARATION: Declaration = Declaration::reads("server", "check").on(Placement::Member);

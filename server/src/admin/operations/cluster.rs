@@ -1,6 +1,5 @@
 //! Operations on the cluster and its members.
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Placement};
@@ -67,7 +66,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for ClusterShow {
     type Output = ClusterStatus;
     const DECLARATION: Declaration = Declaration::reads("cluster", "cluster-status")
@@ -79,7 +77,6 @@ impl Operation for ClusterShow {
     }
 }
 
-#[async_trait]
 impl Operation for ClusterRemove {
     type Output = ();
     const DECLARATION: Declaration = Declaration::changes("cluster", "cluster-remove");
@@ -93,7 +90,6 @@ impl Operation for ClusterRemove {
     }
 }
 
-#[async_trait]
 impl Operation for ClusterPin {
     type Output = ();
     const DECLARATION: Declaration = Declaration::changes("cluster", "cluster-pin");
@@ -109,7 +105,6 @@ impl Operation for ClusterPin {
     }
 }
 
-#[async_trait]
 impl Operation for ClusterHomes {
     type Output = Vec<NameHome>;
     const DECLARATION: Declaration = Declaration::reads("cluster", "cluster-homes");
@@ -123,7 +118,6 @@ impl Operation for ClusterHomes {
     }
 }
 
-#[async_trait]
 impl Operation for ClusterBusiest {
     type Output = Vec<Talker>;
     const DECLARATION: Declaration = Declaration::reads("cluster", "cluster-busiest");
@@ -135,7 +129,6 @@ impl Operation for ClusterBusiest {
     }
 }
 
-#[async_trait]
 impl Operation for ClusterDrain {
     type Output = ();
     const DECLARATION: Declaration =
@@ -156,7 +149,6 @@ impl Operation for ClusterDrain {
     }
 }
 
-#[async_trait]
 impl Operation for ClusterSave {
     type Output = String;
     const DECLARATION: Declaration =
@@ -167,7 +159,6 @@ impl Operation for ClusterSave {
     }
 }
 
-#[async_trait]
 impl Operation for ClusterRecover {
     type Output = String;
     const DECLARATION: Declaration =

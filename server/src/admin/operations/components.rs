@@ -1,6 +1,5 @@
 //! Operations on external components.
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Paging, Placement};
@@ -38,7 +37,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for ComponentList {
     type Output = Vec<ComponentInfo>;
     const DECLARATION: Declaration = Declaration::reads("components", "component-list")
@@ -54,7 +52,6 @@ impl Operation for ComponentList {
     }
 }
 
-#[async_trait]
 impl Operation for ComponentAdd {
     type Output = Vec<ComponentInfo>;
     const DECLARATION: Declaration = Declaration::changes("components", "component-add")
@@ -72,7 +69,6 @@ impl Operation for ComponentAdd {
     }
 }
 
-#[async_trait]
 impl Operation for ComponentRemove {
     type Output = Vec<ComponentInfo>;
     const DECLARATION: Declaration = Declaration::changes("components", "component-remove")

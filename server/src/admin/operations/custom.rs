@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::process::Stdio;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::io::AsyncReadExt as _;
@@ -91,7 +90,6 @@ pub fn offered<'a>(
     all.filter(move |command| host.is_none_or(|host| command.hosts.iter().any(|one| one == host)))
 }
 
-#[async_trait]
 impl Operation for CommandList {
     type Output = Vec<CommandInfo>;
     const DECLARATION: Declaration =
@@ -126,7 +124,6 @@ impl Operation for CommandList {
     }
 }
 
-#[async_trait]
 impl Operation for CommandRun {
     type Output = CommandOutput;
     const DECLARATION: Declaration = Declaration::changes("commands", "command-run").ad_hoc();

@@ -1,6 +1,5 @@
 //! Operations on an account's clients and their push notifications.
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Paging};
@@ -41,7 +40,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for ClientList {
     type Output = Vec<ClientInfo>;
     const DECLARATION: Declaration = Declaration::reads("accounts", "client-list")
@@ -62,7 +60,6 @@ impl Operation for ClientList {
     }
 }
 
-#[async_trait]
 impl Operation for ClientRevoke {
     type Output = Vec<ClientInfo>;
     const DECLARATION: Declaration =
@@ -82,7 +79,6 @@ impl Operation for ClientRevoke {
     }
 }
 
-#[async_trait]
 impl Operation for PushSendTest {
     type Output = Vec<PushTest>;
     const DECLARATION: Declaration = Declaration::changes("accounts", "push-test").tagged("push");

@@ -1,6 +1,5 @@
 //! Operations on the streams with remote servers.
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Paging, Placement};
@@ -47,7 +46,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for FederationList {
     type Output = Vec<PairInfo>;
     const DECLARATION: Declaration = Declaration::reads("federation", "federation-list")
@@ -70,7 +68,6 @@ impl Operation for FederationList {
     }
 }
 
-#[async_trait]
 impl Operation for FederationTest {
     type Output = Vec<Step>;
     const DECLARATION: Declaration = Declaration::changes("federation", "federation-test")
@@ -90,7 +87,6 @@ impl Operation for FederationTest {
     }
 }
 
-#[async_trait]
 impl Operation for FederationRetry {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("federation", "federation-retry")
@@ -112,7 +108,6 @@ impl Operation for FederationRetry {
     }
 }
 
-#[async_trait]
 impl Operation for FederationClose {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("federation", "federation-close")

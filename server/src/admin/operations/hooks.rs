@@ -2,7 +2,6 @@
 
 use std::time::Instant;
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Paging, Placement};
@@ -68,7 +67,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for HookList {
     type Output = Vec<HookInfo>;
     const DECLARATION: Declaration =
@@ -86,7 +84,6 @@ impl Operation for HookList {
     }
 }
 
-#[async_trait]
 impl Operation for HookAdd {
     type Output = HookAdded;
     const DECLARATION: Declaration =
@@ -118,7 +115,6 @@ impl Operation for HookAdd {
     }
 }
 
-#[async_trait]
 impl Operation for HookRemove {
     type Output = ();
     const DECLARATION: Declaration =
@@ -137,7 +133,6 @@ impl Operation for HookRemove {
     }
 }
 
-#[async_trait]
 impl Operation for HookTest {
     type Output = HookTested;
     const DECLARATION: Declaration = Declaration::changes("hooks", "hook-test");

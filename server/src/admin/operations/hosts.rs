@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
@@ -68,7 +67,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for HostList {
     type Output = Vec<HostInfo>;
     const DECLARATION: Declaration = Declaration::reads("hosts", "host-list")
@@ -80,7 +78,6 @@ impl Operation for HostList {
     }
 }
 
-#[async_trait]
 impl Operation for HostShow {
     type Output = HostDetails;
     const DECLARATION: Declaration = Declaration::reads("hosts", "host-show")
@@ -97,7 +94,6 @@ impl Operation for HostShow {
 }
 
 /// It concerns the whole server, so that the administrator of a host cannot add it again without its limits.
-#[async_trait]
 impl Operation for HostAdd {
     type Output = HostChanged;
     const DECLARATION: Declaration =
@@ -113,7 +109,6 @@ impl Operation for HostAdd {
 }
 
 /// It must not be forwarded: which options may be changed depends on the caller.
-#[async_trait]
 impl Operation for HostSet {
     type Output = HostChanged;
     const DECLARATION: Declaration = Declaration::changes("hosts", "host-set")
@@ -133,7 +128,6 @@ impl Operation for HostSet {
     }
 }
 
-#[async_trait]
 impl Operation for HostRemove {
     type Output = HostChanged;
     const DECLARATION: Declaration = Declaration::changes("hosts", "host-remove")

@@ -1,6 +1,5 @@
 //! Operations on invitations and password reset links.
 
-use async_trait::async_trait;
 use eider_xmpp::jid::BareJid;
 use serde_json::{Value, json};
 
@@ -58,7 +57,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for InvitationCreate {
     type Output = Created;
     const DECLARATION: Declaration = Declaration::changes("invitations", "invitation-create")
@@ -99,7 +97,6 @@ impl Operation for InvitationCreate {
     }
 }
 
-#[async_trait]
 impl Operation for InvitationReset {
     type Output = Created;
     const DECLARATION: Declaration = Declaration::changes("accounts", "invitation-reset")
@@ -128,7 +125,6 @@ impl Operation for InvitationReset {
     }
 }
 
-#[async_trait]
 impl Operation for InvitationList {
     type Output = Vec<InvitationInfo>;
     const DECLARATION: Declaration = Declaration::reads("invitations", "invitation-list")
@@ -158,7 +154,6 @@ impl Operation for InvitationList {
     }
 }
 
-#[async_trait]
 impl Operation for InvitationRevoke {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("invitations", "invitation-revoke")

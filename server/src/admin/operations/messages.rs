@@ -1,6 +1,5 @@
 //! Operations that send messages.
 
-use async_trait::async_trait;
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -30,7 +29,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for MessageSend {
     type Output = Sent;
     const DECLARATION: Declaration =

@@ -1,7 +1,5 @@
 //! Operations that read metrics and their history.
 
-use async_trait::async_trait;
-
 use super::{Context, Declaration, Entry, Operation};
 use crate::admin::metrics::recorder::COARSE;
 use crate::admin::metrics::{History, MemberValues, MetricValue, cluster_values, history};
@@ -34,7 +32,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for MetricValues {
     type Output = Vec<MemberValues>;
     const DECLARATION: Declaration = Declaration::reads("metrics", "metric-list");
@@ -71,7 +68,6 @@ impl Operation for MetricValues {
     }
 }
 
-#[async_trait]
 impl Operation for MetricHistory {
     type Output = History;
     const DECLARATION: Declaration = Declaration::reads("metrics", "metric-history");

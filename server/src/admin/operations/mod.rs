@@ -64,7 +64,6 @@ pub mod uploads;
 pub mod users;
 pub mod vcards;
 
-use async_trait::async_trait;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -121,7 +120,6 @@ pub trait Input: Serialize + DeserializeOwned + ToSchema + Send + Sync + 'static
 }
 
 /// An administrative operation, implemented on the type of its input.
-#[async_trait]
 pub trait Operation: Input {
     /// Its result.
     type Output: Serialize + DeserializeOwned + ToSchema + Send;
@@ -150,5 +148,6 @@ pub trait Operation: Input {
     ///
     /// # Errors
     /// Why it was not done.
-    async fn run(self, context: &Context) -> Result<Self::Output, Failure>;
+    // Not `#[async_trait]`: with it, the compiler proves the whole server `Sync` again for each operation, which takes minutes.
+    fn run(self, context: &Context) -> impl Future<Output = Result<Self::Output, Failure>> + Send;
 }

@@ -1,6 +1,5 @@
 //! Operations on announcements, the message of the day and the welcome message.
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Placement};
@@ -50,7 +49,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for Announce {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("notices", "announce").ad_hoc();
@@ -69,7 +67,6 @@ impl Operation for Announce {
     }
 }
 
-#[async_trait]
 impl Operation for NoticeShow {
     type Output = Texts;
     const DECLARATION: Declaration = Declaration::reads("notices", "notice-show").ad_hoc();
@@ -88,7 +85,6 @@ impl Operation for NoticeShow {
     }
 }
 
-#[async_trait]
 impl Operation for MotdSet {
     type Output = ();
     const DECLARATION: Declaration = Declaration::changes("notices", "motd-set")
@@ -114,7 +110,6 @@ impl Operation for MotdSet {
     }
 }
 
-#[async_trait]
 impl Operation for WelcomeSet {
     type Output = ();
     const DECLARATION: Declaration = Declaration::changes("notices", "welcome-set")

@@ -1,6 +1,5 @@
 //! Operations on the nodes of publish-subscribe services.
 
-use async_trait::async_trait;
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use serde::{Deserialize, Serialize};
@@ -62,7 +61,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for PubsubList {
     type Output = Vec<NodeInfo>;
     const DECLARATION: Declaration = Declaration::reads("pubsub", "pubsub-list")
@@ -85,7 +83,6 @@ impl Operation for PubsubList {
     }
 }
 
-#[async_trait]
 impl Operation for PubsubShow {
     type Output = NodeInfo;
     const DECLARATION: Declaration = Declaration::reads("pubsub", "pubsub-show")
@@ -106,7 +103,6 @@ impl Operation for PubsubShow {
     }
 }
 
-#[async_trait]
 impl Operation for PubsubDelete {
     type Output = NodeInfo;
     const DECLARATION: Declaration = Declaration::changes("pubsub", "pubsub-delete")
@@ -131,7 +127,6 @@ impl Operation for PubsubDelete {
     }
 }
 
-#[async_trait]
 impl Operation for PubsubPublish {
     type Output = Published;
     const DECLARATION: Declaration =

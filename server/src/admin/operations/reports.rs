@@ -1,6 +1,5 @@
 //! Operations on spam and abuse reports.
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging};
@@ -21,7 +20,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for ReportList {
     type Output = Vec<ReportInfo>;
     const DECLARATION: Declaration = Declaration::reads("reports", "report-list")

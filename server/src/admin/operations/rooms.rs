@@ -1,6 +1,5 @@
 //! Operations on group chat rooms.
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
@@ -79,7 +78,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for RoomList {
     type Output = Vec<RoomInfo>;
     const DECLARATION: Declaration = Declaration::reads("rooms", "room-list")
@@ -102,7 +100,6 @@ impl Operation for RoomList {
     }
 }
 
-#[async_trait]
 impl Operation for RoomShow {
     type Output = RoomInfo;
     const DECLARATION: Declaration = Declaration::reads("rooms", "room-show")
@@ -123,7 +120,6 @@ impl Operation for RoomShow {
     }
 }
 
-#[async_trait]
 impl Operation for RoomAffiliations {
     type Output = Vec<AffiliationInfo>;
     const DECLARATION: Declaration = Declaration::reads("rooms", "room-affiliations")
@@ -147,7 +143,6 @@ impl Operation for RoomAffiliations {
     }
 }
 
-#[async_trait]
 impl Operation for RoomCreate {
     type Output = RoomInfo;
     const DECLARATION: Declaration = Declaration::changes("rooms", "room-create")
@@ -171,7 +166,6 @@ impl Operation for RoomCreate {
     }
 }
 
-#[async_trait]
 impl Operation for RoomSet {
     type Output = RoomInfo;
     const DECLARATION: Declaration = Declaration::changes("rooms", "room-set")
@@ -202,7 +196,6 @@ impl Operation for RoomSet {
     }
 }
 
-#[async_trait]
 impl Operation for RoomDestroy {
     type Output = RoomInfo;
     const DECLARATION: Declaration = Declaration::changes("rooms", "room-destroy")

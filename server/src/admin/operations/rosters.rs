@@ -1,6 +1,5 @@
 //! Operations on the rosters of accounts.
 
-use async_trait::async_trait;
 use eider_storage::{RosterItem, Subscription};
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
@@ -52,7 +51,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for RosterShow {
     type Output = Vec<ContactInfo>;
     const DECLARATION: Declaration = Declaration::reads("rosters", "roster-show")
@@ -84,7 +82,6 @@ impl Operation for RosterShow {
     }
 }
 
-#[async_trait]
 impl Operation for RosterSet {
     type Output = ();
     const DECLARATION: Declaration =
@@ -113,7 +110,6 @@ impl Operation for RosterSet {
     }
 }
 
-#[async_trait]
 impl Operation for RosterRemove {
     type Output = ();
     const DECLARATION: Declaration =

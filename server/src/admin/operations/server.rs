@@ -4,7 +4,6 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use rustix::process::{Resource, getrlimit};
 use serde_json::{Value, json};
 
@@ -87,7 +86,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for ServerStatus {
     type Output = Status;
     const DECLARATION: Declaration = Declaration::reads("server", "status").on(Placement::Member);
@@ -132,7 +130,6 @@ impl Operation for ServerStatus {
     }
 }
 
-#[async_trait]
 impl Operation for Reload {
     type Output = Reloaded;
     const DECLARATION: Declaration = Declaration::changes("server", "reload").on(Placement::Member);
@@ -164,7 +161,6 @@ impl Operation for Reload {
     }
 }
 
-#[async_trait]
 impl Operation for LogShow {
     type Output = Levels;
     const DECLARATION: Declaration = Declaration::reads("server", "log-show")
@@ -181,7 +177,6 @@ impl Operation for LogShow {
     }
 }
 
-#[async_trait]
 impl Operation for LogSet {
     type Output = Levels;
     const DECLARATION: Declaration = Declaration::changes("server", "log-set")
@@ -206,7 +201,6 @@ impl Operation for LogSet {
     }
 }
 
-#[async_trait]
 impl Operation for ServerStop {
     type Output = ();
     const DECLARATION: Declaration = Declaration::changes("server", "server-stop")
@@ -240,7 +234,6 @@ impl Operation for ServerStop {
     }
 }
 
-#[async_trait]
 impl Operation for DatabaseShow {
     type Output = DatabaseInfo;
     const DECLARATION: Declaration =
@@ -251,7 +244,6 @@ impl Operation for DatabaseShow {
     }
 }
 
-#[async_trait]
 impl Operation for CallsShow {
     type Output = CallsInfo;
     const DECLARATION: Declaration = Declaration::reads("server", "calls").control_socket_only();
@@ -261,7 +253,6 @@ impl Operation for CallsShow {
     }
 }
 
-#[async_trait]
 impl Operation for BackupWrite {
     type Output = Tables;
     const DECLARATION: Declaration = Declaration::reads("server", "backup")

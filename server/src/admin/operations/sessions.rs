@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Paging, Placement};
@@ -56,7 +55,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for SessionList {
     type Output = Vec<SessionInfo>;
     const DECLARATION: Declaration = Declaration::reads("sessions", "session-list")
@@ -92,7 +90,6 @@ impl Operation for SessionList {
     }
 }
 
-#[async_trait]
 impl Operation for SessionKick {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("sessions", "session-kick")
@@ -123,7 +120,6 @@ impl Operation for SessionKick {
     }
 }
 
-#[async_trait]
 impl Operation for Trace {
     type Output = ();
     const DECLARATION: Declaration = Declaration::reads("traces", "trace")
@@ -187,7 +183,6 @@ impl Operation for Trace {
     }
 }
 
-#[async_trait]
 impl Operation for OnlineUsers {
     type Output = Names;
     const DECLARATION: Declaration = Declaration::reads("sessions", "online-users").ad_hoc();

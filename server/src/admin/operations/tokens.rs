@@ -2,7 +2,6 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use async_trait::async_trait;
 use aws_lc_rs::rand::SystemRandom;
 use eider_storage::{ApiToken, Error, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -164,7 +163,6 @@ fn expiry(
     Ok(later(now, seconds))
 }
 
-#[async_trait]
 impl Operation for TokenAdd {
     type Output = NewToken;
     const DECLARATION: Declaration =
@@ -216,7 +214,6 @@ impl Operation for TokenAdd {
     }
 }
 
-#[async_trait]
 impl Operation for TokenList {
     type Output = Vec<TokenInfo>;
     const DECLARATION: Declaration = Declaration::reads("tokens", "token-list")
@@ -245,7 +242,6 @@ impl Operation for TokenList {
     }
 }
 
-#[async_trait]
 impl Operation for TokenRemove {
     type Output = Count;
     const DECLARATION: Declaration =
@@ -277,7 +273,6 @@ impl Operation for TokenRemove {
     }
 }
 
-#[async_trait]
 impl Operation for ConsoleLink {
     type Output = LoginLink;
     const DECLARATION: Declaration = Declaration::changes("console", "console-link");

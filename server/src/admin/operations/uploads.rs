@@ -1,6 +1,5 @@
 //! Operations on uploaded files.
 
-use async_trait::async_trait;
 use eider_storage::Upload;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -44,7 +43,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for UploadSlot {
     type Output = Slot;
     const DECLARATION: Declaration =
@@ -64,7 +62,6 @@ impl Operation for UploadSlot {
     }
 }
 
-#[async_trait]
 impl Operation for UploadList {
     type Output = Vec<UploadInfo>;
     const DECLARATION: Declaration = Declaration::reads("uploads", "upload-list")
@@ -95,7 +92,6 @@ impl Operation for UploadList {
     }
 }
 
-#[async_trait]
 impl Operation for UploadDelete {
     type Output = Count;
     const DECLARATION: Declaration =

@@ -1,6 +1,5 @@
 //! Operations on accounts.
 
-use async_trait::async_trait;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
@@ -93,7 +92,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for UserAdd {
     type Output = AccountInfo;
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-add")
@@ -116,7 +114,6 @@ impl Operation for UserAdd {
     }
 }
 
-#[async_trait]
 impl Operation for UserPasswd {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-passwd")
@@ -138,7 +135,6 @@ impl Operation for UserPasswd {
     }
 }
 
-#[async_trait]
 impl Operation for UserRemove {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-remove")
@@ -160,7 +156,6 @@ impl Operation for UserRemove {
     }
 }
 
-#[async_trait]
 impl Operation for UserEnable {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-enable")
@@ -182,7 +177,6 @@ impl Operation for UserEnable {
     }
 }
 
-#[async_trait]
 impl Operation for UserShow {
     type Output = AccountInfo;
     const DECLARATION: Declaration = Declaration::reads("accounts", "user-show")
@@ -208,7 +202,6 @@ impl Operation for UserShow {
     }
 }
 
-#[async_trait]
 impl Operation for UserList {
     type Output = Vec<AccountInfo>;
     const DECLARATION: Declaration = Declaration::reads("accounts", "user-list")
@@ -232,7 +225,6 @@ impl Operation for UserList {
     }
 }
 
-#[async_trait]
 impl Operation for UserFind {
     type Output = AccountInfo;
     const DECLARATION: Declaration = Declaration::reads("accounts", "user-find")
@@ -253,7 +245,6 @@ impl Operation for UserFind {
     }
 }
 
-#[async_trait]
 impl Operation for UserCount {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::reads("accounts", "user-count")
@@ -275,7 +266,6 @@ impl Operation for UserCount {
     }
 }
 
-#[async_trait]
 impl Operation for DisabledUsers {
     type Output = Names;
     const DECLARATION: Declaration = Declaration::reads("accounts", "disabled-users")

@@ -1,6 +1,5 @@
 //! Operations on the vCards of accounts (XEP-0054).
 
-use async_trait::async_trait;
 use eider_xmpp::ns;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -27,7 +26,6 @@ inputs! {
     }
 }
 
-#[async_trait]
 impl Operation for VcardShow {
     type Output = VcardInfo;
     const DECLARATION: Declaration =
@@ -52,7 +50,6 @@ impl Operation for VcardShow {
     }
 }
 
-#[async_trait]
 impl Operation for VcardSet {
     type Output = ();
     const DECLARATION: Declaration =
