@@ -1,6 +1,8 @@
 //! The HTTP API, and the command line that uses it.
 
 mod archive;
+mod every_operation;
+mod front_ends;
 mod idempotency;
 mod remote;
 mod requests;

@@ -1,0 +1,272 @@
+//! Calls every operation through every front end that offers it, and sees it refused without its scope and for another host.
+//! An operation without a case in `operations.toml` fails these tests.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use anyhow::{Context as _, Result};
+use eider::admin::operations::{Entry, FrontEnd, table};
+use eider_tests::harness::Server;
+use eider_tests::scripts::client::{Client, Way};
+use eider_tests::scripts::run::PASSWORD;
+use serde_json::{Value, json};
+
+use super::front_ends::{Case, Outcome};
+use super::start;
+
+const CONFIG: &str = "
+    archive.admin_access = true
+    hook_api.allow_jids = true
+    commands = [{ name = 'nothing', command = ['true'], hosts = ['localhost'] }]
+    [[hosts]]
+    name = 'localhost'
+    admins = ['admin@localhost']
+    extended_admin_commands = true
+    [[hosts]]
+    name = 'other.localhost'
+    admins = ['admin@localhost', 'other@localhost']
+    extended_admin_commands = true";
+
+/// Operations that the API offers, but that have no command of their own.
+const WITHOUT_COMMAND: &str = "announce database disabled-users motd-set notice-show online-users user-count user-find welcome-set";
+
+/// A server, and the calls to make.
+struct Bench {
+    server: Server,
+    /// A token with every scope.
+    token: String,
+    cases: Vec<(Case, &'static Entry)>,
+    /// The scope of each operation in the server's OpenAPI document.
+    scopes: BTreeMap<String, String>,
+    /// The session that the cases list and close.
+    _anna: Client,
+    /// The calls that did not end as expected.
+    problems: Vec<String>,
+}
+
+impl Bench {
+    async fn start() -> Result<Self> {
+        let (server, _) = start(CONFIG, &["anna@localhost"]).await?;
+        let token = server.token("root --scope all,archive:read").await?;
+        let text = include_str!("operations.toml")
+            .replace("DIRECTORY", &server.directory.to_string_lossy());
+        let mut file: HashMap<String, Vec<Case>> = toml::from_str(&text)?;
+        let mut entries: BTreeMap<_, _> = table()
+            .map(|entry| (entry.declaration.name, entry))
+            .collect();
+        let mut cases = Vec::new();
+        for case in file.remove("case").unwrap_or_default() {
+            let entry = entries.remove(case.name.as_str());
+            let entry =
+                entry.with_context(|| format!("{} is unknown or has two cases", case.name))?;
+            cases.push((case, entry));
+        }
+        assert!(
+            entries.is_empty(),
+            "operations.toml lacks {:?}",
+            entries.keys()
+        );
+
+        let document = server
+            .http("GET", "/api/v1/openapi.json", &[], "")
+            .await?
+            .json();
+        let mut scopes = BTreeMap::new();
+        for item in document["paths"].as_object().context("no paths")?.values() {
+            let operation = item.get("get").unwrap_or(&item["post"]);
+            let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+            scopes.insert(
+                text(&operation["operationId"]),
+                text(&operation["security"][0]["token"][0]),
+            );
+        }
+        for (case, entry) in &cases {
+            let is_offered = entry.declaration.front_ends.contains(&FrontEnd::Http);
+            assert_eq!(scopes.contains_key(&case.name), is_offered, "{}", case.name);
+        }
+        let _anna = Client::log_in(Way::Direct, &server, ("anna", PASSWORD), "desk").await?;
+        Ok(Self {
+            server,
+            token,
+            cases,
+            scopes,
+            _anna,
+            problems: Vec::new(),
+        })
+    }
+
+    /// A token or a console cookie with these rights.
+    async fn credential(&self, by: By, name: &str, rights: &Value) -> Result<String> {
+        if by == By::Console {
+            let link = self
+                .server
+                .api(&self.token, "console-link", rights.clone())
+                .await?
+                .json();
+            let path = link["result"]["path"]
+                .as_str()
+                .and_then(|path| path.split_once('?'));
+            let (path, form) = path.with_context(|| link.to_string())?;
+            return self.server.http("POST", path, &[], form).await?.cookie();
+        }
+        let mut arguments = rights.clone();
+        arguments["name"] = name.into();
+        let new = self
+            .server
+            .api(&self.token, "token-add", arguments)
+            .await?
+            .json();
+        Ok(new["result"]["token"]
+            .as_str()
+            .with_context(|| new.to_string())?
+            .to_owned())
+    }
+
+    async fn call(&self, by: By, case: &Case, credential: &str) -> Result<Outcome> {
+        match by {
+            By::Api => case.by_api(&self.server, credential).await,
+            By::Command => case.by_remote_command(&self.server, credential),
+            By::Console => case.by_console(&self.server, credential).await,
+        }
+    }
+
+    fn finish(self) -> Result<()> {
+        assert!(self.problems.is_empty(), "{}", self.problems.join("\n"));
+        Ok(())
+    }
+}
+
+/// The front ends that use HTTP.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum By {
+    Api,
+    Command,
+    Console,
+}
+
+/// Describes the outcome of an allowed call, if it is wrong.
+fn unless_run(case: &Case, outcome: Outcome) -> Option<String> {
+    match (&outcome, &case.fails) {
+        (Outcome::Done, None) => None,
+        (Outcome::Failed(text), Some(part)) if text.contains(part) => None,
+        _ => Some(format!("{}: {outcome:?}", case.name)),
+    }
+}
+
+/// Describes the outcome of a forbidden call, if it is wrong.
+fn unless_forbidden(case: &Case, outcome: Outcome, part: &str) -> Option<String> {
+    let is_forbidden = matches!(&outcome, Outcome::Forbidden(text) if text.contains(part));
+    (!is_forbidden).then(|| {
+        format!(
+            "{}, expected a refusal with {part:?}: {outcome:?}",
+            case.name
+        )
+    })
+}
+
+async fn over_http(by: By) -> Result<()> {
+    let mut bench = Bench::start().await?;
+    let all: BTreeSet<_> = bench.scopes.values().collect();
+    let rights = json!({ "scopes": all, "hosts": ["other.localhost"] });
+    let other_host = bench.credential(by, "other-host", &rights).await?;
+    let mut credentials = HashMap::new();
+    for scope in &all {
+        let name = scope.replace(':', "-");
+        let others: Vec<_> = all.iter().filter(|other| *other != scope).collect();
+        let only = bench
+            .credential(by, &name, &json!({ "scopes": [scope] }))
+            .await?;
+        let without = bench
+            .credential(by, &format!("no-{name}"), &json!({ "scopes": others }))
+            .await?;
+        credentials.insert(*scope, (only, without));
+    }
+    for (case, _) in &bench.cases {
+        let Some(scope) = bench.scopes.get(&case.name) else {
+            continue;
+        };
+        if by == By::Command && WITHOUT_COMMAND.split(' ').any(|name| name == case.name) {
+            continue;
+        }
+        let (only, without) = &credentials[scope];
+        let outcome = bench.call(by, case, without).await?;
+        bench
+            .problems
+            .extend(unless_forbidden(case, outcome, scope));
+        let outcome = bench.call(by, case, &other_host).await?;
+        bench
+            .problems
+            .extend(unless_forbidden(case, outcome, "host"));
+        let outcome = bench.call(by, case, only).await?;
+        bench.problems.extend(match (by, case.name.as_str()) {
+            (By::Console, "console-link") => unless_forbidden(case, outcome, "session cannot"),
+            _ => unless_run(case, outcome),
+        });
+    }
+    bench.finish()
+}
+
+#[tokio::test]
+async fn through_the_api() -> Result<()> {
+    over_http(By::Api).await
+}
+
+#[tokio::test]
+async fn through_the_remote_command_line() -> Result<()> {
+    over_http(By::Command).await
+}
+
+#[tokio::test]
+async fn through_the_console() -> Result<()> {
+    over_http(By::Console).await
+}
+
+/// Whoever can open the socket has every right, so nothing is refused here.
+#[tokio::test]
+async fn through_the_control_socket() -> Result<()> {
+    let mut bench = Bench::start().await?;
+    for (case, entry) in &bench.cases {
+        let outcome = case.by_control_socket(&bench.server, entry).await?;
+        bench.problems.extend(unless_run(case, outcome));
+    }
+    bench.finish()
+}
+
+/// An account has no scopes: it administers a host or not.
+#[tokio::test]
+async fn through_ad_hoc_commands() -> Result<()> {
+    let mut bench = Bench::start().await?;
+    let users = ["admin", "other", "user"];
+    bench
+        .server
+        .add_accounts(&users.map(str::to_owned), PASSWORD)
+        .await?;
+    let log_in = |user| Client::log_in(Way::Direct, &bench.server, (user, PASSWORD), "desk");
+    let [admin, other, user] = users.map(log_in);
+    let (mut admin, mut other, mut user) = tokio::try_join!(admin, other, user)?;
+    for (case, entry) in &bench.cases {
+        // `restart` and `shutdown` ask for the status only in a cluster.
+        if !entry.declaration.front_ends.contains(&FrontEnd::AdHoc) || case.name == "cluster-status"
+        {
+            if case.name == "host-add" || case.name == "host-remove" {
+                case.by_api(&bench.server, &bench.token).await?;
+            }
+            continue;
+        }
+        for stranger in [&mut user, &mut other] {
+            let outcome = case.by_ad_hoc(stranger, None).await?;
+            bench.problems.extend(unless_forbidden(case, outcome, ""));
+        }
+        if case
+            .ad_hoc
+            .as_ref()
+            .is_some_and(|words| words.contains("accountjid"))
+        {
+            let outcome = case.by_ad_hoc(&mut other, Some("other.localhost")).await?;
+            let is_refused = matches!(&outcome, Outcome::Failed(text) if text.contains("not an account on other.localhost"));
+            assert!(is_refused, "{}: {outcome:?}", case.name);
+        }
+        let outcome = case.by_ad_hoc(&mut admin, None).await?;
+        bench.problems.extend(unless_run(case, outcome));
+    }
+    bench.finish()
+}
