@@ -1,7 +1,7 @@
 //! XEP-0082: XMPP Date and Time Profiles
 
+use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
-use time::{OffsetDateTime, UtcOffset};
 
 /// Why a string is not a `DateTime`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -61,7 +61,7 @@ pub fn parse(input: &str) -> Result<i64, Error> {
         return Err(Error);
     }
     let at = OffsetDateTime::parse(input, &Rfc3339).map_err(|_| Error)?;
-    let nanos = at.to_offset(UtcOffset::UTC).unix_timestamp_nanos();
+    let nanos = at.unix_timestamp_nanos();
     i64::try_from(nanos.div_euclid(1000)).map_err(|_| Error)
 }
 
@@ -92,6 +92,12 @@ mod tests {
             parse("2026-01-02T03:04:05.1234567899Z"),
             Ok(1_767_323_045_123_456)
         );
+    }
+
+    #[test]
+    fn an_offset_may_lead_beyond_the_year_9999() {
+        let micros = (LAST_SECOND + 10 * 3_600) * 1_000_000;
+        assert_eq!(parse("9999-12-31T23:59:59-10:00"), Ok(micros));
     }
 
     #[test]
