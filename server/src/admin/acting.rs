@@ -9,6 +9,7 @@ use eider_xmpp::stanza::Stanza;
 use super::accounts;
 use super::operations::Context;
 use super::protocol::{Failure, FailureKind};
+use crate::errors::{UNKNOWN, unconfirmed};
 
 /// Parses any address.
 ///
@@ -77,6 +78,12 @@ pub async fn send(context: &Context, sender: &BareJid, stanza: Element) -> Resul
     sent.map_err(|error| {
         let kind = match error.condition {
             StanzaCondition::ItemNotFound => FailureKind::NotFound,
+            _ if error == unconfirmed() || error.to_string().contains(UNKNOWN) => {
+                FailureKind::OutcomeUnknown
+            }
+            StanzaCondition::ResourceConstraint | StanzaCondition::InternalServerError => {
+                FailureKind::Database
+            }
             _ => FailureKind::Failed,
         };
         Failure::new(kind, format!("the server returned the error {error}"))

@@ -82,8 +82,8 @@ pub enum FailureKind {
     Unauthenticated,
     /// Too many attempts from the caller's address have failed. Members never send this to each other.
     Throttled,
-    /// The member that ran the request stopped before it replied, so the request may or may not have taken effect. Only the
-    /// member that forwarded it reports this.
+    /// The member that ran the request stopped before it replied, so the request may or may not have taken effect. Members of
+    /// the previous release are never sent this.
     OutcomeUnknown,
 }
 
