@@ -36,7 +36,8 @@ pub trait AdminAccess {
         limit: u32,
     ) -> Result<Vec<ApiToken>, Error>;
 
-    /// Deletes a token, and returns whether it existed. With `host`, only if it is for that host alone.
+    /// Deletes a token, and returns whether it existed. With `host`, only if it is for that host alone. The tokens whose
+    /// `created_by` is `token NAME` are deleted with it, and so are theirs.
     async fn token_remove(&self, host: Option<&str>, name: &str) -> Result<bool, Error>;
 
     /// Records that a console session has ended, and forgets those that had expired by `now`.

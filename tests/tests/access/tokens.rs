@@ -143,6 +143,39 @@ async fn nobody_grants_more_than_they_have() -> Result<()> {
 }
 
 #[tokio::test]
+async fn a_token_escapes_neither_expiry_nor_revocation_through_a_link() -> Result<()> {
+    let server = Server::start(Kind::Eider, HOSTS)?;
+    let token = server.token("app --scope all --valid-for 2h").await?;
+    let link = server.api(&token, "console-link", json!({})).await?.json();
+    let link = link["result"]["path"].as_str().unwrap_or_default();
+    let (path, form) = link.split_once('?').unwrap_or_default();
+    let cookie = server.http("POST", path, &[], form).await?.cookie()?;
+    let headers = [("cookie", cookie.as_str())];
+    let answer = server
+        .http(
+            "POST",
+            "/console/run/token-add",
+            &headers,
+            "name=child&scopes=all",
+        )
+        .await?;
+    expect(&answer, 200, "eider_")?;
+    let tokens = server.told(&["token", "list"])?;
+    ensure!(tokens[1]["expires"] == tokens[0]["expires"], "{tokens:?}");
+    eider(&server, "token remove app").await?;
+    let answer = server
+        .api(
+            &server.token("root --scope all").await?,
+            "token-list",
+            Value::Null,
+        )
+        .await?;
+    expect(&answer, 200, "root")?;
+    ensure!(!answer.body.contains("child"), "{answer:?}");
+    Ok(())
+}
+
+#[tokio::test]
 async fn failed_attempts_are_limited_without_locking_out_valid_credentials() -> Result<()> {
     let server = Server::start(Kind::Eider, "login.attempts_per_address = 3")?;
     let token = server.token("app --scope all").await?;

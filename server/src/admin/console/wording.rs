@@ -68,7 +68,7 @@ const WARNINGS: &[(&str, &str)] = &[
     ("room-destroy", "All occupants are removed, and the room's history is deleted. This cannot be undone."),
     ("roster-remove", "The two no longer see each other's presence."),
     ("session-kick", "The client can log in again, unless you disable the account."),
-    ("token-remove", "Programs that use this token lose their access."),
+    ("token-remove", "Programs that use this token, or one that it has created, lose their access."),
     ("upload-delete", "Links to this file stop working. This cannot be undone."),
     ("user-disable", "Its sessions are closed, and it cannot log in until you enable it."),
     ("user-remove", "Its contacts, messages and files are deleted. This cannot be undone."),

@@ -143,14 +143,16 @@ impl Internal {
         if self.sessions.is_over(ticket, clock::timestamp()) {
             return Err(ended());
         }
-        let (account, grant) = match &ticket.basis {
-            Basis::Link { grant, .. } => {
+        let (account, token, grant) = match &ticket.basis {
+            Basis::Link { grant, token } => {
                 check_address(&parts, peer)?;
-                (None, Some(grant.clone()))
+                (None, token.clone(), Some(grant.clone()))
             }
-            Basis::Account { account, .. } => {
-                (Some(account.to_string()), grant_of(&parts, account, peer))
-            }
+            Basis::Account { account, .. } => (
+                Some(account.to_string()),
+                None,
+                grant_of(&parts, account, peer),
+            ),
         };
         let is_degraded = matches!(*self.lifecycle.readiness().borrow(), Readiness::Degraded(_));
         let check = has_ended(&parts, ticket, peer);
@@ -164,7 +166,11 @@ impl Internal {
         };
         let session = ticket.id.clone();
         let mut caller = grant.caller(
-            Identity::Console { account, session },
+            Identity::Console {
+                account,
+                session,
+                token,
+            },
             Timestamp(ticket.expires),
         );
         caller.peer = Some(peer.address.ip());

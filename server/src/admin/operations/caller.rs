@@ -41,6 +41,8 @@ pub enum Identity {
         account: Option<String>,
         /// The session's id. It is not a secret.
         session: String,
+        /// The id of the token that created the session's link, if one did.
+        token: Option<String>,
     },
 }
 
@@ -130,9 +132,9 @@ impl Caller {
             Identity::Member => "cluster member".to_owned(),
             Identity::Account(session) => session.bare.as_str().to_owned(),
             Identity::Token { name, .. } => format!("token {name}"),
-            Identity::Console { account, session } => {
-                account.clone().unwrap_or_else(|| format!("link {session}"))
-            }
+            Identity::Console {
+                account, session, ..
+            } => account.clone().unwrap_or_else(|| format!("link {session}")),
         }
     }
 

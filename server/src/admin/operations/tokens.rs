@@ -56,7 +56,7 @@ inputs! {
         pub limit: Option<u32>,
     }
 
-    /// Revokes an API token on all members.
+    /// Revokes an API token on all members, with the tokens that it has created.
     pub struct TokenRemove {
         /// Its name.
         pub name: String,
@@ -163,6 +163,27 @@ fn expiry(
     Ok(later(now, seconds))
 }
 
+/// Who creates a token, and when their rights end. A session whose link came from a token acts as that token. Otherwise a token
+/// could escape its expiry and its revocation through a link.
+async fn creator(context: &Context) -> Result<(String, Option<Timestamp>), Failure> {
+    let caller = &context.caller;
+    let (Identity::Token { id, .. }
+    | Identity::Console {
+        token: Some(id), ..
+    }) = &caller.identity
+    else {
+        return Ok((caller.name(), caller.expires));
+    };
+    let Some(token) = context.storage().token_get(id).await? else {
+        let what = "your token has been revoked";
+        return Err(Failure::new(FailureKind::Unauthenticated, what));
+    };
+    let expires = token
+        .expires_at
+        .min(caller.expires.unwrap_or(token.expires_at));
+    Ok((format!("token {}", token.name), Some(expires)))
+}
+
 impl Operation for TokenAdd {
     type Output = NewToken;
     const DECLARATION: Declaration =
@@ -181,6 +202,7 @@ impl Operation for TokenAdd {
         let (caller, now) = (&context.caller, clock::timestamp());
         let Grant { scopes, hosts } =
             Grant::new(caller, self.scopes, &self.hosts, &context.config)?;
+        let (created_by, own_expiry) = creator(context).await?;
         let token = format!(
             "{TOKEN_PREFIX}{}",
             random::token::<32>(&SystemRandom::new())
@@ -190,9 +212,9 @@ impl Operation for TokenAdd {
             name: self.name,
             scopes,
             hosts,
-            created_by: caller.name(),
+            created_by,
             created_at: now,
-            expires_at: expiry(self.valid_seconds, caller.expires, now)?,
+            expires_at: expiry(self.valid_seconds, own_expiry, now)?,
         };
         match context.storage().token_add(&record, TOKENS_MAX).await {
             Ok(()) => Ok(NewToken {

@@ -69,7 +69,10 @@ impl AdminAccess for Postgres {
     }
 
     async fn token_remove(&self, host: Option<&str>, name: &str) -> Result<bool, Error> {
-        let sql = "DELETE FROM api_token WHERE ($1::text IS NULL OR hosts = $1) AND name = $2 RETURNING id";
+        let sql = "WITH RECURSIVE family (name) AS (
+                       SELECT name FROM api_token WHERE ($1::text IS NULL OR hosts = $1) AND name = $2
+                       UNION SELECT t.name FROM api_token t JOIN family f ON t.created_by = 'token ' || f.name)
+                   DELETE FROM api_token WHERE name IN (SELECT name FROM family) RETURNING id";
         let removed = self.write(sqlx::query(sql).bind(host).bind(name)).await?;
         Ok(!removed.is_empty())
     }

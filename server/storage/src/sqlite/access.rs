@@ -66,7 +66,10 @@ impl AdminAccess for Sqlite {
 
     async fn token_remove(&self, host: Option<&str>, name: &str) -> Result<bool, Error> {
         let (host, name) = (host.map(str::to_owned), name.to_owned());
-        let sql = "DELETE FROM api_token WHERE (?1 IS NULL OR hosts = ?1) AND name = ?2";
+        let sql = "WITH RECURSIVE family (name) AS (
+                       SELECT name FROM api_token WHERE (?1 IS NULL OR hosts = ?1) AND name = ?2
+                       UNION SELECT t.name FROM api_token t JOIN family f ON t.created_by = 'token ' || f.name)
+                   DELETE FROM api_token WHERE name IN (SELECT name FROM family)";
         self.write(move |connection| Ok(execute(connection, sql, params![host, name])? > 0))
             .await
     }

@@ -59,7 +59,13 @@ pub async fn tokens_are_unique_limited_and_removed(bench: &mut Bench) {
     assert!(!s.token_remove(Some("one"), "c").await.unwrap());
     assert_eq!(s.token_list(Some("one"), "", 9).await.unwrap(), [b]);
     assert!(s.token_remove(Some("one"), "b").await.unwrap());
+    for (name, creator) in [("child", "token c"), ("grandchild", "token child")] {
+        let mut created = token(name, &[]);
+        created.created_by = creator.into();
+        s.token_add(&created, 9).await.unwrap();
+    }
     assert!(s.token_remove(None, "c").await.unwrap());
+    assert_eq!(s.token_list(None, "", 9).await.unwrap(), [token("a", &[])]);
     assert_eq!(s.token_get("hash of c").await.unwrap(), None);
 }
 
