@@ -30,6 +30,12 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
         host,
         done: 0,
     };
+    // They would give access to a later host of the same name.
+    for token in storage.token_list(None, "", u32::MAX).await? {
+        if token.hosts.iter().any(|own| own == host) {
+            storage.token_remove(None, &token.name).await?;
+        }
+    }
     eraser.accounts().await?;
     loop {
         let services = storage.host_services(host, BATCH).await?;
