@@ -32,7 +32,7 @@ pub struct HookInfo {
     pub name: String,
     /// Whether the configuration file defines it. If not, it was added at run time and can be removed.
     pub configured: bool,
-    /// Its URL, the name of its program, or `xmpp:` and its JID.
+    /// Its URL without the path and query, the name of its program, or `xmpp:` and its JID.
     pub target: String,
     /// The hosts whose events it gets. If empty, it gets all events.
     pub hosts: Vec<String>,
@@ -108,6 +108,13 @@ pub(super) async fn list(context: &Context, host: Option<&str>) -> Result<Vec<Ho
     Ok(infos.collect())
 }
 
+/// A URL without its path and query, which often contain a secret.
+fn origin(url: &str) -> String {
+    let (scheme, rest) = url.split_once("://").unwrap_or_default();
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    format!("{scheme}://{authority}")
+}
+
 fn info(running: &Running, states: &[HookState], backlogs: Option<&[HookBacklog]>) -> HookInfo {
     let (hook, queue) = (&running.definition.hook, &running.definition.queue);
     let states = || states.iter().filter(|state| state.queue == *queue);
@@ -115,7 +122,8 @@ fn info(running: &Running, states: &[HookState], backlogs: Option<&[HookBacklog]
     let in_memory: u64 = states().map(|state| state.waiting).sum();
     let last_error = states().filter_map(|state| state.last_error.as_ref()).max();
     let jid = hook.jid.as_ref().map(|jid| format!("xmpp:{jid}"));
-    let target = hook.url.clone().or(jid).or(hook.command.first().cloned());
+    let url = hook.url.as_deref().map(origin);
+    let target = url.or(jid).or(hook.command.first().cloned());
     HookInfo {
         name: hook.name.clone(),
         configured: running.definition.limits.is_none(),

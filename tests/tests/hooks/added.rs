@@ -23,6 +23,14 @@ async fn is_confined_to_its_host(server: &Server, url: &str) -> Result<()> {
         seen.contains("\"app\"") && !seen.contains("\"own\"") && !seen.contains("numeric"),
         "{seen}"
     );
+    let listed: Value = serde_json::from_str(&seen)?;
+    let target = listed["result"][0]["target"]
+        .as_str()
+        .context("no target")?;
+    ensure!(
+        target.matches('/').count() == 2,
+        "a path is shown: {target}"
+    );
     for (operation, arguments, status) in [
         (
             "hook-remove",
