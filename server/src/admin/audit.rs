@@ -6,8 +6,8 @@
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
 
 use eider_storage::{AuditEntry, Error, Storage, Timestamp};
 use parking_lot::Mutex;
@@ -16,8 +16,9 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use super::commands::{Commands, Replies};
-use super::operations::{Caller, Identity, Request, host_of};
+use super::operations::{Caller, Identity, Request, authorize, host_of};
 use super::protocol::{Failure, FailureKind, Reply};
+use crate::access::Windows;
 use crate::clock;
 use crate::config::Config;
 
@@ -30,6 +31,12 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const TEXT_CHARACTERS: usize = 2_000;
 /// Replies on their way from an audited operation to its caller.
 const REPLIES_WAITING: usize = 16;
+/// The refusals of one caller that a member records per window. More could push the other entries out of the log.
+const REFUSALS_MAX: u32 = 500;
+const REFUSALS_WINDOW: Duration = Duration::from_hours(24);
+
+/// The number of refusals by the caller's name.
+static REFUSALS: LazyLock<Mutex<Windows<String>>> = LazyLock::new(Mutex::default);
 
 /// The entries that could not be stored yet.
 #[derive(Default)]
@@ -198,6 +205,27 @@ fn entry_for(caller: &Caller, request: &Request, config: &Config) -> AuditEntry 
     }
 }
 
+/// The refusal of a request, if its caller has been refused too often for it to be recorded.
+fn unrecorded_refusal(caller: &Caller, request: &Request, config: &Config) -> Option<Failure> {
+    let failure = authorize(
+        caller,
+        &request.declaration(),
+        &request.0.addresses(),
+        config,
+    )
+    .err()?;
+    let count = REFUSALS
+        .lock()
+        .count(caller.name(), REFUSALS_WINDOW, Instant::now());
+    if count == REFUSALS_MAX + 1 {
+        tracing::warn!(
+            caller = caller.name(),
+            "too many refused requests; the audit log omits this caller's refusals for up to a day"
+        );
+    }
+    (count > REFUSALS_MAX).then_some(failure)
+}
+
 /// Runs a request and records it. The last reply is sent after the outcome has been stored.
 pub(super) async fn run(
     commands: Arc<Commands>,
@@ -205,6 +233,11 @@ pub(super) async fn run(
     request: Request,
     replies: Replies,
 ) {
+    if let Some(failure) = unrecorded_refusal(&caller, &request, &commands.config.get()) {
+        // The caller may be gone.
+        let _ = replies.send(Reply::Failed { failure }).await;
+        return;
+    }
     let (storage, changes) = (&commands.storage, request.declaration().changes);
     let mut entry = entry_for(&caller, &request, &commands.config.get());
     if !changes && let Err(error) = storage.audit_put(&entry).await {
@@ -296,6 +329,19 @@ mod tests {
         }
         storage.close().await;
         std::fs::remove_dir_all(&config.data_directory).unwrap();
+    }
+
+    #[test]
+    fn only_refusals_beyond_the_limit_are_not_recorded() {
+        let request = json!({ "request": "user-remove", "account": "anna@localhost" });
+        let request: Request = serde_json::from_value(request).unwrap();
+        let (config, mut caller) = (Config::default(), Caller::CONTROL_SOCKET);
+        caller.scopes = crate::admin::operations::Limit::Only(Vec::new());
+        for _ in 0..REFUSALS_MAX {
+            assert!(unrecorded_refusal(&caller, &request, &config).is_none());
+        }
+        assert!(unrecorded_refusal(&caller, &request, &config).is_some());
+        assert!(unrecorded_refusal(&Caller::CONTROL_SOCKET, &request, &config).is_none());
     }
 
     #[test]
