@@ -34,3 +34,6 @@ CREATE TRIGGER host_size_less AFTER DELETE ON account FOR EACH ROW EXECUTE FUNCT
 
 -- Covers the sum for a host's upload quota.
 CREATE INDEX upload_host ON upload (host, expires_at) INCLUDE (size, stored_at, made_at);
+
+-- For paging through the unused invitations.
+CREATE INDEX invitation_unused ON invitation (created_at, id) WHERE state = 0;

@@ -23,3 +23,6 @@ END;
 
 -- Covers the sum for a host's upload quota.
 CREATE INDEX upload_host ON upload (host, expires_at, size, stored_at, made_at);
+
+-- For paging through the unused invitations.
+CREATE INDEX invitation_unused ON invitation (created_at, id) WHERE state = 0;
