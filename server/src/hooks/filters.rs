@@ -14,14 +14,14 @@ use serde_json::{Value, json};
 use super::events::{describe, event, hosts_of, printable};
 use super::running::Outcome;
 use super::{Hooks, Running, Shared, filter_bit};
-use crate::config::{HookFallback, HookFilter};
+use crate::config::{Hook, HookFallback, HookFilter};
 use crate::destination::Destination;
 use crate::spec::Component;
 
 /// An action that at least one hook must be asked about.
 pub struct Question {
-    hooks: Vec<Arc<Running>>,
-    event: HookEvent,
+    /// Each hook with the event that it is sent.
+    calls: Vec<(Arc<Running>, HookEvent)>,
 }
 
 #[derive(Deserialize)]
@@ -35,17 +35,23 @@ impl Question {
         shared: &Shared,
         kind: HookFilter,
         hosts: &[&str],
-        data: impl FnOnce() -> Value,
+        data: impl Fn(&Hook) -> Value,
     ) -> Option<Question> {
         let mut hooks = shared.running.read().clone();
         hooks.retain(|running| {
             let hook = &running.definition.hook;
             hook.filters.contains(&kind) && hook.covers(hosts)
         });
-        (!hooks.is_empty()).then(|| Question {
-            hooks,
-            event: event(&format!("filter.{kind}"), "", data()),
-        })
+        let mut calls = Vec::new();
+        for running in hooks {
+            let event = event(
+                &format!("filter.{kind}"),
+                "",
+                data(&running.definition.hook),
+            );
+            calls.push((running, event));
+        }
+        (!calls.is_empty()).then_some(Question { calls })
     }
 
     /// Asks the hooks. Each one's timeout starts when it is asked.
@@ -53,8 +59,8 @@ impl Question {
     /// # Errors
     /// The error for the sender, if the action is not allowed.
     pub async fn ask(self) -> Result<(), StanzaError> {
-        for hook in &self.hooks {
-            let verdict = hook.call(&self.event).await.and_then(|answer| {
+        for (hook, event) in &self.calls {
+            let verdict = hook.call(event).await.and_then(|answer| {
                 let verdict = serde_json::from_slice::<Verdict>(&answer);
                 verdict.map_err(|_| {
                     r#"the answer to a filter is not JSON with "allow": true or false"#.to_owned()
@@ -119,7 +125,7 @@ impl Hooks {
         if kind == HookFilter::RoomJoin && !may_be_room {
             return None;
         }
-        Question::new(shared, kind, &hosts_of(&config, [from, &to]), || {
+        Question::new(shared, kind, &hosts_of(&config, [from, &to]), |hook| {
             let mut data = match kind {
                 // The stanza of a join is left out, because it can contain the room's password.
                 HookFilter::RoomJoin => {
@@ -127,7 +133,8 @@ impl Hooks {
                 }
                 _ => describe(&stanza.rewrite().from(from.clone()).to(to.clone()).build()),
             };
-            data["address"] = json!(address);
+            // The recipient's host must not learn where the users of other hosts connect from.
+            data["address"] = json!(address.filter(|_| hook.covers(&[from.domain()])));
             data
         })
     }
@@ -143,8 +150,7 @@ impl Hooks {
         invitation: Option<&str>,
     ) -> Result<(), StanzaError> {
         let kind = HookFilter::Registration;
-        let data =
-            || json!({ "account": account.as_str(), "address": address, "invitation": invitation });
+        let data = |_: &Hook| json!({ "account": account.as_str(), "address": address, "invitation": invitation });
         let shared = self.wanting(filter_bit(kind));
         match shared.and_then(|shared| Question::new(shared, kind, &[account.domain()], data)) {
             Some(question) => question.ask().await,

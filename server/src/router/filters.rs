@@ -38,6 +38,10 @@ impl Router {
             return None;
         }
         let question = hooks.about_stanza(&from.full, stanza, from.peer())?;
+        // The hook may belong to the host beyond the barrier.
+        if self.refuse_separated(from, stanza) {
+            return Some(Box::pin(std::future::ready(After::Done)));
+        }
         let (from, stanza) = (from.clone(), stanza.clone());
         Some(Box::pin(async move {
             let Err(error) = question.ask().await else {

@@ -82,6 +82,25 @@ async fn only_the_sender_waits_and_its_order_is_kept() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn a_hosts_filter_gets_neither_isolated_messages_nor_foreign_addresses() -> Result<()> {
+    let mut hook = Webhook::start().await?;
+    let hosts = "hosts = [{ name = 'localhost' }, { name = 'other.localhost' }, { name = 'alone.localhost', isolated = true }]";
+    let options = "filters = ['message']\non_failure = 'refuse'\nhosts = ['other.localhost', 'alone.localhost']";
+    let server = start(&format!("{hosts}{}", hook.section("gate", options))).await?;
+    let mut anna = online(&server, "anna").await?;
+    say(&mut anna, "carl@alone.localhost", "secret").await?;
+    say(&mut anna, "carl@other.localhost", "open").await?;
+    let event = hook.call().await?.answer(200, ALLOW);
+    ensure!(
+        event["data"]["body"] == "open" && event["data"]["address"].is_null(),
+        "{event}"
+    );
+    let refusal = message(&mut anna).await?;
+    ensure!(refusal.to_string().contains("not-allowed"), "{refusal}");
+    Ok(())
+}
+
 /// Registers carl in one of the ways, and returns whether that was refused with the filter's reason.
 async fn is_refused(server: &Server, way: &str, token: &str) -> Result<bool> {
     if way == "page" {
