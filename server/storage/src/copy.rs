@@ -19,6 +19,9 @@ use left_out::LeftOut;
 /// Where the target remembers, until the copy is done, what it is a copy of. No server opens a database that has it.
 pub(crate) const MARK: &str = "copied_from";
 
+/// Every server that has run writes to this table. A target counts as empty nevertheless, and a copy replaces these rows.
+const HISTORY: &str = "metric_history";
+
 /// Versions whose tables are those of [`TABLES`], as far as they had them.
 const READABLE: std::ops::RangeInclusive<i64> = 2..=postgres_migrate::NEWEST;
 const _: () = assert!(postgres_migrate::NEWEST == sqlite_migrate::NEWEST);
@@ -290,6 +293,10 @@ impl Side {
     async fn finish_copy(&mut self, rest: &[String]) -> Result<(), Error> {
         let unmark = format!("DELETE FROM meta WHERE key = '{MARK}'");
         let statements: Vec<_> = rest.iter().cloned().chain([unmark]).collect();
+        self.transaction(statements).await
+    }
+
+    async fn transaction(&mut self, statements: Vec<String>) -> Result<(), Error> {
         match self {
             Side::Sqlite(side) => {
                 let all = format!("BEGIN; {}; COMMIT", statements.join("; "));
@@ -361,8 +368,8 @@ async fn check_target(target: &mut Side, from: Option<&str>) -> Result<(), Error
         }
         None => {}
     }
-    for table in TABLES.iter().filter(|table| table.name != "meta") {
-        if target.last_key(table).await?.is_some() {
+    for table in TABLES {
+        if !["meta", HISTORY].contains(&table.name) && target.last_key(table).await?.is_some() {
             return Err(Error::Conflict("the target is not empty"));
         }
     }
@@ -377,6 +384,12 @@ async fn run(
 ) -> Result<Vec<TableCount>, Error> {
     check_target(target, Some(from)).await?;
     target.set_mark(from).await?;
+    // What a server wrote while it ran on the empty target, such as the state of its alerts, would fail the final comparison.
+    let clear = vec![
+        format!("DELETE FROM {HISTORY}"),
+        format!("DELETE FROM meta WHERE key <> '{MARK}'"),
+    ];
+    target.transaction(clear).await?;
     let mut left_out = LeftOut::default();
     for table in TABLES {
         // The server's own values are few and may be there already: they are written again.

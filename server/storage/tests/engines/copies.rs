@@ -7,8 +7,8 @@ use crate::conformance::{ARCHIVED, account, at, fill, row, single};
 use crate::server::Postgres;
 use crate::sqlite::Directory;
 use eider_storage::{
-    AccountId, ArchiveFilter, Config, Direction, Error, PageRequest, Position, PostgresConfig,
-    SqliteConfig, Storage,
+    AccountId, ArchiveFilter, Config, Direction, Error, MetricRow, PageRequest, Position,
+    PostgresConfig, SqliteConfig, Storage,
 };
 
 /// How many rows of the archive have this word.
@@ -47,6 +47,21 @@ async fn filled(config: &Config, messages: i64) -> (AccountId, AccountId) {
     (alice, gone)
 }
 
+/// Leaves what a server without accounts does.
+async fn was_started(config: &Config) {
+    let s = eider_storage::open(config).await.expect("opens");
+    let history = MetricRow {
+        step_seconds: 300,
+        at: at(1),
+        member: "unused".into(),
+        seconds: 1,
+        content: "{}".into(),
+    };
+    s.metric_rows_put(&[history]).await.expect("stores");
+    s.meta_set("alerts", b"{}").await.expect("stores");
+    s.close().await;
+}
+
 /// The database at `config` is used like the one it is a copy of.
 async fn goes_on(config: &Config, alice: AccountId, next: i64) -> Vec<eider_storage::TableCount> {
     let s = eider_storage::open(config).await.expect("opens");
@@ -71,6 +86,7 @@ async fn there_and_back() {
     let from = Config::Sqlite(SqliteConfig::new(directory.file("first")));
     let to = Config::Postgres(PostgresConfig::new(url));
     let (alice, gone) = filled(&from, 2500).await;
+    was_started(&to).await;
 
     let told = AtomicU64::new(0);
     let progress = |_: &str, rows: u64| {
@@ -90,6 +106,7 @@ async fn there_and_back() {
     let before = goes_on(&to, alice, 2531).await;
 
     let back = Config::Sqlite(SqliteConfig::new(directory.file("second")));
+    was_started(&back).await;
     assert_eq!(
         eider_storage::copy(&to, &back, &|_, _| {})
             .await
