@@ -66,8 +66,8 @@ impl Grant {
         })
     }
 
-    /// The caller who holds these rights until `expires`. Its address is not set yet.
-    pub fn caller(self, identity: Identity, expires: Timestamp) -> Caller {
+    /// The caller who holds these rights. Its address is not set yet.
+    pub fn caller(self, identity: Identity) -> Caller {
         Caller {
             identity,
             front_end: FrontEnd::Http,
@@ -77,7 +77,6 @@ impl Grant {
                 false => Limit::Only(self.hosts),
             },
             peer: None,
-            expires: Some(expires),
         }
     }
 }
@@ -112,7 +111,7 @@ mod tests {
                 scopes,
                 hosts: Vec::new(),
             }
-            .caller(Identity::SystemUser, Timestamp(0));
+            .caller(Identity::SystemUser);
             Grant::new(&caller, vec![wanted.to_owned()], &[], &Config::default()).is_ok()
         };
         assert!(

@@ -106,7 +106,7 @@ fn caller_of(token: Option<ApiToken>, parts: &StreamParts, peer: Peer) -> Result
             date(expires_at)
         )));
     }
-    let mut caller = Grant { scopes, hosts }.caller(Identity::Token { id, name }, expires_at);
+    let mut caller = Grant { scopes, hosts }.caller(Identity::Token { id, name });
     caller.peer = Some(peer.address.ip());
     Ok(caller)
 }

@@ -165,14 +165,11 @@ impl Internal {
             return Err(ended());
         };
         let session = ticket.id.clone();
-        let mut caller = grant.caller(
-            Identity::Console {
-                account,
-                session,
-                token,
-            },
-            Timestamp(ticket.expires),
-        );
+        let mut caller = grant.caller(Identity::Console {
+            account,
+            session,
+            token,
+        });
         caller.peer = Some(peer.address.ip());
         Ok(caller)
     }

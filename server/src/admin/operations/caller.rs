@@ -3,7 +3,6 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use eider_storage::Timestamp;
 use eider_xmpp::jid::Jid;
 
 use super::{Declaration, FrontEnd};
@@ -78,8 +77,6 @@ pub struct Caller {
     pub hosts: Limit,
     /// The client's address, if the request came over the network.
     pub peer: Option<IpAddr>,
-    /// When its token or console session expires.
-    pub expires: Option<Timestamp>,
 }
 
 impl Caller {
@@ -95,7 +92,6 @@ impl Caller {
             scopes: Limit::All,
             hosts: Limit::All,
             peer: None,
-            expires: None,
         }
     }
 
@@ -113,7 +109,6 @@ impl Caller {
             scopes: Limit::All,
             hosts: Limit::Only(Vec::from_iter(is_admin.then(|| host.to_owned()))),
             peer: session.peer(),
-            expires: None,
         }
     }
 

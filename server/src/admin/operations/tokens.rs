@@ -33,7 +33,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
 ];
 
 inputs! {
-    /// Creates an API token. It cannot have more scopes or hosts than its creator, or expire later.
+    /// Creates an API token. It cannot have more scopes or hosts than its creator, or outlast the token that creates it.
     pub struct TokenAdd {
         /// A unique name of at most 64 letters, digits, dots, hyphens and underscores.
         pub name: String,
@@ -172,16 +172,13 @@ async fn creator(context: &Context) -> Result<(String, Option<Timestamp>), Failu
         token: Some(id), ..
     }) = &caller.identity
     else {
-        return Ok((caller.name(), caller.expires));
+        return Ok((caller.name(), None));
     };
     let Some(token) = context.storage().token_get(id).await? else {
         let what = "your token has been revoked";
         return Err(Failure::new(FailureKind::Unauthenticated, what));
     };
-    let expires = token
-        .expires_at
-        .min(caller.expires.unwrap_or(token.expires_at));
-    Ok((format!("token {}", token.name), Some(expires)))
+    Ok((format!("token {}", token.name), Some(token.expires_at)))
 }
 
 impl Operation for TokenAdd {
