@@ -18,7 +18,7 @@ use crate::cluster::peers::payload::HookState;
 use crate::config::hooks::SECRET_PREFIX;
 use crate::config::{Hook, HookEventKind, HookFallback, HookFilter};
 use crate::hooks::added::Added;
-use crate::hooks::{Running, discard};
+use crate::hooks::{Running, discard, is_address_outside};
 
 /// The most added hooks of one host, and of the server itself.
 const PER_HOST_MAX: usize = 8;
@@ -190,6 +190,12 @@ fn prepare(context: &Context, new: HookAdd) -> Result<Added, Failure> {
         let what = format!("this target is not allowed, because {option} is not set");
         return Err(Failure::new(FailureKind::Usage, what)
             .hint("set it in the configuration file, then run `eider reload`"));
+    }
+    let url = added.url.as_deref();
+    if url.is_some_and(|url| is_address_outside(url, &allowed.networks)) {
+        let what = "the address of the URL is outside hook_api.networks";
+        return Err(Failure::new(FailureKind::Usage, what)
+            .hint("use another address, or add its network to that option"));
     }
     Ok(added)
 }

@@ -26,6 +26,7 @@ pub use self::backlog::discard;
 pub use self::copies::Courier;
 pub use self::events::{account_events, report_events};
 pub use self::running::{Definition, Running};
+pub use self::webhook::is_address_outside;
 
 use self::added::Added;
 use crate::cluster::peers::Peers;

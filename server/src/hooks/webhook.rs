@@ -1,7 +1,7 @@
 //! Sends events to a URL as POST requests, signed as the Standard Webhooks specification describes.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -116,6 +116,14 @@ impl Connector {
         stream.set_nodelay(true)?;
         Ok(TokioIo::new(stream))
     }
+}
+
+/// Whether the URL's host is an IP address outside these networks. A name can only be checked when it is resolved.
+pub fn is_address_outside(url: &str, networks: &[IpNet]) -> bool {
+    let url = url.parse::<Uri>().unwrap_or_default();
+    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+    host.parse::<IpAddr>()
+        .is_ok_and(|ip| !is_within(&SocketAddr::new(ip, 0), networks))
 }
 
 /// An IPv4 address that is written as IPv6 counts as IPv4, because that is where the connection goes.

@@ -79,12 +79,14 @@ async fn added_hooks_reach_only_what_the_configuration_allows() -> Result<()> {
     run(&server, "reload", "").await?;
     run(&server, &add, "").await?;
     fails(&server, &add, "already exists").await?;
-    run(
-        &server,
-        &format!("hook add numeric --events report --url {}", hook.url),
-        "",
-    )
-    .await?;
+    let numeric = format!("hook add numeric --events report --url {}", hook.url);
+    fails(&server, &numeric, "outside hook_api.networks").await?;
+    // An address that was allowed when the hook was added is checked again for each connection.
+    server.change_config(LOOPBACK)?;
+    run(&server, "reload", "").await?;
+    run(&server, &numeric, "").await?;
+    server.change_config("hook_api.networks = ['127.0.0.2/32']")?;
+    run(&server, "reload", "").await?;
     for name in ["app", "numeric"] {
         fails(
             &server,
