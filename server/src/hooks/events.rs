@@ -240,7 +240,10 @@ impl Running {
     /// # Errors
     /// Why the hook did not accept it.
     pub async fn test(&self) -> Result<(), String> {
-        self.notify(&event("test", "", json!({}))).await
+        // Only the caller learns of a failure. If it were recorded, an idle hook would count as failing until its next event.
+        self.call(&event("test", "", json!({}))).await?;
+        self.succeeded(super::running::Outcome::Accepted);
+        Ok(())
     }
 }
 

@@ -94,6 +94,7 @@ async fn added_hooks_reach_only_what_the_configuration_allows() -> Result<()> {
             "no address in hook_api.networks",
         )
         .await?;
+        ensure!(listed(&server, name).await?["failing"] == false);
     }
     ensure!(hook.is_idle());
 
