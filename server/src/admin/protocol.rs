@@ -171,7 +171,7 @@ impl From<changes::Error> for Failure {
                 "to change its password, run: eider user passwd {jid}"
             )),
             Error::Missing(_) => Self::new(FailureKind::NotFound, what).hint("eider user list"),
-            Error::HostFull => Self::new(FailureKind::Usage, what)
+            Error::HostFull => Self::new(FailureKind::Failed, what)
                 .hint("remove an account, or raise the host's max_accounts"),
             Error::Password(_) => Self::new(FailureKind::Usage, what),
             Error::Failed(_) => Self::new(FailureKind::Failed, what),
