@@ -93,10 +93,15 @@ command = ['sh', '-c', 'yes | head -c 1000000']
 #[tokio::test]
 async fn custom_commands_run_within_their_limits() -> Result<()> {
     let server = Server::start(Kind::Eider, COMMANDS)?;
-    ensure!(run(&server, "run greet whom=$(id)", "").await? == "$(id), ");
+    ensure!(run(&server, "run greet whom=$(id) --host localhost", "").await? == "$(id), localhost");
     for (arguments, error) in [
-        ("greet", "the argument whom is missing"),
-        ("greet whom=a path=b", "has no argument path"),
+        ("greet whom=a", "needs a host"),
+        ("greet --host other.localhost", "offered for the host"),
+        ("greet --host localhost", "the argument whom is missing"),
+        (
+            "greet whom=a path=b --host localhost",
+            "has no argument path",
+        ),
         ("fail", "exit status: 4: no disk"),
         ("hang", "killed after 1 s"),
         ("other", "there is no command other"),

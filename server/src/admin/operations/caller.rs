@@ -167,9 +167,11 @@ pub fn authorize(
         return Ok(());
     }
     if concerns.is_empty() {
-        return refuse(format!(
+        let what = format!(
             "this {name} request concerns all hosts, and you do not administer all of them"
-        ));
+        );
+        return Err(Failure::new(FailureKind::Forbidden, what)
+            .hint("if it takes a host, name yours: --host, or `host` in the API"));
     }
     for address in concerns {
         if !host_of(address, config).is_some_and(|host| caller.hosts.allows(host)) {

@@ -141,10 +141,18 @@ impl Operation for CommandRun {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let name = &self.name;
         let found = offered(&context.config, self.host.as_deref()).find(|one| one.name == *name);
-        let command = found.ok_or_else(|| {
-            Failure::new(FailureKind::NotFound, format!("there is no command {name}"))
-                .hint("eider run")
+        let missing = |what: String| Failure::new(FailureKind::NotFound, what);
+        let command = found.ok_or_else(|| match &self.host {
+            // The same for a command of other hosts, whose name this caller must not learn.
+            Some(host) => missing(format!("no command {name} is offered for the host {host}"))
+                .hint("check the name, and that the command's `hosts` include this host"),
+            None => missing(format!("there is no command {name}")).hint("eider run"),
         })?;
+        if self.host.is_none() && !command.hosts.is_empty() {
+            let what = format!("the command {name} needs a host");
+            let hint = format!("name one with --host: {}", command.hosts.join(", "));
+            return Err(Failure::new(FailureKind::Usage, what).hint(hint));
+        }
         let program = self
             .program(command)
             .map_err(|what| Failure::new(FailureKind::Usage, what))?;
