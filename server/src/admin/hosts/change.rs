@@ -206,6 +206,14 @@ async fn change(
     for _ in 0..ATTEMPTS {
         let before = Snapshot::read(context).await?;
         if before.is_in_file(name) {
+            if live.is_some_and(|live| live.reloader.sources().file.is_none()) {
+                let what = format!(
+                    "{name} comes from the server's start-up options, so commands cannot change it"
+                );
+                return Err(usage(what).hint(
+                    "restart the server with a configuration file that defines it, or add another host with `eider host add`",
+                ));
+            }
             let what = format!(
                 "{name} is defined in the configuration file, so commands cannot change it"
             );
