@@ -25,7 +25,9 @@ pub(super) async fn serve(
         let (listener, place) = bind("listeners.http", internal.socket_addresses()).await?;
         let _ = state.links.listener.set(place);
         tokio::spawn(http::serve(listener, state.clone(), metrics.clone()));
-        lines.push(format!("http {place} /metrics /healthz /readyz"));
+        lines.push(format!(
+            "http {place} /metrics /healthz /readyz /console /api/v1"
+        ));
     }
     if health.enabled {
         let (listener, place) = bind("listeners.health", health.socket_addresses()).await?;
