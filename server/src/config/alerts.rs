@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Config;
 use super::schema::section;
 use super::validate::Findings;
-use crate::metrics::conditions::{self, CONDITIONS, Condition, Trigger};
+use crate::metrics::conditions::{self, CONDITIONS, Condition, Measure, Trigger};
 
 /// Each recipient gets a message of its own.
 const RECIPIENTS_MAX: usize = 20;
@@ -67,6 +67,13 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         alerts.window_seconds,
         shortest..=3_600,
     );
+    for (name, &threshold) in &alerts.thresholds {
+        let measure = conditions::named(name).map(|condition| condition.measure);
+        if threshold > 100 && matches!(measure, Some(Measure::Percent { .. })) {
+            let what = "is a percentage, so its threshold must be between 0 and 100";
+            found.add("alerts.thresholds", name, what);
+        }
+    }
     let names = [
         ("alerts.disabled", Vec::from_iter(&alerts.disabled)),
         ("alerts.thresholds", alerts.thresholds.keys().collect()),
