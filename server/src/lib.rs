@@ -29,6 +29,7 @@ mod networks;
 mod pipeline;
 mod programs;
 mod pubsub;
+mod random;
 mod router;
 mod s2s;
 mod sealed_ids;

@@ -1,4 +1,5 @@
 //! Decodes text files as editors and shells save them: removes byte-order marks, and reports encodings other than UTF-8.
+//! Also tells which characters can be shown.
 
 /// U+FEFF in UTF-8: what Windows puts before a text.
 const MARK: &str = "\u{feff}";
@@ -35,6 +36,11 @@ pub fn is_utf16(bytes: &[u8]) -> bool {
         [first, 0, ..] => *first != 0,
         _ => false,
     }
+}
+
+/// Whether a character is safe on one line of XML and of a terminal.
+pub fn is_printable(c: char) -> bool {
+    !c.is_control() && !matches!(c, '\u{fffe}' | '\u{ffff}')
 }
 
 #[cfg(test)]

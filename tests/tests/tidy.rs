@@ -93,7 +93,7 @@ const LAYERS: [(&str, &str); 10] = [
 ];
 /// What knows no other part, and what every part may import.
 const ANYWHERE: &str =
-    "clock errors fault lifecycle metrics networks programs sealed_ids tasks text trace";
+    "clock errors fault lifecycle metrics networks programs random sealed_ids tasks text trace";
 
 struct Source {
     /// Relative to the repository.

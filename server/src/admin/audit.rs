@@ -21,6 +21,7 @@ use super::protocol::{Failure, FailureKind, Reply};
 use crate::access::Windows;
 use crate::clock;
 use crate::config::Config;
+use crate::random;
 
 /// How long a change waits for each write of its entry.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -149,10 +150,9 @@ pub fn entry(
             *argument = Value::from(shortened(&text) + "…");
         }
     }
-    let (at, mut random) = (clock::timestamp(), [0; 4]);
-    aws_lc_rs::rand::fill(&mut random).expect("the system has randomness");
+    let at = clock::timestamp();
     AuditEntry {
-        id: format!("{}{:08x}", id_at(at), u32::from_ne_bytes(random)),
+        id: format!("{}{:08x}", id_at(at), u32::from_ne_bytes(random::bytes())),
         at,
         host: None,
         caller,

@@ -10,7 +10,7 @@ use eider_storage::Timestamp;
 use parking_lot::Mutex;
 
 use super::grant::{Grant, hash};
-use crate::stream::random;
+use crate::random;
 
 /// How long a link can be used.
 pub const VALID_SECONDS: u32 = 10 * 60;

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use aws_lc_rs::rand;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use eider_storage::{HookBacklog, Timestamp};
@@ -19,6 +18,7 @@ use crate::config::hooks::SECRET_PREFIX;
 use crate::config::{Hook, HookEventKind, HookFallback, HookFilter};
 use crate::hooks::added::Added;
 use crate::hooks::{Running, discard, is_address_outside};
+use crate::random;
 
 /// The most added hooks of one host, and of the server itself.
 const PER_HOST_MAX: usize = 8;
@@ -140,12 +140,6 @@ fn info(running: &Running, states: &[HookState], backlogs: Option<&[HookBacklog]
     }
 }
 
-fn random<const BYTES: usize>() -> [u8; BYTES] {
-    let mut bytes = [0; BYTES];
-    rand::fill(&mut bytes).expect("the system has randomness");
-    bytes
-}
-
 fn unique<T: Ord>(mut all: Vec<T>) -> Vec<T> {
     all.sort();
     all.dedup();
@@ -157,11 +151,11 @@ fn prepare(context: &Context, new: HookAdd) -> Result<Added, Failure> {
     if let Some(host) = &new.host {
         context.require_host(host)?;
     }
-    let secret = || format!("{SECRET_PREFIX}{}", STANDARD.encode(random::<32>()));
+    let secret = || format!("{SECRET_PREFIX}{}", STANDARD.encode(random::bytes::<32>()));
     let normalised =
         |jid: String| BareJid::parse(&jid).map_or(jid, |parsed| parsed.as_str().to_owned());
     let added = Added {
-        queue: format!("{}#{:016x}", new.name, u64::from_be_bytes(random())),
+        queue: format!("{}#{:016x}", new.name, u64::from_be_bytes(random::bytes())),
         name: new.name,
         events: unique(new.events),
         filters: unique(new.filters),

@@ -133,6 +133,11 @@ impl Failure {
         }
     }
 
+    /// A failure that is caused by the request's arguments.
+    pub fn usage(what: impl Into<String>) -> Self {
+        Self::new(FailureKind::Usage, what)
+    }
+
     /// Whether the request may have taken effect nevertheless. A lost commit keeps the kind that older members know.
     pub fn is_outcome_unknown(&self) -> bool {
         let lost_commit = eider_storage::Error::Unknown(String::new()).to_string();

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 use crate::c2s::session::{Session, SessionParts, after_panic};
 use crate::config::{Config, ResourceConflict};
+use crate::random;
 use crate::sessions::control::Control;
 use crate::sessions::control::Resume;
 use crate::sessions::ledger::Acknowledged;
@@ -25,7 +26,7 @@ use crate::sessions::resumable::Lineage;
 use crate::sessions::{NoPlace, SessionHandle, Sessions};
 use crate::stream::Kick;
 use crate::stream::wire::{Read, Wire};
-use crate::stream::{Authenticated, GoesOn, Identity, Inline, LoginBasis, random};
+use crate::stream::{Authenticated, GoesOn, Identity, Inline, LoginBasis};
 
 /// How long a client has to receive the last bytes after its stream is closed.
 const CLOSE_TIME: Duration = Duration::from_secs(2);

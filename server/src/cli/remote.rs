@@ -12,7 +12,7 @@ use self::connection::Connection;
 use super::Global;
 use crate::admin::api::{Arguments, Endpoint, Line, PAGE_MAX, position};
 use crate::admin::operations::{Paging, Request};
-use crate::admin::protocol::{Failure, FailureKind, Reply};
+use crate::admin::protocol::{Failure, Reply};
 use crate::admin::sessions::SILENT_MEMBERS;
 
 /// The options that select a remote server.
@@ -29,13 +29,9 @@ pub struct Remote {
     ca_file: Option<PathBuf>,
 }
 
-fn usage(what: impl Into<String>) -> Failure {
-    Failure::new(FailureKind::Usage, what)
-}
-
 /// The failure of a command that the API does not offer.
 pub fn local_only() -> Failure {
-    usage("this command works only on the server's own machine")
+    Failure::usage("this command works only on the server's own machine")
         .hint("run it there, without --server")
 }
 
@@ -47,7 +43,7 @@ pub fn check_options(global: &Global, is_local: bool) -> Result<(), Failure> {
     let remote = &global.remote;
     if !remote.is_set() {
         return match remote.token_file.is_some() || remote.ca_file.is_some() {
-            true => Err(usage("--token-file and --ca-file need --server")),
+            true => Err(Failure::usage("--token-file and --ca-file need --server")),
             false => Ok(()),
         };
     }
@@ -55,7 +51,7 @@ pub fn check_options(global: &Global, is_local: bool) -> Result<(), Failure> {
         return Err(local_only());
     }
     if !global.set.is_empty() || global.data_directory.is_some() {
-        return Err(usage(
+        return Err(Failure::usage(
             "--set and --data-directory cannot be used with --server",
         ));
     }
@@ -96,7 +92,8 @@ impl Remote {
         let declaration = request.declaration();
         let endpoint = Endpoint::find(declaration.name).ok_or_else(local_only)?;
         let arguments = request.0.arguments().and_then(serde_json::from_value);
-        let mut arguments: Arguments = arguments.map_err(|error| usage(error.to_string()))?;
+        let mut arguments: Arguments =
+            arguments.map_err(|error| Failure::usage(error.to_string()))?;
         // An older server would refuse an argument that it does not know, even if it is not used.
         arguments.retain(|_, value| !value.is_null());
         let connection = Connection::new(self).await?;

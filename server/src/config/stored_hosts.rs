@@ -9,6 +9,7 @@ use super::aliases::fields;
 use super::layers::{host_options, join};
 use super::schema::{Field, Shape};
 use super::{Config, Host, Problem, validate};
+use crate::text::is_printable;
 
 const KEY_BYTES_MAX: usize = 64;
 
@@ -56,9 +57,7 @@ fn flatten(prefix: &str, section: &Value, fields: &[Field], options: &mut HostOp
 /// Some options are sent to clients, and XML cannot carry these characters.
 fn has_control_character(value: &Value) -> bool {
     match value {
-        Value::String(text) => {
-            text.contains(|c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}'))
-        }
+        Value::String(text) => !text.chars().all(is_printable),
         Value::Array(items) => items.iter().any(has_control_character),
         _ => false,
     }

@@ -14,8 +14,9 @@ use tokio::time::{sleep, timeout};
 use super::Shared;
 use super::stream::{ComponentChannel, handshake, serve_as};
 use crate::config::{Config, ExternalComponent};
+use crate::random;
 use crate::s2s::channel::{Channel, StreamEnd};
-use crate::stream::{limits_after_login, random};
+use crate::stream::limits_after_login;
 
 /// Begins to connect wherever the configuration says so and nobody does.
 pub fn begin(shared: &Arc<Shared>, config: &Config) {

@@ -19,10 +19,11 @@ use super::reading::Reading;
 use super::writing::Writing;
 use crate::access::ConnectionPermit;
 use crate::config::{Config, ExternalComponent, Secret};
+use crate::random;
 use crate::s2s::channel::{Channel, StreamEnd};
 use crate::s2s::outbox::give_back;
 use crate::s2s::queue::BREAKS_MAX;
-use crate::stream::{Bytes, limits_after_login, limits_before_login, random};
+use crate::stream::{Bytes, limits_after_login, limits_before_login};
 
 /// A component may take so long to confirm what it has when the server stops.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -15,10 +15,10 @@ use super::Shared;
 use super::gateway::{Gateway, Line, Place, Written};
 use super::privileges::{announcements, presence_for};
 use crate::config::Config;
+use crate::random;
 use crate::s2s::channel::{StreamEnd, WRITE_HIGH_BYTES, Writer};
 use crate::s2s::outbox::RETRY;
 use crate::s2s::queue::{BREAKS_MAX, SUSPECTS, Waiting};
-use crate::stream::random;
 
 /// How long stanzas wait for the first sign that a new connection is ready.
 const READY_TIMEOUT: Duration = Duration::from_secs(1);

@@ -2,7 +2,6 @@
 
 use std::net::IpAddr;
 
-use aws_lc_rs::rand;
 use eider_storage::{Error, HookEvent, Report, Storage};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::{Kind, Stanza};
@@ -12,15 +11,15 @@ use serde_json::{Value, json};
 use super::{Definition, Hooks, Running, added, copies, event_bit};
 use crate::config::{Config, HookEventKind};
 use crate::destination::Destination;
+use crate::random;
+use crate::text::is_printable;
 
 /// The longest text from a hook that is passed on, in characters.
 const TEXT_CHARS: usize = 500;
 
 /// Creates an event with a new id. It is not assigned to a hook yet.
 pub(super) fn event(kind: &str, subject: &str, data: Value) -> HookEvent {
-    let mut random = [0; 16];
-    rand::fill(&mut random).expect("the system has randomness");
-    let id = format!("{:032x}", u128::from_be_bytes(random));
+    let id = format!("{:032x}", u128::from_be_bytes(random::bytes()));
     let at = crate::clock::timestamp();
     let mut body = json!({ "id": id, "type": kind, "timestamp": datetime::format(at.0) });
     body["data"] = data;
@@ -52,8 +51,8 @@ fn for_each<'a>(
 
 /// Shortens a text from a hook, and removes the characters that XML or a terminal cannot take.
 pub(super) fn printable(text: &str) -> String {
-    let is_printable = |c: &char| !c.is_control() && !matches!(c, '\u{fffe}' | '\u{ffff}');
-    text.chars().filter(is_printable).take(TEXT_CHARS).collect()
+    let kept = text.chars().filter(|c| is_printable(*c));
+    kept.take(TEXT_CHARS).collect()
 }
 
 /// The local hosts that these addresses belong to.

@@ -26,7 +26,8 @@ use super::verification::{How, Peer, Proof, too_many};
 use crate::access::ConnectionPermit;
 use crate::config::{Config, Direction, TlsMode};
 use crate::destination::is_served;
-use crate::stream::{Bytes, limits_before_login, random};
+use crate::random;
+use crate::stream::{Bytes, limits_before_login};
 
 /// A new stream follows a login within this time.
 const AFTER_LOGIN: Duration = Duration::from_secs(10);

@@ -285,7 +285,7 @@ impl Pair {
         let settings = shared.config.borrow().clone();
         let settings = &settings.federation;
         let now = Instant::now();
-        let end = now + settings.pause(failures, crate::stream::random::chance());
+        let end = now + settings.pause(failures, crate::random::chance());
         let soonest = end.min(now + Duration::from_secs(settings.pause_seconds.into()));
         let urgent = async {
             while !self.queue.is_urgent() {

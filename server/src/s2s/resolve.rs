@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use crate::config::{Config, TlsMode};
 use crate::dns::Dns;
 use crate::networks::is_allowed;
-use crate::stream::random::chance;
+use crate::random::chance;
 use crate::tls::ascii;
 
 /// Where a system says whom to ask.

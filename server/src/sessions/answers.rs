@@ -10,7 +10,7 @@ use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::stream::random;
+use crate::random;
 
 /// Requests that are under way.
 #[derive(Default)]

@@ -12,10 +12,11 @@ use super::check::{LoginCheck, stored_keys};
 use super::features::Offer;
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Profile, Refusal};
-use super::{Identity, Inline, KnownClient, random};
+use super::{Identity, Inline, KnownClient};
 use crate::access::SessionPermit;
 use crate::config::Host;
 use crate::metrics::LoginOutcome;
+use crate::random;
 use crate::tls::xmpp_addresses;
 
 /// The number of random bytes in the server's half of a SCRAM nonce.

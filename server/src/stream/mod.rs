@@ -15,7 +15,6 @@ mod handover;
 mod inline;
 mod negotiation;
 mod passwords;
-pub mod random;
 mod revocation;
 mod sasl;
 mod sasl2;

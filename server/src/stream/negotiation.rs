@@ -25,11 +25,12 @@ use super::features::{self, Offer};
 use super::sasl::Profile;
 use super::{
     Accepted, Authenticated, LoginBasis, Secured, Start, StreamParts, Transport,
-    limits_after_login, limits_before_login, random,
+    limits_after_login, limits_before_login,
 };
 use crate::access::{Attempt, ConnectionPermit, Meter, PreLoginPermit};
 use crate::config::{Config, Host, TlsMode};
 use crate::metrics::Counted;
+use crate::random;
 use crate::tls::{self, ClientSocket, HandshakeError, TlsFacts, TlsKind};
 
 /// The number of random bytes in a stream id.

@@ -24,7 +24,8 @@ use self::session::{INACTIVITY, PAUSE, REQUESTS, Session, Stream};
 use super::Client;
 use crate::access::ListenerLimits;
 use crate::config::Listener;
-use crate::stream::{Accepted, Secured, Start, StreamParts, limits_after_login, random};
+use crate::random;
+use crate::stream::{Accepted, Secured, Start, StreamParts, limits_after_login};
 use crate::tls::TlsFacts;
 
 /// Where it is.

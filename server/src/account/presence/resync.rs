@@ -22,8 +22,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::broadcast::probe;
 use super::{Presence, push, unavailable_of};
 use crate::cluster::slots::{Slot, Slots};
+use crate::random;
 use crate::sessions::SessionHandle;
-use crate::stream::random;
 
 /// Between two looks at all sessions.
 const SCAN_INTERVAL: Duration = Duration::from_secs(2);

@@ -45,10 +45,6 @@ pub fn is_open_to_host_admins(key: &str) -> bool {
 /// The state and options to store, or `None` to delete the row.
 type Row = Option<(StoredHostState, String)>;
 
-fn usage(what: impl Into<String>) -> Failure {
-    Failure::new(FailureKind::Usage, what)
-}
-
 /// Adds a host, or serves a removed one again.
 pub(in crate::admin) async fn add(
     context: &Context,
@@ -89,7 +85,7 @@ pub(in crate::admin) async fn set(
 ) -> Result<HostChanged, Failure> {
     let name = own_name(context, name)?;
     if options.is_empty() {
-        return Err(usage("no option is named"));
+        return Err(Failure::usage("no option is named"));
     }
     let is_open = |key: &String| {
         // An administrator may appoint others (XEP-0133 §4.29). A token must not: they would get scopes that it lacks.
@@ -158,7 +154,7 @@ pub(in crate::admin) async fn remove(
 }
 
 fn half_erased(name: &str) -> Failure {
-    usage(format!(
+    Failure::usage(format!(
         "the host {name} is being erased, or its erasure was interrupted"
     ))
     .hint(format!(
@@ -176,12 +172,14 @@ fn edited(name: &str, row: Option<&StoredHost>, changes: &HostOptions) -> Result
             options.insert(key.clone(), value.clone());
         }
     }
-    let mut all = Host::from_options(name, &options).map_err(usage)?.options();
+    let mut all = Host::from_options(name, &options)
+        .map_err(Failure::usage)?
+        .options();
     all.retain(|key, _| options.get(key).is_some_and(|value| !value.is_null()));
     let json = serde_json::to_string(&all).unwrap_or_default();
     match json.len() {
         0..=OPTIONS_BYTES_MAX => Ok(json),
-        _ => Err(usage(format!(
+        _ => Err(Failure::usage(format!(
             "the options of a host may have at most {OPTIONS_BYTES_MAX} bytes"
         ))),
     }
@@ -210,14 +208,14 @@ async fn change(
                 let what = format!(
                     "{name} comes from the server's start-up options, so commands cannot change it"
                 );
-                return Err(usage(what).hint(
+                return Err(Failure::usage(what).hint(
                     "restart the server with a configuration file that defines it, or add another host with `eider host add`",
                 ));
             }
             let what = format!(
                 "{name} is defined in the configuration file, so commands cannot change it"
             );
-            return Err(usage(what).hint("edit the file, then run `eider reload`"));
+            return Err(Failure::usage(what).hint("edit the file, then run `eider reload`"));
         }
         let (row, version) = (edit(&before)?, token());
         let info = validate(&before, name, &row)?;
@@ -240,7 +238,7 @@ fn validate(before: &Snapshot, name: &str, row: &Row) -> Result<HostInfo, Failur
     };
     if before.row(name).is_none() && before.rows.len() >= HOSTS_MAX as usize {
         let what = format!("the database already has the maximum of {HOSTS_MAX} hosts");
-        return Err(usage(what).hint("removed hosts count until they are erased"));
+        return Err(Failure::usage(what).hint("removed hosts count until they are erased"));
     }
     match state {
         StoredHostState::Removed => return Ok(HostInfo::stored(name, HostState::Removed)),
@@ -260,7 +258,7 @@ fn validate(before: &Snapshot, name: &str, row: &Row) -> Result<HostInfo, Failur
         .remove(name)
         .or_else(|| takeover(&before.config, &after, name))
     {
-        Some(problem) => Err(usage(problem)),
+        Some(problem) => Err(Failure::usage(problem)),
         None => Ok(HostInfo::stored(name, HostState::Served)),
     }
 }

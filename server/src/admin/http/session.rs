@@ -24,7 +24,8 @@ use crate::admin::protocol::Failure;
 use crate::clock;
 use crate::config::Config;
 use crate::lifecycle::Readiness;
-use crate::stream::{StreamParts, WebLogin, WebRefusal, is_same_password, random};
+use crate::random;
+use crate::stream::{StreamParts, WebLogin, WebRefusal, is_same_password};
 use crate::tls::Seal;
 
 const PURPOSE: &str = "eider console session";

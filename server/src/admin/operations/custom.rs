@@ -15,6 +15,7 @@ use crate::admin::paging::slice;
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::config::{Config, CustomCommand};
 use crate::programs;
+use crate::text::is_printable;
 
 pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<CommandList>(), Entry::of::<CommandRun>()];
 
@@ -211,9 +212,7 @@ impl CommandRun {
 /// A program's output as text that XML and terminals can take.
 fn text(bytes: &[u8]) -> String {
     let mut text = String::from_utf8_lossy(bytes).into_owned();
-    text.retain(|c| {
-        matches!(c, '\n' | '\t') || !(c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}'))
-    });
+    text.retain(|c| matches!(c, '\n' | '\t') || is_printable(c));
     text
 }
 

@@ -17,7 +17,7 @@ use crate::admin::console_links::{Link, VALID_SECONDS};
 use crate::admin::grant::{Grant, hash, later};
 use crate::admin::protocol::{Count, Failure, FailureKind};
 use crate::clock;
-use crate::stream::random;
+use crate::random;
 
 const TOKENS_MAX: u32 = 1_000;
 const NAME_BYTES: usize = 64;

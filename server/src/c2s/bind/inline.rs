@@ -12,9 +12,10 @@ use tokio::sync::oneshot;
 
 use super::{Binding, Outcome, failed};
 use crate::config::{Config, Feature, Host};
+use crate::random;
 use crate::sessions::SessionHandle;
 use crate::sessions::control::{Control, PendingLogin, Resume};
-use crate::stream::{BindRequest, Inline, Kick, random};
+use crate::stream::{BindRequest, Inline, Kick};
 use crate::tasks::to_its_end;
 use crate::xep::archive;
 

@@ -11,7 +11,7 @@ use hyper::body::Incoming;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use super::{Remote, usage};
+use super::Remote;
 use crate::admin::api::{Arguments, Endpoint, Line, PREFIX, Problem, Success, url};
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::https::{self, Https};
@@ -38,9 +38,8 @@ impl Connection {
             .to_owned();
         let is_plain = is_plain(&base).await?;
         let Some(token_file) = &remote.token_file else {
-            return Err(
-                usage("--server needs --token-file").hint("on the server, run: eider token add")
-            );
+            return Err(Failure::usage("--server needs --token-file")
+                .hint("on the server, run: eider token add"));
         };
         let trusted = match &remote.ca_file {
             Some(file) => https::authorities(file).map_err(|error| unreadable(file, error))?,
@@ -103,8 +102,8 @@ impl Connection {
             .header(AUTHORIZATION, &self.authorization)
             .header(CONTENT_TYPE, "application/json")
             .body(Full::new(Bytes::from(body)));
-        let request =
-            request.map_err(|error| usage(format!("cannot build the request: {error}")))?;
+        let request = request
+            .map_err(|error| Failure::usage(format!("cannot build the request: {error}")))?;
         let response = tokio::time::timeout(TIMEOUT, self.client.start(request)).await;
         let response = response.map_err(|_| cut_off())?.map_err(|what| {
             let hint = "check the URL; if the certificate is from a private CA, add --ca-file";
@@ -127,7 +126,7 @@ impl Connection {
 
 /// Whether the URL is for plain HTTP, which is allowed only if the token stays on this machine.
 async fn is_plain(base: &str) -> Result<bool, Failure> {
-    let invalid = || usage("--server needs a URL such as https://xmpp.example.org:5280");
+    let invalid = || Failure::usage("--server needs a URL such as https://xmpp.example.org:5280");
     let uri: Uri = base.parse().map_err(|_| invalid())?;
     let host = uri
         .host()
@@ -146,7 +145,9 @@ async fn is_plain(base: &str) -> Result<bool, Failure> {
     };
     if !is_loopback {
         let what = format!("the token would be sent to {host} without encryption");
-        return Err(usage(what).hint("use https, or an SSH tunnel and http://127.0.0.1:PORT"));
+        return Err(
+            Failure::usage(what).hint("use https, or an SSH tunnel and http://127.0.0.1:PORT")
+        );
     }
     Ok(true)
 }
@@ -161,7 +162,7 @@ fn authorization(file: &Path) -> Result<HeaderValue, Failure> {
 }
 
 fn unreadable(file: &Path, cause: impl std::fmt::Display) -> Failure {
-    usage(format!("cannot use {}: {cause}", file.display()))
+    Failure::usage(format!("cannot use {}: {cause}", file.display()))
 }
 
 fn unexpected(cause: &str) -> Failure {

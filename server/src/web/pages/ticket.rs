@@ -9,7 +9,8 @@ use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use crate::config::Config;
-use crate::stream::{is_same_password, password_fingerprint, random};
+use crate::random;
+use crate::stream::{is_same_password, password_fingerprint};
 use crate::tls::Seal;
 
 const LIFETIME_SECONDS: u64 = 15 * 60;

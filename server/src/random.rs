@@ -23,9 +23,14 @@ pub fn localpart(random: &dyn SecureRandom) -> String {
     format!("{:032x}", u128::from_be_bytes(bytes))
 }
 
+/// `N` bytes from the system's random source.
+pub fn bytes<const N: usize>() -> [u8; N] {
+    let mut bytes = [0; N];
+    aws_lc_rs::rand::fill(&mut bytes).expect("the system has randomness");
+    bytes
+}
+
 /// Any share from 0 up to 1, so that not all do the same at once.
 pub fn chance() -> f64 {
-    let mut bytes = [0; 4];
-    aws_lc_rs::rand::fill(&mut bytes).expect("the system has randomness");
-    f64::from(u32::from_ne_bytes(bytes)) / (f64::from(u32::MAX) + 1.0)
+    f64::from(u32::from_ne_bytes(bytes())) / (f64::from(u32::MAX) + 1.0)
 }
