@@ -12,8 +12,9 @@ use eider_xmpp::stanza::{Fragment, Kind, MessageType, Stanza, error_reply};
 use futures_util::future::BoxFuture;
 
 use super::privileged::wraps_message;
-use super::{After, Router, answer};
+use super::{After, Router, answer, refuse};
 use crate::destination::Destination;
+use crate::errors::separated;
 use crate::sessions::SessionHandle;
 
 fn refusal(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
@@ -67,9 +68,18 @@ impl Router {
         let wrapped = is_for_account.then(|| privilege::message(stanza)).flatten();
         let asked = wrapped.as_ref().unwrap_or(stanza);
         let hooks = &self.sessions.hooks;
-        let Some(question) = hooks.about_stanza(asked.from().unwrap_or(from), asked, None) else {
+        let sender = asked.from().unwrap_or(from);
+        let Some(question) = hooks.about_stanza(sender, asked, None) else {
             return true;
         };
+        // No hook sees a stanza that a barrier stops.
+        let barriers = &self.policy.barriers;
+        if asked.to().is_some_and(|to| barriers.separates(sender, to)) {
+            let error = separated();
+            self.metrics.stanza_error(&error);
+            refuse(&self.remote_domains.visitor(from), stanza, &error);
+            return false;
+        }
         let Err(error) = question.ask().await else {
             return true;
         };
