@@ -231,6 +231,7 @@ async fn run(
     }
     let causes = writing.leave(&end);
     reading.intake.handle_all().await;
+    reading.intake.abandon_waiting();
     for cause in &causes {
         let stanza = &cause.outbound.stanza;
         tracing::warn!(

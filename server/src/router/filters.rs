@@ -8,7 +8,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::ns;
 use eider_xmpp::payload::privilege;
-use eider_xmpp::stanza::{Fragment, Kind, MessageType, Stanza, error_reply};
+use eider_xmpp::stanza::{Fragment, Kind, MessageType, PresenceType, Stanza, error_reply};
 use futures_util::future::BoxFuture;
 
 use super::privileged::wraps_message;
@@ -19,7 +19,7 @@ use crate::sessions::SessionHandle;
 
 fn refusal(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
     let reply = error_reply(stanza, error)?;
-    if reply.kind() != Kind::Presence {
+    if reply.kind() != Kind::Presence || !stanza.has("x", ns::MUC) {
         return Some(reply);
     }
     // XEP-0045 §7.2.5: clients recognise a failed join by this element.
@@ -83,14 +83,28 @@ impl Router {
         let Err(error) = question.ask().await else {
             return true;
         };
-        // A remote room removes an occupant who answers with an error.
-        let is_silent = matches!(
-            stanza.message_type(),
-            MessageType::Groupchat | MessageType::Headline
-        ) && matches!(Destination::of(&config, to), Destination::Account(_));
-        if !is_silent {
-            answer(&self.remote_domains.visitor(from), refusal(stanza, &error));
-        }
+        self.refuse_arrival(stanza, &error);
         false
+    }
+
+    /// Answers a stanza from a remote server or a component with an error, unless that would do harm.
+    pub(super) fn refuse_arrival(&self, stanza: &Stanza, error: &StanzaError) {
+        let Some((from, to)) = stanza.from().zip(stanza.to()) else {
+            return;
+        };
+        // A remote room removes an occupant who answers with an error.
+        let may_be_from_room = match stanza.kind() {
+            Kind::Message => matches!(
+                stanza.message_type(),
+                MessageType::Groupchat | MessageType::Headline
+            ),
+            Kind::Presence => stanza.presence_type() != Ok(PresenceType::Subscribe),
+            Kind::Iq => false,
+        };
+        let config = self.config.borrow().clone();
+        let is_for_account = matches!(Destination::of(&config, to), Destination::Account(_));
+        if !(may_be_from_room && is_for_account) {
+            answer(&self.remote_domains.visitor(from), refusal(stanza, error));
+        }
     }
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::{offline, privilege};
@@ -39,6 +39,14 @@ impl InboundRoute for Router {
                 self.admit(stanza).await;
             }
         })
+    }
+
+    fn abandon(&self, stanza: &Stanza) {
+        let error = StanzaError::new(StanzaCondition::ResourceConstraint)
+            .kind(ErrorType::Wait)
+            .text("the stream ended before this stanza was handled; try again later");
+        self.metrics.stanza_error(&error);
+        self.refuse_arrival(stanza, &error);
     }
 
     fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, bool> {

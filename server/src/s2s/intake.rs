@@ -25,6 +25,7 @@ const LAST_STANZAS: Duration = Duration::from_secs(5);
 pub struct Intake {
     /// What is under way.
     pub lanes: Lanes,
+    arrivals: Arc<dyn InboundRoute>,
     /// None until it is known who sends.
     meter: Option<Meter>,
     paused_until: Option<Instant>,
@@ -33,12 +34,14 @@ pub struct Intake {
 impl Intake {
     /// Nothing has come.
     pub fn new(arrivals: Arc<dyn InboundRoute>) -> Intake {
+        let route = arrivals.clone();
         let handle = move |stanza: Stanza| -> BoxFuture<'static, ()> {
-            let arrivals = arrivals.clone();
-            Box::pin(async move { arrivals.arrive(stanza).await })
+            let route = route.clone();
+            Box::pin(async move { route.arrive(stanza).await })
         };
         Intake {
             lanes: Lanes::new(Box::new(handle)),
+            arrivals,
             meter: None,
             paused_until: None,
         }
@@ -95,5 +98,12 @@ impl Intake {
             }
         };
         let _ = timeout(LAST_STANZAS, all).await;
+    }
+
+    /// Answers the stanzas that [`Intake::handle_all`] had no time to begin with an error.
+    pub fn abandon_waiting(&mut self) {
+        for stanza in self.lanes.take_waiting() {
+            self.arrivals.abandon(&stanza);
+        }
     }
 }

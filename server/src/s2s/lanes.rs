@@ -124,6 +124,14 @@ impl Lanes {
         }
     }
 
+    /// Removes the stanzas that have not begun, and returns them in order. Only [`Lanes::end`] may follow.
+    pub fn take_waiting(&mut self) -> Vec<Stanza> {
+        let mut waiting: Vec<_> = self.waiting.drain().collect();
+        waiting.sort_unstable_by_key(|(number, _)| *number);
+        let stanzas = waiting.into_iter().map(|(_, (stanza, _, _))| stanza);
+        stanzas.collect()
+    }
+
     /// Begins nothing more, and waits for what is under way.
     pub async fn end(&mut self) {
         self.lanes.clear();

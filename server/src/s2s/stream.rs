@@ -515,6 +515,10 @@ impl Stream {
             true => StreamNews::Closed,
             false => StreamNews::Broke,
         };
+        // With XEP-0198, the remote server knows which stanzas were not handled.
+        if self.counted_from.is_none() {
+            self.intake.abandon_waiting();
+        }
         // Until then it counts as a stream: the next one may bring again what is not stored yet.
         let handled = self.intake.lanes.end();
         self.shared.stop.run_until_cancelled(handled).await;

@@ -62,6 +62,9 @@ pub trait InboundRoute: Send + Sync {
     /// sender sends is to be given one after the other.
     fn arrive(&self, stanza: Stanza) -> BoxFuture<'_, ()>;
 
+    /// A stanza that still waited for its turn after its stream had ended. Its sender is told to try again.
+    fn abandon(&self, stanza: &Stanza);
+
     /// A stanza of ours that cannot be delivered there, with the reason for its sender. False where the outbox has to
     /// go on keeping it, because the reason could not be stored.
     fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, bool>;
