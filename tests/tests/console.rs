@@ -104,6 +104,9 @@ async fn text_from_strangers_stays_text_and_forms_stay_in_the_console() -> Resul
     let server = Server::start(Kind::Eider, "")?;
     let _anna = connect(&server, "anna", "<script>x").await?;
     let admin = Browser::log_in(&server, "").await?;
+    admin
+        .get("/console/accounts?host=unknown.example", 404)
+        .await?;
     let sessions = admin.request("GET", "/console/sessions", "", 200).await?;
     ensure!(sessions.body.contains("<bdi>&#60;script&#62;x</bdi>"));
     let policy = sessions.header("content-security-policy");

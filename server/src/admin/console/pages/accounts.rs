@@ -12,7 +12,7 @@ use crate::admin::operations::rosters::RosterShow;
 use crate::admin::operations::sessions::SessionList;
 use crate::admin::operations::uploads::UploadList;
 use crate::admin::operations::users::{UserFind, UserList};
-use crate::admin::protocol::{AccountInfo, Failure};
+use crate::admin::protocol::{AccountInfo, Failure, FailureKind};
 
 /// The tabs of an account: their parameter, label and operation.
 const TABS: [(&str, &str, &str); 4] = [
@@ -30,6 +30,13 @@ async fn read(visit: &Visit) -> Result<(Vec<AccountInfo>, Vec<Action>), Failure>
     let arguments =
         json!({ "host": visit.host(), "prefix": prefix, "after": after, "limit": LIMIT });
     let mut accounts = visit.ask::<UserList>(arguments).await?;
+    // Checked after the operation has authorized the caller, so that it does not reveal which hosts exist.
+    if let Some(host) = visit.query.get("host")
+        && visit.commands.config.get().host(host).is_none()
+    {
+        let what = format!("{host} is not a host of this server");
+        return Err(Failure::new(FailureKind::NotFound, what));
+    }
     let pages = visit.pages(&mut accounts, |one| super::localpart(&one.account));
     Ok((accounts, pages))
 }
