@@ -14,6 +14,7 @@ pub mod postgres;
 mod prometheus;
 mod prosody;
 mod relay;
+mod slapd;
 mod webhook;
 
 pub use admin::{Answer, exchange};
@@ -28,6 +29,7 @@ pub use places::{NAMED, eider, older, repository, require_root, temporary_direct
 pub use postgres::free_port;
 pub use prometheus::Prometheus;
 pub use relay::Relay;
+pub use slapd::Slapd;
 pub use webhook::{WEBHOOK_SECRET, Webhook, WebhookCall};
 
 use anyhow::{Context, Result, bail, ensure};
