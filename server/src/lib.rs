@@ -36,6 +36,7 @@ mod sealed_ids;
 pub mod server;
 mod services;
 mod sessions;
+mod sources;
 pub mod spec;
 mod stream;
 mod tasks;

@@ -20,7 +20,7 @@ const UNSAFE_FILES: [&str; 0] = [];
 
 /// Which folder or file of `server/src` may import which, beside [`ANYWHERE`]. Each imports only what stands above it, so
 /// that none needs itself on a detour. Tests may import what they like.
-const IMPORTS: [(&str, &str); 32] = [
+const IMPORTS: [(&str, &str); 33] = [
     ("slots", ""),
     ("https", ""),
     ("dns", ""),
@@ -35,7 +35,8 @@ const IMPORTS: [(&str, &str); 32] = [
     ("tls", "aws config https"),
     ("access", "config"),
     ("pubsub", ""),
-    ("stream", "access config tls"),
+    ("sources", "config https tls"),
+    ("stream", "access config sources tls"),
     ("listener", "access config stream"),
     ("calls", "config dns listener tls"),
     ("web", "access uploads config listener stream tls"),
@@ -43,7 +44,7 @@ const IMPORTS: [(&str, &str); 32] = [
     ("sessions", "hooks peers slots stream"),
     (
         "account",
-        "access config destination hooks peers pubsub sessions slots spec stream",
+        "access config destination hooks peers pubsub sessions slots sources spec stream",
     ),
     (
         "xep",
@@ -66,14 +67,14 @@ const IMPORTS: [(&str, &str); 32] = [
         "c2s",
         "access account config peers router sessions slots stream xep",
     ),
-    ("pages", "account config stream tls web"),
+    ("pages", "account config sources stream tls web"),
     (
         "admin",
-        "access account calls uploads hooks services config dns peers s2s sessions stream tls web xep",
+        "access account calls uploads hooks services config dns peers s2s sessions sources stream tls web xep",
     ),
     (
         "server",
-        "access account admin aws uploads c2s calls cluster hooks services config listener pages peers pubsub router s2s sessions slots stream tls web xep",
+        "access account admin aws uploads c2s calls cluster hooks services config listener pages peers pubsub router s2s sessions slots sources stream tls web xep",
     ),
     ("cli", "admin config dns https s2s server uploads xep"),
     ("lib", ""),

@@ -4,6 +4,7 @@ use eider_xmpp::jid::BareJid;
 
 use super::Inviters;
 use super::schema::{choice, section};
+use super::sources::SourceSettings;
 
 section! {
     /// One domain that is served.
@@ -62,6 +63,9 @@ section! {
         /// listener. If unset, `public_name` or the host's own name is used. If you change it, keep the old URL working for
         /// links that were already sent.
         pub upload_address: Option<String> = None,
+        /// The directory, database or service that has the host's users and their passwords. Only the configuration file can
+        /// set this, not `eider host`.
+        pub source: SourceSettings = SourceSettings::default(),
         /// The host's group chat service (MUC, XEP-0045). Room owners cannot exceed these limits.
         pub rooms: RoomService = RoomService::default(),
         /// The host's publish-subscribe service (XEP-0060). Node owners cannot exceed these limits.

@@ -38,6 +38,7 @@ pub mod render;
 pub mod schema;
 pub mod secret;
 pub mod shutdown;
+pub mod sources;
 mod spelling;
 pub mod storage;
 mod stored_hosts;

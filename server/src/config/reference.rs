@@ -42,6 +42,11 @@ const SCOPES: &[(&str, &str, &str)] = &[
         "hosts.rooms",
         "occupants per_account changes_per_minute",
     ),
+    (
+        "member",
+        "hosts.source",
+        "concurrent_queries unknown_names_per_minute",
+    ),
     ("item", "hosts.rooms", "history ban_list_entries"),
     (
         "cluster",

@@ -173,6 +173,10 @@ impl Changes {
                 keys.insert(key.to_owned());
             }
         }
+        let mut hosts = old.hosts.iter().zip(&new.hosts);
+        if hosts.any(|(old, new)| old.source != new.source) {
+            keys.insert("hosts".to_owned());
+        }
         if old.components != new.components {
             keys.insert("components".to_owned());
         }

@@ -10,6 +10,7 @@ impl Host {
         domain(&mut self.name);
         self.anonymous_domains.iter_mut().for_each(domain);
         self.admins.iter_mut().for_each(account);
+        self.source.local_accounts.iter_mut().for_each(localpart);
         for entry in self.blocklist.iter_mut().chain(&mut self.allowlist) {
             if let Ok(prepared) = Jid::parse(entry.trim()) {
                 *entry = prepared.as_str().to_owned();
@@ -57,11 +58,13 @@ impl Config {
             let domains = rule.hosts.iter_mut().chain(&mut rule.domains);
             domains.for_each(domain);
         }
-        for name in &mut self.registration.reserved {
-            if let Ok(prepared) = prepare_localpart(name.trim()).map(String::from) {
-                *name = prepared;
-            }
-        }
+        self.registration.reserved.iter_mut().for_each(localpart);
+    }
+}
+
+fn localpart(name: &mut String) {
+    if let Ok(prepared) = prepare_localpart(name.trim()).map(String::from) {
+        *name = prepared;
     }
 }
 

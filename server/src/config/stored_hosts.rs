@@ -37,7 +37,8 @@ fn storable_fields() -> Vec<Field> {
     let Some(Shape::Tables(mut fields)) = hosts.map(|field| field.shape) else {
         return Vec::new();
     };
-    fields.retain(|field| field.name != "name");
+    // A source names programs and addresses.
+    fields.retain(|field| !matches!(field.name, "name" | "source"));
     restrict(&mut fields);
     fields
 }
@@ -233,6 +234,7 @@ mod tests {
             ("b.example", "{", "not valid JSON"),
             ("b.example", r#"{"admin":[]}"#, "did you mean \"admins\""),
             ("b.example", r#"{"name":"a.example"}"#, "unknown key"),
+            ("b.example", r#"{"source.kind":"http"}"#, "unknown key"),
             (
                 "b.example",
                 r#"{"rooms":"{occupants = 9}"}"#,

@@ -24,6 +24,7 @@ pub(super) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     super::admin::validate(config, &mut found);
     super::invitations::validate(config, &mut found);
     super::push::validate(config, &mut found);
+    super::sources::validate(config, &mut found);
     super::hooks::validate(config, &mut found);
     super::commands::validate(config, &mut found);
     super::alerts::validate(config, &mut found);

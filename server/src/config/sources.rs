@@ -1,0 +1,89 @@
+//! The `[hosts.source]` section: the directory, database or service that has a host's accounts and passwords.
+
+use super::schema::{choice, section};
+use super::validate::Findings;
+use super::{Config, Host};
+
+section! {
+    /// Where a host's accounts come from.
+    pub struct SourceSettings {
+        /// The kind of source, whose settings are in the subsection of the same name. If unset, the server keeps the
+        /// passwords itself.
+        pub kind: Option<SourceKind> = None,
+        /// User names that keep a password on this server, for example bots. The source is never asked about them.
+        pub local_accounts: Vec<String> = Vec::new(),
+        /// Which clients are offered SCRAM if the source can only check a password that is sent with PLAIN.
+        pub offer_scram: OfferScram = OfferScram::Auto,
+        /// How long to wait for an answer. A timeout counts as an outage, never as a wrong password.
+        pub timeout_ms: u32 = 5_000,
+        /// Maximum queries that each server sends to the source at the same time. Additional queries wait.
+        pub concurrent_queries: u32 = 16,
+        /// Maximum queries per minute and server for recipients that have no account yet and that the source does not know.
+        /// Beyond it, stanzas for such recipients get a temporary error.
+        pub unknown_names_per_minute: u32 = 120,
+        /// The time within which somebody who is disabled in the source, or removed from it, is logged out. 0 turns this
+        /// check off.
+        pub recheck_seconds: u32 = 900,
+    }
+}
+
+choice! {
+    /// A kind of account source.
+    pub enum SourceKind {
+        /// An LDAP directory, including Active Directory.
+        Ldap = "ldap",
+        /// A table in a PostgreSQL or SQLite database.
+        Sql = "sql",
+        /// A program that speaks ejabberd's extauth protocol.
+        Command = "command",
+        /// A web service.
+        Http = "http",
+        /// An OpenID Connect provider.
+        Oidc = "oidc",
+    }
+}
+
+choice! {
+    /// When SCRAM is offered although the source has no keys for it.
+    pub enum OfferScram {
+        /// Only if the client's stream header names a local account, or one that has a device password.
+        Auto = "auto",
+        /// To every client. Most clients then need a device password, because they do not fall back to PLAIN.
+        Always = "always",
+        /// To no client. Device passwords and local accounts then use PLAIN too.
+        Never = "never",
+    }
+}
+
+impl Host {
+    /// Whether the host's source decides about this user name, instead of a password on this server.
+    pub fn is_from_source(&self, localpart: &str) -> bool {
+        let source = &self.source;
+        source.kind.is_some() && !source.local_accounts.iter().any(|name| name == localpart)
+    }
+}
+
+pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
+    for (i, host) in config.hosts.iter().enumerate() {
+        let (source, key) = (&host.source, |name| format!("hosts.{i}.source.{name}"));
+        if source.kind.is_none() {
+            // Otherwise a forgotten line would leave the local passwords in force.
+            if *source != SourceSettings::default() {
+                let what = "must be set if other options of the section are";
+                found.add(&key("kind"), "", what);
+            }
+            continue;
+        }
+        for name in &source.local_accounts {
+            if eider_xmpp::jid::prepare_localpart(name).is_err() {
+                let what = "must be a user name without the domain, for example bot";
+                found.add(&key("local_accounts"), name, what);
+            }
+        }
+        found.range(&key("timeout_ms"), source.timeout_ms, 100..=60_000);
+        let queries = source.concurrent_queries;
+        found.range(&key("concurrent_queries"), queries, 1..=1_000);
+        let unknown = source.unknown_names_per_minute;
+        found.range(&key("unknown_names_per_minute"), unknown, 1..=100_000);
+    }
+}

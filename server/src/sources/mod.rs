@@ -1,0 +1,108 @@
+//! Account sources: directories, databases and services that have a host's users and their passwords.
+//!
+//! Every query ends in an answer or a [`Fault`]. An answer is certain, and the server acts on it: it refuses a login, or logs
+//! somebody out. Everything else is a fault, for example a timeout, a search that hit a limit or a reply that cannot be read.
+
+mod registry;
+mod steps;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use eider_xmpp::sasl::{ScramHash, ScramKeys};
+
+use crate::config::Host;
+use crate::config::sources::SourceKind;
+
+pub use registry::{AccountSources, HostSource};
+pub use steps::Steps;
+
+/// Why a source gave no certain answer. The text goes to the log and to administrators, so it must not contain a secret.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Fault(pub String);
+
+impl Fault {
+    /// A fault with this reason.
+    pub fn new(reason: impl ToString) -> Fault {
+        Fault(reason.to_string())
+    }
+}
+
+/// What a source knows about somebody who may log in.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Person {
+    /// The full name, if the source has one.
+    pub display_name: Option<String>,
+    /// The person's SCRAM keys, at most one set for each hash.
+    pub keys: Vec<ScramKeys>,
+}
+
+/// The answer to a password.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Checked {
+    /// The password is right, and the person may log in.
+    Right(Person),
+    /// The password is wrong, the name is unknown, or the source has locked it after too many wrong passwords.
+    Wrong,
+    /// The password is right, but must be changed first. The person stays logged in elsewhere.
+    Expired,
+    /// The password is right, but the person may not log in. A source that cannot tell whether it is right answers `Wrong`.
+    Disabled,
+}
+
+/// The answer to a name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Found {
+    /// The person exists and may log in.
+    Exists(Person),
+    /// The person exists, but may not log in.
+    Disabled,
+    /// Nobody has this name.
+    Absent,
+    /// This source, as it is configured, does not answer such questions. That is not a fault.
+    CannotTell,
+}
+
+/// A group in a source.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SourceGroup {
+    /// The group's name.
+    pub name: String,
+    /// The user names of its members.
+    pub members: Vec<String>,
+}
+
+/// One host's source. Callers use it through [`HostSource`], which adds the timeout and limits concurrency.
+///
+/// Each future may be dropped at any await, and a connection or program must not be reused with an answer outstanding. `name` is
+/// a prepared localpart, and may contain any character that one may have.
+#[async_trait]
+pub trait Source: Send + Sync {
+    /// Checks a password, which is as the user typed it and never empty.
+    async fn check(&self, name: &str, password: &str, steps: &Steps) -> Result<Checked, Fault>;
+
+    /// Looks a name up without a password.
+    async fn look_up(&self, name: &str, steps: &Steps) -> Result<Found, Fault>;
+
+    /// All groups with all their members; never a part of them. `None` if the source provides no groups.
+    async fn groups(&self, _steps: &Steps) -> Result<Option<Vec<SourceGroup>>, Fault> {
+        Ok(None)
+    }
+
+    /// The hashes for which [`Source::look_up`] returns everybody's SCRAM keys.
+    fn scram_hashes(&self) -> Vec<ScramHash> {
+        Vec::new()
+    }
+}
+
+/// Builds a host's source without waiting for anything. It connects when it is first asked, and stops when it is dropped.
+fn open(_host: &Host, kind: SourceKind) -> Result<Arc<dyn Source>, Fault> {
+    match kind {
+        SourceKind::Ldap | SourceKind::Sql | SourceKind::Command | SourceKind::Http => {
+            Err(Fault(format!("sources of the kind {kind} are not built")))
+        }
+
+        SourceKind::Oidc => Err(Fault::new("sources of the kind oidc are not built")),
+    }
+}
