@@ -2,6 +2,7 @@
 //!
 //! The pipeline does no I/O. If it needs data that is not in memory, it returns a [`Next`] that tells the caller what to load.
 
+mod amp;
 mod outgoing;
 
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use eider_storage::ArchiveDefault as Preference;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::payload::{hints, offline};
+use eider_xmpp::payload::{amp::can_expire, hints, offline};
 use eider_xmpp::stanza::{MessageType, Stanza, error_reply};
 use smallvec::SmallVec;
 use tokio::time::Instant;
@@ -112,11 +113,15 @@ impl Pipeline {
         if let Destination::Component(Component::Rooms, host) = destination {
             return self.to_room(host, &outgoing, stanza);
         }
+        let with_rules = (stanza.has("amp", ns::AMP)).then(|| (stanza.clone(), recipient.clone()));
         let mut next = match destination.host() {
             _ if sides == Sides::Sender => self.to_home(&outgoing, stanza),
             Some(host) => self.incoming(host, &outgoing, recipient, stanza),
             None => self.to_remote_domain(&outgoing, stanza),
         };
+        if let Some((stanza, recipient)) = with_rules {
+            next = self.apply_rules(&outgoing, recipient.as_deref(), &stanza, next);
+        }
         if let Next::Deliver(message) | Next::Commit(message) = &mut next {
             let is_offline = || destination.host().is_some() && !self.is_connected(to);
             let hooks = &self.sessions.hooks;
@@ -274,7 +279,7 @@ impl Pipeline {
             Verdict::Refuse => return refuse_or_wake(host, out, recipient, stanza),
             Verdict::Drop => return Next::End(None),
         };
-        let rows = match self.rows(host, out, recipient, &stanza, kept) {
+        let mut rows = match self.rows(host, out, recipient, &stanza, kept) {
             Ok(rows) => rows,
             Err(account) => return Next::LoadContacts(account),
         };
@@ -285,6 +290,10 @@ impl Pipeline {
         // A message for a bound resource is not an offline message, even if that resource does not receive messages for the
         // bare JID (RFC 6121 §8.5.3.1).
         let taken = reachable || takers == Takers::Resource;
+        if !taken && can_expire(&stanza) {
+            // An archive query would still return it after it has expired.
+            rows.iter_mut().for_each(|row| row.archived &= !row.debt);
+        }
         let waits = rows.iter().find(|row| row.debt).filter(|_| !taken);
         let waiting = waits.and_then(|row| Some((known?, row.archived)));
         let mut over_bound = false;

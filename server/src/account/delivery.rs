@@ -183,6 +183,8 @@ impl LocalDelivery {
         if bounced {
             let unavailable = StanzaError::new(StanzaCondition::ServiceUnavailable);
             self.bounce(&message.stanza, &unavailable);
+        } else if let Some(notification) = &message.notification {
+            self.reply(notification.clone());
         }
     }
 
@@ -247,9 +249,13 @@ impl LocalDelivery {
             Kind::Iq => matches!(stanza.iq_type(), Ok(IqType::Get | IqType::Set)),
             Kind::Presence => false,
         };
-        let Some(reply) = bounces.then(|| error_reply(stanza, error)).flatten() else {
-            return;
-        };
+        if let Some(reply) = bounces.then(|| error_reply(stanza, error)).flatten() {
+            self.reply(reply);
+        }
+    }
+
+    /// Sends the server's reply to a stanza to its sender, wherever that is. It is not stored.
+    pub fn reply(&self, reply: Stanza) {
         if reply
             .to()
             .is_some_and(|sender| self.remote_domains.has(sender))

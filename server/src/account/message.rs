@@ -45,6 +45,8 @@ pub struct Message {
     pub wakes: Vec<Wake>,
     /// The events for hooks. They are committed with the message if that is stored.
     pub events: Vec<HookEvent>,
+    /// What the sender has asked to be told when it is delivered or stored (XEP-0079).
+    pub notification: Option<Stanza>,
     /// Set if the sender's home is another member, which waits for this confirmation.
     pub receipt: Option<Receipt>,
 }
@@ -94,6 +96,7 @@ impl Message {
             tombstones: Vec::new(),
             wakes: Vec::new(),
             events: Vec::new(),
+            notification: None,
             receipt: None,
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use eider_storage::{AccountId, ArchivedRow, Position, Storage};
-use eider_xmpp::payload::delay;
+use eider_xmpp::payload::{amp, delay};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 
@@ -81,6 +81,18 @@ impl OwedMessages {
         if let Some(Some(facts)) = self.facts.cached(bare) {
             facts.owed.settle(tokio::time::Instant::now());
         }
+    }
+
+    /// Whether an `expire-at` rule (XEP-0079) discards a message that is about to be delivered. Also tells the sender, if the rule
+    /// asks for that.
+    pub fn has_expired(&self, message: &Stanza) -> bool {
+        let Some(rule) = amp::expired_rule(message, crate::clock::timestamp().0) else {
+            return false;
+        };
+        if let Some(reply) = message.to().and_then(|to| rule.reply(message, to.domain())) {
+            self.delivery.reply(reply);
+        }
+        rule.discards()
     }
 
     /// The page after `cursor`.

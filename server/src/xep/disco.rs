@@ -22,7 +22,7 @@ use crate::xep::pep::audience::Accounts;
 use crate::xep::{
     Access, Answer, Request, Route, Spec, Status, Target, features, handler, storage_error,
 };
-use crate::xep::{result_sets, version};
+use crate::xep::{amp, result_sets, version};
 
 /// Declares support for XEP-0030.
 pub const SPEC: Spec = Spec {
@@ -227,6 +227,9 @@ impl Disco {
         let Some(node) = request.payload.attr("node") else {
             return Ok(nested(&self.remote_domains, request, "::", info).await);
         };
+        if node == ns::AMP {
+            return Ok(amp::info().to_element());
+        }
         let own = Caps::new(CAPS_NODE, Hash::Sha1, &info).ok();
         if own.is_some_and(|caps| caps.disco_node() == node) {
             return Ok(Info {

@@ -3,6 +3,7 @@
 //! Each extension has one file in this directory, whose `SPEC` declares what it supports. Service discovery, the table in
 //! `docs/specifications.md` and the DOAP file are generated from these declarations.
 
+pub mod amp;
 pub mod archive;
 pub mod avatar;
 pub mod blocking;
@@ -72,6 +73,7 @@ pub const SPECS: &[&Spec] = &[
     &result_sets::SPEC,
     &pep::PUBSUB_SPEC,
     &register::SPEC,
+    &amp::SPEC,
     &avatar::AVATAR_SPEC,
     &error_codes::SPEC,
     &version::SPEC,

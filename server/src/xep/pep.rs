@@ -9,7 +9,6 @@ use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eider_storage::Timestamp;
-use eider_xmpp::datetime;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -516,20 +515,6 @@ pub fn decides_on_subscription(from: &SessionHandle, stanza: &Stanza) -> bool {
             Form::parse(&form)
                 .is_ok_and(|form| form.form_type() == Some(ns::PUBSUB_SUBSCRIBE_AUTHORIZATION))
         })
-}
-
-/// XEP-0079 §3.3.2: whether a notice of a service tells of an item that is not there any more.
-pub fn has_expired(message: &Stanza, now: Timestamp) -> bool {
-    if message.from().is_none_or(|from| from.localpart().is_some()) {
-        return false;
-    }
-    let amp = message.child("amp", ns::AMP);
-    let mut rules = amp.iter().flat_map(Element::children);
-    rules.any(|rule| {
-        let end = rule.attr("value").map(datetime::parse);
-        rule.attr("condition") == Some("expire-at")
-            && end.is_some_and(|end| end.is_ok_and(|end| end <= now.0))
-    })
 }
 
 /// What the configuration allows an account's nodes.

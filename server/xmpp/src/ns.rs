@@ -122,6 +122,8 @@ namespaces! {
     AUTH_OLD = "jabber:iq:auth";
     /// XEP-0079
     AMP = "http://jabber.org/protocol/amp";
+    /// XEP-0079 §6.1
+    AMP_ERRORS = "http://jabber.org/protocol/amp#errors";
     /// XEP-0084
     AVATAR_DATA = "urn:xmpp:avatar:data";
     /// XEP-0084

@@ -1,5 +1,6 @@
 //! Payloads: one file per specification
 
+pub mod amp;
 pub mod blocking;
 pub mod bookmarks;
 pub mod bosh;

@@ -11,7 +11,6 @@ use crate::c2s::catch_up::{CatchUp, Owed, Page};
 use crate::sessions::control::Control;
 use crate::sessions::mailbox::{Delivery, Origin, Queued};
 use crate::sessions::{Entry, SessionHandle};
-use crate::xep::pep::has_expired;
 
 /// The delay before owed messages are read again after a storage error.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
@@ -208,10 +207,9 @@ impl Session {
                     .filter(|owed| entry.claim(owed.position, self.handle.key))
                     .collect()
             });
-        let now = crate::clock::timestamp();
         let (expired, claimed): (Vec<Owed>, Vec<Owed>) = claimed
             .into_iter()
-            .partition(|owed| has_expired(&owed.stanza, now));
+            .partition(|owed| self.parts.catch_up.has_expired(&owed.stanza));
         // Expired messages are paid without being delivered.
         self.pay(expired.iter().map(|owed| owed.position));
         self.take_mail();

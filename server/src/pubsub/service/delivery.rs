@@ -6,6 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use eider_xmpp::error::StanzaCondition;
 use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::amp::expired_rule;
 use eider_xmpp::stanza::{MessageType, Stanza};
 
 use super::notifier::RETRY_PAUSE;
@@ -15,7 +16,6 @@ use crate::pubsub::{Carrier, Notice};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Delivery;
 use crate::spec::Component;
-use crate::xep::pep::has_expired;
 
 impl Shared {
     /// Sends what follows a request.
@@ -69,7 +69,7 @@ impl PubsubServices {
 #[async_trait]
 impl Carrier for Shared {
     async fn carry(&self, to: &Jid, message: &Stanza, only_there: bool) -> bool {
-        if has_expired(message, crate::clock::timestamp()) {
+        if expired_rule(message, crate::clock::timestamp().0).is_some() {
             return true;
         }
         if message
