@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use eider_storage::{
-    AccountId, ArchiveDefault, ArchivePreferences, DebtTotals, LoginRecord, Storage,
+    AccountId, AccountStatus, ArchiveDefault, ArchivePreferences, DebtTotals, LoginRecord, Storage,
 };
 use eider_xmpp::jid::{BareJid, Jid};
 use parking_lot::Mutex;
@@ -150,6 +150,8 @@ pub struct CachedAccount {
     pub id: AccountId,
     /// Whether logins are refused.
     pub disabled: bool,
+    /// Its source, trust and contact policy. The times in it are not kept up to date.
+    pub status: AccountStatus,
     /// Subscription requests that wait for the user's answer (RFC 6121 §3.1.3).
     pub pending_requests: u32,
     /// The user's archive preferences. If `None`, the host's default applies.
@@ -174,6 +176,7 @@ impl CachedAccount {
         CachedAccount {
             id: record.id,
             disabled: record.disabled,
+            status: record.status,
             pending_requests: record.pending_requests,
             archive_preferences: record.archive_preferences,
             owed: Owed::default(),
@@ -382,6 +385,7 @@ mod tests {
         Arc::new(CachedAccount {
             id: AccountId(1),
             disabled: false,
+            status: AccountStatus::default(),
             pending_requests: 0,
             archive_preferences: None,
             owed: Owed::default(),

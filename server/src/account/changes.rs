@@ -2,28 +2,28 @@
 //!
 //! All callers use this code, whether or not a server is running.
 
+mod create;
 mod invited;
+mod rooms;
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
 use aws_lc_rs::rand;
-use eider_storage::{
-    AccountId, Credentials, HOST_ACCOUNTS, HookEvent, RoomAffiliation, RoomFound, RoomGone,
-    RoomSettings, ScramKeys, Storage, Timestamp,
-};
+use eider_storage::{AccountId, Credentials, HookEvent, ScramKeys, StatusUpdate, Storage};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::sasl;
 use tokio::sync::watch;
 
+use self::create::create;
 use crate::account::cache::AccountCache;
 use crate::account::federation::RemoteDomains;
 use crate::account::leftovers;
-use crate::account::presence::{Presence, RoomChange, RoomOrder};
+use crate::account::presence::Presence;
 use crate::account::push::Push;
 use crate::account::roster::Rosters;
-pub use crate::cluster::peers::payload::Change;
 use crate::cluster::peers::payload::Told;
+pub use crate::cluster::peers::payload::{Change, NewAccount};
 use crate::cluster::peers::{Peers, messages};
 use crate::config::Config;
 use crate::hooks::account_events;
@@ -69,31 +69,45 @@ impl Change {
     /// What has happened, for the log.
     pub fn done(&self) -> &'static str {
         match self {
-            Change::Add(_) => "account created",
+            Change::Add(_) | Change::Create(_) => "account created",
             Change::Password(_) => "password changed",
             Change::Remove => "account removed",
             Change::Enable(true) => "account enabled",
             Change::Enable(false) => "account disabled",
+            Change::Update(StatusUpdate::DisabledBySource(true)) => {
+                "account disabled by its source"
+            }
+            Change::Update(StatusUpdate::DisabledBySource(false)) => {
+                "account enabled by its source"
+            }
+            Change::Update(_) => "account changed",
         }
     }
 
-    /// The same for hooks.
-    fn word(&self) -> &'static str {
-        match self {
-            Change::Add(_) => "created",
+    /// The same for hooks, if they are notified of it.
+    fn word(&self) -> Option<&'static str> {
+        Some(match self {
+            Change::Add(_) | Change::Create(_) => "created",
             Change::Password(_) => "password",
             Change::Remove => "removed",
-            Change::Enable(true) => "enabled",
-            Change::Enable(false) => "disabled",
-        }
+            Change::Enable(true) | Change::Update(StatusUpdate::DisabledBySource(false)) => {
+                "enabled"
+            }
+            Change::Enable(false) | Change::Update(StatusUpdate::DisabledBySource(true)) => {
+                "disabled"
+            }
+            Change::Update(_) => return None,
+        })
     }
 
     /// Why sessions of the account end once this is done.
     pub fn ends(&self) -> Option<Kick> {
         match self {
-            Change::Add(_) | Change::Enable(true) => None,
             Change::Password(_) => Some(Kick::CredentialsChanged),
-            Change::Remove | Change::Enable(false) => Some(Kick::AccountGone),
+            Change::Remove
+            | Change::Enable(false)
+            | Change::Update(StatusUpdate::DisabledBySource(true)) => Some(Kick::AccountGone),
+            Change::Add(_) | Change::Create(_) | Change::Enable(true) | Change::Update(_) => None,
         }
     }
 }
@@ -237,69 +251,6 @@ impl AccountChanges {
         end(&handles, reason).await
     }
 
-    /// Ends a room, with or without a running server.
-    ///
-    /// # Errors
-    /// Storage's.
-    pub async fn end_room(
-        &self,
-        room: &BareJid,
-        address: Option<String>,
-        reason: Option<String>,
-    ) -> Result<(), eider_storage::Error> {
-        let now = crate::clock::timestamp();
-        let gone = RoomGone {
-            until: Timestamp(now.0.saturating_add(ROOM_HELD_MICROS)),
-            address,
-            reason,
-            owner: None,
-        };
-        let order = RoomOrder::End(gone.clone());
-        self.presence.order_room(room, order).await;
-        // It is still there where no server runs, and where that could not store it: then this says why.
-        let name = room.localpart().unwrap_or_default();
-        match self.storage.room_find(room.domain(), name, now).await? {
-            Some(RoomFound::Room(found, ..)) => self
-                .storage
-                .room_destroy(found.id, Some(&gone))
-                .await
-                .map(drop),
-            _ => Ok(()),
-        }
-    }
-
-    /// Changes a room, with or without a running server. `stored` is what the change comes to by what storage knows.
-    ///
-    /// # Errors
-    /// Storage's.
-    pub async fn change_room(
-        &self,
-        room: &BareJid,
-        id: AccountId,
-        change: RoomChange,
-        stored: (RoomSettings, Vec<RoomAffiliation>),
-    ) -> Result<(), eider_storage::Error> {
-        let (settings, affiliations) = stored;
-        self.presence.order_room(room, RoomOrder::Set(change)).await;
-        // It is done where a room of ours could store it. Else this says why not.
-        let name = room.localpart().unwrap_or_default();
-        let now = crate::clock::timestamp();
-        let found = self.storage.room_find(room.domain(), name, now).await?;
-        let is_there = |known: &[RoomAffiliation], new: &RoomAffiliation| {
-            new.affiliation == "none" || known.contains(new)
-        };
-        if let Some(RoomFound::Room(found, known, _)) = found
-            && found.settings.config == settings.config
-            && affiliations.iter().all(|new| is_there(&known, new))
-        {
-            return Ok(());
-        }
-        let storage = &self.storage;
-        storage
-            .room_change(id, Some(&settings), &affiliations)
-            .await
-    }
-
     /// Changes an account, to the end whatever becomes of the caller. Contacts of one that is
     /// removed are told first, and what is remembered of it is dropped however the change ended.
     /// Sessions whose right to be there is gone end, but `asking`, which its own side ends once it
@@ -317,7 +268,16 @@ impl AccountChanges {
     ) -> Result<usize, Error> {
         let (peers, jid) = (&self.sessions.peers, account.jid());
         let is_own = asking.as_ref().is_some_and(|one| one.bare.as_str() == jid);
-        let other_account = BareJid::parse(&jid).ok().filter(|_| !is_own);
+        // An older home knows neither `Create` nor `Update`. It learns of a new account when its cache entry is invalidated.
+        let is_here = match &change {
+            Change::Create(_) => is_own || peers.has_older_member(),
+            Change::Update(_) if peers.has_older_member() => {
+                let why = "this change is unavailable until all cluster members are upgraded";
+                return Err(Error::Failed(why.to_owned()));
+            }
+            _ => is_own,
+        };
+        let other_account = BareJid::parse(&jid).ok().filter(|_| !is_here);
         let Some((slot, jid)) =
             other_account.and_then(|jid| Some((peers.remote_slot(&jid.to_jid())?, jid)))
         else {
@@ -389,7 +349,10 @@ impl AccountChanges {
         invitation: Option<&str>,
     ) -> Result<usize, Error> {
         let (jid, storage) = (account.jid(), self.storage.as_ref());
-        let events = account_events(storage, config, (&account.host, &jid), change.word()).await?;
+        let events = match change.word() {
+            Some(word) => account_events(storage, config, (&account.host, &jid), word).await?,
+            None => Vec::new(),
+        };
         if matches!(change, Change::Remove) {
             // An address can have affiliations without having an account.
             if storage
@@ -471,7 +434,19 @@ async fn change_stored(
     events: &[HookEvent],
 ) -> Result<(), Error> {
     let done = match change {
-        Change::Add(password) => return add(storage, config, account, password, events).await,
+        Change::Add(password) => {
+            let new = NewAccount::with_password(password);
+            return create(storage, config, account, &new, events).await;
+        }
+        Change::Create(new) => return create(storage, config, account, new, events).await,
+        Change::Update(update) => {
+            let id = id(storage, account).await?;
+            let is_applied = storage.account_update(id, update, events).await?;
+            if !is_applied && matches!(update, StatusUpdate::Subject(_)) {
+                return Err(Error::Exists(account.jid()));
+            }
+            true
+        }
         Change::Password(password) => {
             let id = id(storage, account).await?;
             let credentials = credentials(password, config.login.iterations).await?;
@@ -522,32 +497,6 @@ pub async fn credentials(password: &str, iterations: u32) -> Result<Credentials,
         sha1,
         sha256,
         sha512,
-    })
-}
-
-async fn add(
-    storage: &dyn Storage,
-    config: &Config,
-    account: &Account,
-    password: &str,
-    events: &[HookEvent],
-) -> Result<(), Error> {
-    let credentials = credentials(password, config.login.iterations).await?;
-    let now = crate::clock::timestamp();
-    let (host, localpart) = (&account.host, &account.localpart);
-    let made = storage
-        .account_create_within(
-            (host, localpart),
-            &credentials,
-            now,
-            account.host_limit(config),
-            events,
-        )
-        .await;
-    made.map(drop).map_err(|e| match e {
-        eider_storage::Error::Conflict(_) => Error::Exists(account.jid()),
-        eider_storage::Error::Full(HOST_ACCOUNTS) => Error::HostFull,
-        other => other.into(),
     })
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use eider_storage::Storage;
+use eider_storage::{Storage, Trust};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
@@ -15,7 +15,7 @@ use eider_xmpp::stanza::{Stanza, error_reply, iq_result};
 use parking_lot::Mutex;
 
 use crate::access::{Policy, Subject, counted_address};
-use crate::account::changes::{Account, AccountChanges, Change, Error};
+use crate::account::changes::{Account, AccountChanges, Change, Error, NewAccount};
 use crate::account::invitations::Invitations;
 use crate::config::{Action, Config, ConfigWatch, Feature, Host};
 use crate::metrics::Metrics;
@@ -259,7 +259,9 @@ impl Registration {
         }
         let hooks = &self.parts.changes.sessions.hooks;
         hooks.check_registration(&jid, peer.ip(), None).await?;
-        let (config, change) = (Arc::new(config.clone()), Change::Add(password));
+        let mut new = NewAccount::with_password(&password);
+        new.origin.trust = Trust::NewSince(crate::clock::timestamp());
+        let (config, change) = (Arc::new(config.clone()), Change::Create(new));
         let made = self
             .parts
             .changes

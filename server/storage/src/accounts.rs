@@ -2,7 +2,10 @@
 
 use async_trait::async_trait;
 
-use crate::{AccountId, ArchivePreferences, BlockList, Error, HookEvent, Timestamp, Watermark};
+use crate::{
+    AccountFilter, AccountId, AccountOrigin, AccountStatus, ArchivePreferences, BlockList, Error,
+    HookEvent, StatusUpdate, Timestamp, Watermark,
+};
 
 /// The text of [`Error::Full`] if a host has its maximum number of accounts.
 pub const HOST_ACCOUNTS: &str = "accounts of the host";
@@ -41,6 +44,7 @@ pub struct LoginRecord {
     /// Whether any device is registered for push notifications.
     pub has_push: bool,
     pub last_activity: Option<LastActivity>,
+    pub status: AccountStatus,
 }
 
 /// When the last session ended and what its unavailable presence said (XEP-0012 §4).
@@ -59,6 +63,7 @@ pub struct AccountSummary {
     pub disabled: bool,
     pub created_at: Timestamp,
     pub last_activity: Option<LastActivity>,
+    pub status: AccountStatus,
 }
 
 /// Who may log in.
@@ -73,15 +78,17 @@ pub trait Accounts: Sync {
         now: Timestamp,
         events: &[HookEvent],
     ) -> Result<AccountId, Error> {
-        self.account_create_within((host, localpart), credentials, now, None, events)
+        let origin = AccountOrigin::default();
+        self.account_create_within((host, localpart), credentials, &origin, now, None, events)
             .await
     }
 
-    /// The same, but the result is `Full` if the host has `accounts_max` accounts already.
+    /// The same with a given origin. The result is `Full` if the host has `accounts_max` accounts already.
     async fn account_create_within(
         &self,
         name: (&str, &str),
         credentials: &Credentials,
+        origin: &AccountOrigin,
         now: Timestamp,
         accounts_max: Option<u32>,
         events: &[HookEvent],
@@ -116,6 +123,14 @@ pub trait Accounts: Sync {
         events: &[HookEvent],
     ) -> Result<bool, Error>;
 
+    /// Changes an account's status. Returns false if there is no such account, or if the update's condition does not hold.
+    async fn account_update(
+        &self,
+        id: AccountId,
+        update: &StatusUpdate,
+        events: &[HookEvent],
+    ) -> Result<bool, Error>;
+
     /// Removes the account and everything of it: roster, archive, debts, preferences, its PEP nodes, saved sessions.
     /// False: no such account. The archive goes in bounded steps after the account itself is gone;
     /// where that is interrupted, [`crate::Maintenance::sweep`] finishes it.
@@ -128,6 +143,21 @@ pub trait Accounts: Sync {
         host: &str,
         after: Option<&str>,
         search: Option<&str>,
+        limit: u32,
+    ) -> Result<Vec<AccountSummary>, Error> {
+        let filter = AccountFilter {
+            search: search.map(str::to_owned),
+            ..AccountFilter::default()
+        };
+        self.account_select(host, after, &filter, limit).await
+    }
+
+    /// The same with any filter.
+    async fn account_select(
+        &self,
+        host: &str,
+        after: Option<&str>,
+        filter: &AccountFilter,
         limit: u32,
     ) -> Result<Vec<AccountSummary>, Error>;
 

@@ -68,6 +68,14 @@ macro_rules! usable {
 }
 pub(crate) use usable;
 
+/// The value of `new_since` that an invitee inherits, as a column of a statement on `invitation`.
+macro_rules! inherited_trust {
+    () => {
+        "(SELECT a.new_since FROM account a WHERE a.id = invitation.account)"
+    };
+}
+pub(crate) use inherited_trust;
+
 /// Invitations. The calls that use one up do not check its expiry, because XEP-0445 §4 checks it only when the token is presented.
 #[async_trait]
 pub trait Invitations {
@@ -104,7 +112,7 @@ pub trait Invitations {
 
     /// Uses up an invitation and creates the account, in one transaction. Returns false if the invitation is not usable for this
     /// account. The result is `Conflict` if the account exists, and `Full` if the host has `accounts_max` accounts. The
-    /// invitation then stays unused.
+    /// invitation then stays unused. The account has the trust of its inviter, or is trusted if there is none.
     async fn invitation_register(
         &self,
         id: &str,

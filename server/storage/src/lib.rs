@@ -5,6 +5,7 @@
 //! strings (RFC 7622): this crate compares them byte by byte and does not depend on XMPP.
 
 mod access;
+mod account_status;
 mod accounts;
 mod archive;
 mod audit;
@@ -45,6 +46,10 @@ mod words;
 use std::sync::Arc;
 
 pub use access::{AdminAccess, ApiToken};
+pub use account_status::{
+    AccountFilter, AccountOrigin, AccountSource, AccountStatus, ContactPolicy, DisabledBy,
+    StatusUpdate, Trust,
+};
 pub use accounts::{
     AccountSummary, Accounts, Credentials, HOST_ACCOUNTS, LastActivity, LoginRecord, ScramKeys,
 };

@@ -66,7 +66,13 @@ pub(crate) fn names(table: &Table) -> String {
 }
 
 /// Columns that were added to a table, and what an older version's rows have in their place.
-const ADDED: [(&str, &str, &str); 2] = [
+const ADDED: &[(&str, &str, &str)] = &[
+    ("account", "source", "0"),
+    ("account", "subject", "NULL"),
+    ("account", "new_since", "NULL"),
+    ("account", "contact_policy", "NULL"),
+    ("account", "last_login", "NULL"),
+    ("account", "limited_at", "NULL"),
     ("pubsub_subscription", "since", "0"),
     ("pubsub_subscription", "ends_at", "NULL"),
 ];

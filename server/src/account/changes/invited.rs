@@ -92,7 +92,7 @@ pub(super) async fn change_stored(
                 .invitation_reset(invitation, id, &keys, events)
                 .await
         }
-        Change::Remove | Change::Enable(_) => Ok(false),
+        Change::Create(_) | Change::Remove | Change::Enable(_) | Change::Update(_) => Ok(false),
     };
     match done {
         Ok(true) => Ok(()),

@@ -3,6 +3,7 @@
 //! The names of their fields and variants are part of the protocol. They are defined here because the declarations of the
 //! messages name them; the modules that work with them re-export them.
 
+use eider_storage::{AccountOrigin, StatusUpdate};
 use serde::{Deserialize, Serialize};
 
 /// The four presence types that manage subscriptions.
@@ -53,6 +54,22 @@ pub enum Change {
     Remove,
     /// Enables or disables its logins.
     Enable(bool),
+    /// Creates it with more than a password. Older members do not know this variant.
+    Create(NewAccount),
+    /// Changes its status. If the condition of `DisabledBySource` does not hold, nothing happens; if the account has another
+    /// `Subject`, the result is `Exists`. Older members do not know this variant.
+    Update(StatusUpdate),
+}
+
+/// An account to create.
+#[derive(Serialize, Deserialize)]
+pub struct NewAccount {
+    /// `None` for an account whose source checks its password.
+    pub password: Option<String>,
+    /// Its source and trust, and whether it awaits approval.
+    pub origin: AccountOrigin,
+    /// The full name for its vCard.
+    pub display_name: Option<String>,
 }
 
 /// Why the home of an account did not apply a [`Change`].

@@ -6,13 +6,15 @@ use sqlx::postgres::PgRow;
 
 use super::pool::{Lease, Statement};
 use super::{Postgres, flag, get, hooks, ids, scalar};
+use crate::account_status::{StatusRow, StatusValue, status_columns};
 use crate::codec::{
     decode_archive_preferences, decode_credentials, decode_strings, decode_watermark,
     encode_credentials, told_by_newest_row,
 };
 use crate::{
-    AccountId, AccountSummary, Accounts, BlockList, Credentials, Error, HOST_ACCOUNTS, HookEvent,
-    LastActivity, LoginRecord, PosRange, Timestamp,
+    AccountFilter, AccountId, AccountOrigin, AccountStatus, AccountSummary, Accounts, BlockList,
+    Credentials, Error, HOST_ACCOUNTS, HookEvent, LastActivity, LoginRecord, PosRange,
+    StatusUpdate, Timestamp,
 };
 
 /// Archive rows of a removed account deleted in one transaction.
@@ -27,8 +29,9 @@ macro_rules! login {
              a.blocked, a.last_at, a.last_status, greatest(o.acked_up_to, ",
             told_by_newest_row!(),
             "), o.acked_above, (SELECT count(*) FROM pending_request p WHERE p.account = a.id),
-             EXISTS (SELECT 1 FROM push_registration r WHERE r.account = a.id)
-             FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE ",
+             EXISTS (SELECT 1 FROM push_registration r WHERE r.account = a.id), ",
+            status_columns!(),
+            " FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE ",
             $condition
         )
     };
@@ -41,6 +44,19 @@ fn last_activity(row: &PgRow, index: usize) -> Result<Option<LastActivity>, Erro
         at: Timestamp(at),
         status: status.unwrap_or_default(),
     }))
+}
+
+fn status(row: &PgRow, index: usize) -> Result<AccountStatus, Error> {
+    let columns = StatusRow {
+        source: get(row, index)?,
+        subject: get(row, index + 1)?,
+        disabled: get(row, index + 2)?,
+        new_since: get(row, index + 3)?,
+        contact_policy: get(row, index + 4)?,
+        last_login: get(row, index + 5)?,
+        limited_at: get(row, index + 6)?,
+    };
+    columns.decode()
 }
 
 fn login(row: &PgRow) -> Result<LoginRecord, Error> {
@@ -63,13 +79,16 @@ fn login(row: &PgRow) -> Result<LoginRecord, Error> {
         pending_requests: pending as u32,
         has_push: get(row, 12)?,
         last_activity: last_activity(row, 7)?,
+        status: status(row, 13)?,
     })
 }
 
 macro_rules! summary {
     ($condition:literal) => {
         concat!(
-            "SELECT id, host, localpart, disabled, created_at, last_at, last_status FROM account WHERE ",
+            "SELECT id, host, localpart, disabled, created_at, last_at, last_status, ",
+            status_columns!(),
+            " FROM account a WHERE ",
             $condition
         )
     };
@@ -83,6 +102,7 @@ fn summary(row: &PgRow) -> Result<AccountSummary, Error> {
         disabled: flag(row, 3)?,
         created_at: Timestamp(get(row, 4)?),
         last_activity: last_activity(row, 5)?,
+        status: status(row, 7)?,
     })
 }
 
@@ -92,11 +112,12 @@ impl Accounts for Postgres {
         &self,
         (host, localpart): (&str, &str),
         credentials: &Credentials,
+        origin: &AccountOrigin,
         now: Timestamp,
         accounts_max: Option<u32>,
         events: &[HookEvent],
     ) -> Result<AccountId, Error> {
-        let statement = create(host, localpart, credentials, now);
+        let statement = create(host, localpart, credentials, origin, now);
         if accounts_max.is_none() {
             return created(self.write_with(statement, events).await?);
         }
@@ -157,6 +178,20 @@ impl Accounts for Postgres {
         Ok(self.write_with(statement, events).await?.is_some())
     }
 
+    async fn account_update(
+        &self,
+        id: AccountId,
+        update: &StatusUpdate,
+        events: &[HookEvent],
+    ) -> Result<bool, Error> {
+        let statement = match update.statement() {
+            (sql, StatusValue::Number(value)) => sqlx::query(sql).bind(value),
+            (sql, StatusValue::Text(value)) => sqlx::query(sql).bind(value),
+        };
+        let changed = self.write_with(statement.bind(id.0), events).await?;
+        Ok(changed.is_some())
+    }
+
     async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error> {
         let mut lease = self.begin().await?;
         let result = remove(&mut lease, id).await;
@@ -176,20 +211,22 @@ impl Accounts for Postgres {
         Ok(removed)
     }
 
-    async fn account_list(
+    async fn account_select(
         &self,
         host: &str,
         after: Option<&str>,
-        search: Option<&str>,
+        filter: &AccountFilter,
         limit: u32,
     ) -> Result<Vec<AccountSummary>, Error> {
-        let sql = summary!(
-            "host = $1 AND localpart > $2 AND strpos(localpart, $3) > 0 ORDER BY localpart LIMIT $4"
+        let select = summary!("host = $1 AND localpart > $2 AND strpos(localpart, $3) > 0");
+        let sql = format!(
+            "{select}{} ORDER BY localpart LIMIT $4",
+            filter.conditions()
         );
-        let statement = sqlx::query(sql)
+        let statement = sqlx::query(AssertSqlSafe(sql))
             .bind(host)
             .bind(after.unwrap_or_default())
-            .bind(search.unwrap_or_default())
+            .bind(filter.search.as_deref().unwrap_or_default())
             .bind(i64::from(limit));
         self.all(statement).await?.iter().map(summary).collect()
     }
@@ -233,12 +270,13 @@ pub(super) fn create<'a>(
     host: &'a str,
     localpart: &'a str,
     credentials: &Credentials,
+    origin: &AccountOrigin,
     now: Timestamp,
 ) -> Statement<'a> {
     let id = ids::next("account");
     let sql = format!(
-        "WITH a AS (INSERT INTO account (id, host, localpart, credentials, created_at) VALUES ({id}, $1, $2, $3, $4)
-         ON CONFLICT DO NOTHING RETURNING id)
+        "WITH a AS (INSERT INTO account (id, host, localpart, credentials, created_at, source, subject, new_since, disabled)
+         VALUES ({id}, $1, $2, $3, $4, $5, $6, $7, $8) ON CONFLICT DO NOTHING RETURNING id)
          INSERT INTO archive_owner (owner) SELECT id FROM a RETURNING owner"
     );
     sqlx::query(AssertSqlSafe(sql))
@@ -246,6 +284,10 @@ pub(super) fn create<'a>(
         .bind(localpart)
         .bind(encode_credentials(credentials))
         .bind(now.0)
+        .bind(origin.source as i16)
+        .bind(origin.subject.clone())
+        .bind(origin.trust.encode())
+        .bind(origin.disabled())
 }
 
 /// Creates an account in a transaction, which must be rolled back after an error. The insert locks the host's counter, so

@@ -6,10 +6,10 @@ use sqlx::postgres::PgRow;
 use super::accounts::{create, create_within, set_keys};
 use super::pool::Lease;
 use super::{Postgres, get, hooks};
-use crate::invitations::usable;
+use crate::invitations::{inherited_trust, usable};
 use crate::{
-    AccountId, Credentials, Error, HookEvent, InvitationKind, InvitationRecord, Invitations,
-    PendingContact, Timestamp,
+    AccountId, AccountOrigin, Credentials, Error, HookEvent, InvitationKind, InvitationRecord,
+    Invitations, PendingContact, Timestamp, Trust,
 };
 
 macro_rules! select {
@@ -76,13 +76,18 @@ async fn register(
          contact = CASE WHEN inviter IS NOT NULL THEN $3 || '@' || $2 END
          WHERE id = $1 AND kind <> 2 AND host = $2 AND coalesce(localpart, $3) = $3 AND ",
         usable!(),
-        " RETURNING id"
+        " RETURNING ",
+        inherited_trust!()
     );
     let statement = sqlx::query(sql).bind(id).bind(host).bind(localpart);
-    if lease.optional(statement).await?.is_none() {
+    let Some(used) = lease.optional(statement).await? else {
         return Ok(false);
-    }
-    let statement = create(host, localpart, credentials, now);
+    };
+    let origin = AccountOrigin {
+        trust: Trust::decode(get(&used, 0)?),
+        ..AccountOrigin::default()
+    };
+    let statement = create(host, localpart, credentials, &origin, now);
     create_within(lease, statement, host, accounts_max)
         .await
         .map(|_| true)

@@ -29,6 +29,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0020_metric_history.sql"),
     include_str!("../../migrations/postgres/0021_access.sql"),
     include_str!("../../migrations/postgres/0022_hosts.sql"),
+    include_str!("../../migrations/postgres/0023_account_status.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.
@@ -50,6 +51,7 @@ const LOCKS: &[(i64, &str)] = &[
         22,
         "LOCK TABLE account, upload IN SHARE ROW EXCLUSIVE MODE;",
     ),
+    (23, "LOCK TABLE account IN ACCESS EXCLUSIVE MODE;"),
 ];
 
 /// The newest migration known.

@@ -6,13 +6,15 @@ use rusqlite::{Connection, Row, params};
 use super::archive_commit::delete_row;
 use super::pubsub_changes::forget;
 use super::{Sqlite, all, blob, execute, hooks, optional};
+use crate::account_status::{StatusRow, StatusValue, status_columns};
 use crate::codec::{
     decode_archive_preferences, decode_credentials, decode_strings, decode_watermark,
     encode_credentials, told_by_newest_row,
 };
 use crate::{
-    AccountId, AccountSummary, Accounts, BlockList, Credentials, Error, HOST_ACCOUNTS, HookEvent,
-    LastActivity, LoginRecord, Position, Timestamp,
+    AccountFilter, AccountId, AccountOrigin, AccountStatus, AccountSummary, Accounts, BlockList,
+    Credentials, Error, HOST_ACCOUNTS, HookEvent, LastActivity, LoginRecord, Position,
+    StatusUpdate, Timestamp,
 };
 
 /// Archive rows of a removed account deleted in one transaction.
@@ -25,8 +27,9 @@ const LOGIN: &str = concat!(
      a.blocked, a.last_at, a.last_status, max(o.acked_up_to, coalesce(",
     told_by_newest_row!(),
     ", 0)), o.acked_above, (SELECT count(*) FROM pending_request p WHERE p.account = a.id),
-     EXISTS (SELECT 1 FROM push_registration r WHERE r.account = a.id)
-     FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE"
+     EXISTS (SELECT 1 FROM push_registration r WHERE r.account = a.id), ",
+    status_columns!(),
+    " FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE"
 );
 
 fn last_activity(row: &Row<'_>, index: usize) -> rusqlite::Result<Option<LastActivity>> {
@@ -36,6 +39,19 @@ fn last_activity(row: &Row<'_>, index: usize) -> rusqlite::Result<Option<LastAct
         at: Timestamp(at),
         status: status.unwrap_or_default(),
     }))
+}
+
+fn status(row: &Row<'_>, index: usize) -> rusqlite::Result<Result<AccountStatus, Error>> {
+    let columns = StatusRow {
+        source: row.get(index)?,
+        subject: row.get(index + 1)?,
+        disabled: row.get(index + 2)?,
+        new_since: row.get(index + 3)?,
+        contact_policy: row.get(index + 4)?,
+        last_login: row.get(index + 5)?,
+        limited_at: row.get(index + 6)?,
+    };
+    Ok(columns.decode())
 }
 
 fn login(
@@ -54,7 +70,7 @@ fn login(
             let (id, disabled, roster_version) = (AccountId(row.get(0)?), row.get(1)?, row.get(3)?);
             let (version, last_activity, pending_requests) =
                 (row.get(5)?, last_activity(row, 7)?, row.get(11)?);
-            let has_push = row.get(12)?;
+            let (has_push, status) = (row.get(12)?, status(row, 13)?);
             Ok((|| {
                 Ok(LoginRecord {
                     id,
@@ -70,6 +86,7 @@ fn login(
                     pending_requests,
                     has_push,
                     last_activity,
+                    status: status?,
                 })
             })())
         };
@@ -78,18 +95,26 @@ fn login(
     read.transpose()
 }
 
-const SUMMARY: &str =
-    "SELECT id, host, localpart, disabled, created_at, last_at, last_status FROM account WHERE";
+const SUMMARY: &str = concat!(
+    "SELECT id, host, localpart, disabled, created_at, last_at, last_status, ",
+    status_columns!(),
+    " FROM account a WHERE"
+);
 
-fn summary(row: &Row<'_>) -> rusqlite::Result<AccountSummary> {
-    Ok(AccountSummary {
+fn summary(row: &Row<'_>) -> rusqlite::Result<Result<AccountSummary, Error>> {
+    let status = match status(row, 7)? {
+        Ok(status) => status,
+        Err(error) => return Ok(Err(error)),
+    };
+    Ok(Ok(AccountSummary {
         id: AccountId(row.get(0)?),
         host: row.get(1)?,
         localpart: row.get(2)?,
         disabled: row.get(3)?,
         created_at: Timestamp(row.get(4)?),
         last_activity: last_activity(row, 5)?,
-    })
+        status,
+    }))
 }
 
 #[async_trait]
@@ -98,6 +123,7 @@ impl Accounts for Sqlite {
         &self,
         (host, localpart): (&str, &str),
         credentials: &Credentials,
+        origin: &AccountOrigin,
         now: Timestamp,
         accounts_max: Option<u32>,
         events: &[HookEvent],
@@ -107,9 +133,9 @@ impl Accounts for Sqlite {
             localpart.to_owned(),
             encode_credentials(credentials),
         );
-        let events = events.to_vec();
+        let (origin, events) = (origin.clone(), events.to_vec());
         self.write(move |c| {
-            let id = create(c, (&host, &localpart), &keys, now, accounts_max)?;
+            let id = create(c, (&host, &localpart), &keys, &origin, now, accounts_max)?;
             hooks::insert(c, &events).map(|()| id)
         })
         .await
@@ -169,6 +195,23 @@ impl Accounts for Sqlite {
         .await
     }
 
+    async fn account_update(
+        &self,
+        id: AccountId,
+        update: &StatusUpdate,
+        events: &[HookEvent],
+    ) -> Result<bool, Error> {
+        let ((sql, value), events) = (update.statement(), events.to_vec());
+        self.write(move |c| {
+            let changed = match value {
+                StatusValue::Number(value) => optional(c, sql, params![value, id.0], |_| Ok(())),
+                StatusValue::Text(value) => optional(c, sql, params![value, id.0], |_| Ok(())),
+            };
+            hooks::insert_if(c, changed?.is_some(), &events)
+        })
+        .await
+    }
+
     async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error> {
         let events = events.to_vec();
         let removed = self
@@ -190,20 +233,23 @@ impl Accounts for Sqlite {
         Ok(removed)
     }
 
-    async fn account_list(
+    async fn account_select(
         &self,
         host: &str,
         after: Option<&str>,
-        search: Option<&str>,
+        filter: &AccountFilter,
         limit: u32,
     ) -> Result<Vec<AccountSummary>, Error> {
         let (host, after) = (host.to_owned(), after.unwrap_or("").to_owned());
-        let search = search.unwrap_or("").to_owned();
+        let search = filter.search.clone().unwrap_or_default();
+        let conditions = filter.conditions();
         let sql = format!(
-            "{SUMMARY} host = ?1 AND localpart > ?2 AND instr(localpart, ?3) > 0 ORDER BY localpart LIMIT ?4"
+            "{SUMMARY} host = ?1 AND localpart > ?2 AND instr(localpart, ?3) > 0{conditions} ORDER BY localpart LIMIT ?4"
         );
         self.read(move |c| all(c, &sql, params![host, after, search, limit], summary))
-            .await
+            .await?
+            .into_iter()
+            .collect()
     }
 
     async fn account_show(
@@ -214,7 +260,8 @@ impl Accounts for Sqlite {
         let (host, localpart) = (host.to_owned(), localpart.to_owned());
         let sql = format!("{SUMMARY} host = ?1 AND localpart = ?2");
         self.read(move |c| optional(c, &sql, [host, localpart], summary))
-            .await
+            .await?
+            .transpose()
     }
 
     async fn account_count(&self, host: &str) -> Result<u64, Error> {
@@ -243,14 +290,15 @@ pub(super) fn create(
     connection: &Connection,
     (host, localpart): (&str, &str),
     keys: &[u8],
+    origin: &AccountOrigin,
     now: Timestamp,
     accounts_max: Option<u32>,
 ) -> Result<AccountId, Error> {
     let id: Option<i64> = optional(
         connection,
-        "INSERT INTO account (host, localpart, credentials, created_at) VALUES (?1, ?2, ?3, ?4)
-         ON CONFLICT DO NOTHING RETURNING id",
-        params![host, localpart, keys, now.0],
+        "INSERT INTO account (host, localpart, credentials, created_at, source, subject, new_since, disabled)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8) ON CONFLICT DO NOTHING RETURNING id",
+        params![host, localpart, keys, now.0, origin.source as i16, origin.subject, origin.trust.encode(), origin.disabled()],
         |row| row.get(0),
     )?;
     let id = id.ok_or(Error::Conflict("the account already exists"))?;

@@ -6,10 +6,10 @@ use rusqlite::{Connection, Params, params};
 use super::accounts::{create, set_keys};
 use super::{Sqlite, all, execute, hooks, optional};
 use crate::codec::encode_credentials;
-use crate::invitations::usable;
+use crate::invitations::{inherited_trust, usable};
 use crate::{
-    AccountId, Credentials, Error, HookEvent, InvitationKind, InvitationRecord, Invitations,
-    PendingContact, Timestamp,
+    AccountId, AccountOrigin, Credentials, Error, HookEvent, InvitationKind, InvitationRecord,
+    Invitations, PendingContact, Timestamp, Trust,
 };
 
 fn select(
@@ -127,13 +127,27 @@ impl Invitations for Sqlite {
             "UPDATE invitation SET state = CASE WHEN inviter IS NULL THEN 3 ELSE 1 END,
              contact = CASE WHEN inviter IS NOT NULL THEN ?3 || '@' || ?2 END
              WHERE id = ?1 AND kind <> 2 AND host = ?2 AND coalesce(localpart, ?3) = ?3 AND ",
-            usable!()
+            usable!(),
+            " RETURNING ",
+            inherited_trust!()
         );
         self.write(move |connection| {
-            if execute(connection, sql, [&id, &host, &localpart])? == 0 {
+            let used = optional(connection, sql, [&id, &host, &localpart], |row| row.get(0))?;
+            let Some(new_since) = used else {
                 return Ok(false);
-            }
-            create(connection, (&host, &localpart), &keys, now, accounts_max)?;
+            };
+            let origin = AccountOrigin {
+                trust: Trust::decode(new_since),
+                ..AccountOrigin::default()
+            };
+            create(
+                connection,
+                (&host, &localpart),
+                &keys,
+                &origin,
+                now,
+                accounts_max,
+            )?;
             hooks::insert(connection, &events).map(|()| true)
         })
         .await

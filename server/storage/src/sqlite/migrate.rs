@@ -28,6 +28,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0020_metric_history.sql"),
     include_str!("../../migrations/sqlite/0021_access.sql"),
     include_str!("../../migrations/sqlite/0022_hosts.sql"),
+    include_str!("../../migrations/sqlite/0023_account_status.sql"),
 ];
 
 /// The newest migration known.

@@ -34,6 +34,12 @@ pub(crate) const TABLES: &[Table] = &[
             ("blocked", Text),
             ("last_at", Integer),
             ("last_status", Text),
+            ("source", Integer),
+            ("subject", Text),
+            ("new_since", Integer),
+            ("contact_policy", Text),
+            ("last_login", Integer),
+            ("limited_at", Integer),
         ],
     },
     Table {

@@ -12,6 +12,7 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("account_login", "by name: the login itself"),
     ("account_id", "by name: whom to deliver to"),
     ("account_list", "an administrator's"),
+    ("account_select", "an administrator's"),
     ("account_show", "an administrator's"),
     ("account_count", "an administrator's"),
     ("idempotency_begin", "an administrator's"),

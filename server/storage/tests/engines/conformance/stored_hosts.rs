@@ -56,7 +56,8 @@ pub async fn limits_of_a_host_hold_in_a_race(bench: &mut Bench) {
     let create = |n: u32| {
         let (s, name) = (s.clone(), format!("user{n}"));
         tokio::spawn(async move {
-            s.account_create_within((HOST, &name), &keys(1), NOW, Some(5), &[])
+            let origin = eider_storage::AccountOrigin::default();
+            s.account_create_within((HOST, &name), &keys(1), &origin, NOW, Some(5), &[])
                 .await
         })
     };

@@ -308,6 +308,9 @@ async fn account_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) 
         "account_set_disabled",
         s.account_set_disabled(eve, true, &[]).await.unwrap(),
     );
+    let update = eider_storage::StatusUpdate::LastLogin(at(9));
+    let updated = s.account_update(eve, &update, &[]).await;
+    table.cell("account_update", updated.unwrap());
     let last = LastActivity {
         at: at(9),
         status: "eve".into(),

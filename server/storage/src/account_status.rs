@@ -1,0 +1,282 @@
+//! Where an account comes from, why it is disabled, how far it is trusted, and whom it may talk to.
+
+use serde::{Deserialize, Serialize};
+
+use crate::codec::{decode_strings, encode_strings};
+use crate::{Error, Timestamp};
+
+/// Who checks an account's password. The numbers are stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AccountSource {
+    /// Eider itself.
+    #[default]
+    Local = 0,
+    Ldap = 1,
+    Sql = 2,
+    Command = 3,
+    Http = 4,
+    Oidc = 5,
+}
+
+impl AccountSource {
+    /// All sources, in the order of their numbers.
+    pub const ALL: [AccountSource; 6] = [
+        AccountSource::Local,
+        AccountSource::Ldap,
+        AccountSource::Sql,
+        AccountSource::Command,
+        AccountSource::Http,
+        AccountSource::Oidc,
+    ];
+
+    /// The name in the configuration and in the output of commands.
+    pub fn name(self) -> &'static str {
+        ["local", "ldap", "sql", "command", "http", "oidc"][self as usize]
+    }
+}
+
+/// Why an account is disabled. The numbers are stored in the column `disabled`, where older versions take any but 0 as true.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DisabledBy {
+    Administrator = 1,
+    /// Its source no longer knows it, or has disabled it.
+    Source = 2,
+    /// Its registration waits for an administrator's approval.
+    Approval = 3,
+}
+
+/// Which limits apply to an account's stanzas to non-contacts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub enum Trust {
+    /// None.
+    #[default]
+    Trusted,
+    /// Those for new accounts, until the configured time has passed since this moment. Then those for ordinary accounts.
+    NewSince(Timestamp),
+}
+
+impl Trust {
+    /// An account that stopped being new long ago.
+    pub const ORDINARY: Trust = Trust::NewSince(Timestamp(0));
+
+    /// The value of the column `new_since`.
+    pub(crate) fn encode(self) -> Option<i64> {
+        match self {
+            Trust::Trusted => None,
+            Trust::NewSince(since) => Some(since.0),
+        }
+    }
+
+    pub(crate) fn decode(since: Option<i64>) -> Trust {
+        since.map_or(Trust::Trusted, |since| Trust::NewSince(Timestamp(since)))
+    }
+}
+
+/// Whom an account may exchange stanzas with.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub enum ContactPolicy {
+    #[default]
+    Everyone,
+    /// Its own host and that host's services.
+    Host,
+    /// All hosts and services of this server.
+    Server,
+    /// Its own host, and these domains.
+    Domains(Vec<String>),
+}
+
+impl ContactPolicy {
+    /// The value of the column `contact_policy`.
+    fn encode(&self) -> Option<String> {
+        match self {
+            ContactPolicy::Everyone => None,
+            ContactPolicy::Host => Some("host".to_owned()),
+            ContactPolicy::Server => Some("server".to_owned()),
+            ContactPolicy::Domains(domains) => Some(encode_strings(domains)),
+        }
+    }
+
+    fn decode(text: Option<&str>) -> Result<ContactPolicy, Error> {
+        Ok(match text {
+            None => ContactPolicy::Everyone,
+            Some("host") => ContactPolicy::Host,
+            Some("server") => ContactPolicy::Server,
+            Some(list) => ContactPolicy::Domains(decode_strings(list)?),
+        })
+    }
+}
+
+/// The part of an account that administrators and its source decide.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct AccountStatus {
+    pub source: AccountSource,
+    /// The account's permanent id in its source, such as the `sub` of OpenID Connect.
+    pub subject: Option<String>,
+    /// `None` if the account is enabled.
+    pub disabled_by: Option<DisabledBy>,
+    pub trust: Trust,
+    pub contact_policy: ContactPolicy,
+    /// The last recorded login. Not every login is recorded, so that most need no write.
+    pub last_login: Option<Timestamp>,
+    /// When a stanza of the account was last refused for exceeding its limit for non-contacts.
+    pub limited_at: Option<Timestamp>,
+}
+
+/// The columns of an [`AccountStatus`], for a table with the alias `a`.
+macro_rules! status_columns {
+    () => {
+        "a.source, a.subject, a.disabled, a.new_since, a.contact_policy, a.last_login, a.limited_at"
+    };
+}
+pub(crate) use status_columns;
+
+/// The values of those columns.
+pub(crate) struct StatusRow {
+    pub source: i16,
+    pub subject: Option<String>,
+    pub disabled: i16,
+    pub new_since: Option<i64>,
+    pub contact_policy: Option<String>,
+    pub last_login: Option<i64>,
+    pub limited_at: Option<i64>,
+}
+
+impl StatusRow {
+    pub(crate) fn decode(self) -> Result<AccountStatus, Error> {
+        let source = AccountSource::ALL.get(self.source as usize).copied();
+        let unknown = || Error::Corrupt(format!("account of source {}", self.source));
+        Ok(AccountStatus {
+            source: source.ok_or_else(unknown)?,
+            subject: self.subject,
+            disabled_by: match self.disabled {
+                0 => None,
+                2 => Some(DisabledBy::Source),
+                3 => Some(DisabledBy::Approval),
+                _ => Some(DisabledBy::Administrator),
+            },
+            trust: Trust::decode(self.new_since),
+            contact_policy: ContactPolicy::decode(self.contact_policy.as_deref())?,
+            last_login: self.last_login.map(Timestamp),
+            limited_at: self.limited_at.map(Timestamp),
+        })
+    }
+}
+
+/// The status that an account is created with. The default is that of an account which an administrator adds.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct AccountOrigin {
+    pub source: AccountSource,
+    pub subject: Option<String>,
+    pub trust: Trust,
+    /// Whether it is disabled until an administrator enables it.
+    pub awaits_approval: bool,
+}
+
+impl AccountOrigin {
+    /// The value of the column `disabled`.
+    pub(crate) fn disabled(&self) -> i16 {
+        i16::from(self.awaits_approval) * DisabledBy::Approval as i16
+    }
+}
+
+/// A change to an [`AccountStatus`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StatusUpdate {
+    /// True disables an enabled account. False enables it, but only if its source had disabled it.
+    DisabledBySource(bool),
+    Source(AccountSource),
+    /// Applies only if the account has no other subject.
+    Subject(String),
+    Trust(Trust),
+    ContactPolicy(ContactPolicy),
+    LastLogin(Timestamp),
+}
+
+/// The value that a [`StatusUpdate`] writes.
+pub(crate) enum StatusValue {
+    Number(Option<i64>),
+    Text(Option<String>),
+}
+
+impl StatusUpdate {
+    /// The statement for both engines, and its first parameter. The second is the account's id.
+    pub(crate) fn statement(&self) -> (&'static str, StatusValue) {
+        use StatusValue::{Number, Text};
+        // SQLite numbers `$` parameters in the order in which they appear.
+        macro_rules! set {
+            ($column:literal, $condition:literal) => {
+                concat!(
+                    "UPDATE account SET ",
+                    $column,
+                    " = $1 WHERE id = $2",
+                    $condition,
+                    " RETURNING id"
+                )
+            };
+        }
+        match self {
+            Self::DisabledBySource(true) => {
+                (set!("disabled", " AND disabled = 0"), Number(Some(2)))
+            }
+            Self::DisabledBySource(false) => {
+                (set!("disabled", " AND disabled = 2"), Number(Some(0)))
+            }
+            Self::Source(source) => (set!("source", ""), Number(Some(*source as i64))),
+            Self::Subject(subject) => (
+                set!("subject", " AND coalesce(subject, $1) = $1"),
+                Text(Some(subject.clone())),
+            ),
+            Self::Trust(trust) => (set!("new_since", ""), Number(trust.encode())),
+            Self::ContactPolicy(policy) => (set!("contact_policy", ""), Text(policy.encode())),
+            Self::LastLogin(at) => (set!("last_login", ""), Number(Some(at.0))),
+        }
+    }
+}
+
+/// Selects accounts. An account must meet every condition that is set.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct AccountFilter {
+    /// Plain text that the localpart contains.
+    pub search: Option<String>,
+    pub created_after: Option<Timestamp>,
+    pub created_before: Option<Timestamp>,
+    /// The end of the last session counts as a login too, because older versions record only that.
+    pub login_after: Option<Timestamp>,
+    /// An account that has never logged in counts from its creation.
+    pub login_before: Option<Timestamp>,
+    /// Accounts that have been given full trust since then are left out.
+    pub limited_after: Option<Timestamp>,
+    pub source: Option<AccountSource>,
+    pub disabled_by: Option<DisabledBy>,
+}
+
+impl AccountFilter {
+    /// The conditions other than `search`, as SQL for both engines. They contain only numbers.
+    pub(crate) fn conditions(&self) -> String {
+        let time = |at: Option<Timestamp>| at.map(|at| at.0);
+        let all = [
+            ("created_at >= #", time(self.created_after)),
+            ("created_at < #", time(self.created_before)),
+            ("(last_login >= # OR last_at >= #)", time(self.login_after)),
+            (
+                "coalesce(last_login, created_at) < # AND coalesce(last_at, created_at) < #",
+                time(self.login_before),
+            ),
+            (
+                "limited_at >= # AND new_since IS NOT NULL",
+                time(self.limited_after),
+            ),
+            ("source = #", self.source.map(|source| source as i64)),
+            ("disabled = #", self.disabled_by.map(|by| by as i64)),
+        ];
+        let mut sql = String::new();
+        for (condition, value) in all {
+            if let Some(value) = value {
+                sql += " AND ";
+                sql += &condition.replace('#', &value.to_string());
+            }
+        }
+        sql
+    }
+}
