@@ -33,6 +33,7 @@ pub struct LoginRecord {
     pub id: AccountId,
     pub disabled: bool,
     pub credentials: Credentials,
+    pub device_passwords: Vec<crate::DevicePassword>,
     /// Version of the newest roster change; 0 for a roster never touched.
     pub roster_version: i64,
     /// `None`: the user never set any, the host's default applies.
@@ -107,7 +108,7 @@ pub trait Accounts: Sync {
     /// The key alone: for delivery to an account that nobody uses now.
     async fn account_id(&self, host: &str, localpart: &str) -> Result<Option<AccountId>, Error>;
 
-    /// Replaces all keys (a password change). False: no such account.
+    /// Replaces all keys (a password change), and deletes the device passwords. False: no such account.
     async fn account_set_keys(
         &self,
         id: AccountId,

@@ -1,8 +1,9 @@
-//! The clients that log in to an account with SASL2 (XEP-0388), and the state of their tokens (XEP-0484).
+//! The clients that log in to an account with SASL2 (XEP-0388), the state of their tokens (XEP-0484), and the other
+//! credentials of devices.
 
 use async_trait::async_trait;
 
-use crate::{AccountId, Credentials, Error, Timestamp};
+use crate::{AccountId, Credentials, DevicePassword, Error, Timestamp};
 
 /// One installation of a client. Texts that are not known are empty.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,5 +68,24 @@ pub trait Clients {
         account: AccountId,
         old: &Credentials,
         new: &Credentials,
+    ) -> Result<bool, Error>;
+
+    /// Replaces an account's device passwords. Returns false if they are no longer `old`.
+    async fn device_passwords_swap(
+        &self,
+        account: AccountId,
+        old: &[DevicePassword],
+        new: &[DevicePassword],
+    ) -> Result<bool, Error>;
+
+    /// The sealed state of an account's sign-in at its OpenID Connect provider. It is empty if there is none.
+    async fn oidc_grant_get(&self, account: AccountId) -> Result<Vec<u8>, Error>;
+
+    /// Replaces that state. Returns false if it is no longer `old`.
+    async fn oidc_grant_swap(
+        &self,
+        account: AccountId,
+        old: &[u8],
+        new: &[u8],
     ) -> Result<bool, Error>;
 }

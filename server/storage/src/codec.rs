@@ -43,7 +43,7 @@ pub(crate) fn decode_credentials(bytes: &[u8]) -> Result<Credentials, Error> {
     })
 }
 
-fn take<'a>(input: &mut &'a [u8], length: usize) -> Result<&'a [u8], Error> {
+pub(crate) fn take<'a>(input: &mut &'a [u8], length: usize) -> Result<&'a [u8], Error> {
     let (head, tail) = input
         .split_at_checked(length)
         .ok_or_else(|| corrupt("the credentials are truncated"))?;

@@ -31,7 +31,7 @@ macro_rules! login {
             "), o.acked_above, (SELECT count(*) FROM pending_request p WHERE p.account = a.id),
              EXISTS (SELECT 1 FROM push_registration r WHERE r.account = a.id), ",
             status_columns!(),
-            " FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE ",
+            ", a.device_passwords FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE ",
             $condition
         )
     };
@@ -66,6 +66,7 @@ fn login(row: &PgRow) -> Result<LoginRecord, Error> {
         id: AccountId(get(row, 0)?),
         disabled: flag(row, 1)?,
         credentials: decode_credentials(get(row, 2)?)?,
+        device_passwords: crate::device_passwords::decode(get(row, 20)?)?,
         roster_version: get(row, 3)?,
         archive_preferences: decode_archive_preferences(get(row, 4)?)?,
         block_list: BlockList {
@@ -315,9 +316,11 @@ fn created(row: Option<PgRow>) -> Result<AccountId, Error> {
 
 /// The statement that replaces an account's keys. It returns a row if the account exists.
 pub(super) fn set_keys(id: AccountId, credentials: &Credentials) -> Statement<'static> {
-    sqlx::query("UPDATE account SET credentials = $2 WHERE id = $1 RETURNING id")
-        .bind(id.0)
-        .bind(encode_credentials(credentials))
+    sqlx::query(
+        "UPDATE account SET credentials = $2, device_passwords = '' WHERE id = $1 RETURNING id",
+    )
+    .bind(id.0)
+    .bind(encode_credentials(credentials))
 }
 
 async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {

@@ -6,7 +6,10 @@ use sqlx::postgres::PgRow;
 use super::pool::Lease;
 use super::{Postgres, get};
 use crate::codec::encode_credentials;
-use crate::{AccountId, ClientRecord, Clients, Credentials, Error, Timestamp};
+use crate::{
+    AccountId, ClientRecord, Clients, Credentials, DevicePassword, Error, Timestamp,
+    device_passwords,
+};
 
 macro_rules! select {
     ($rest:literal) => {
@@ -156,6 +159,40 @@ impl Clients for Postgres {
             .bind(account.0)
             .bind(encode_credentials(old))
             .bind(encode_credentials(new));
+        Ok(!self.write(statement).await?.is_empty())
+    }
+
+    async fn device_passwords_swap(
+        &self,
+        account: AccountId,
+        old: &[DevicePassword],
+        new: &[DevicePassword],
+    ) -> Result<bool, Error> {
+        let sql = "UPDATE account SET device_passwords = $3 WHERE id = $1 AND device_passwords = $2 RETURNING id";
+        let statement = sqlx::query(sql)
+            .bind(account.0)
+            .bind(device_passwords::encode(old))
+            .bind(device_passwords::encode(new));
+        Ok(!self.write(statement).await?.is_empty())
+    }
+
+    async fn oidc_grant_get(&self, account: AccountId) -> Result<Vec<u8>, Error> {
+        let statement = sqlx::query("SELECT oidc_grant FROM account WHERE id = $1").bind(account.0);
+        match self.optional(statement).await? {
+            Some(row) => get(&row, 0),
+            None => Ok(Vec::new()),
+        }
+    }
+
+    async fn oidc_grant_swap(
+        &self,
+        account: AccountId,
+        old: &[u8],
+        new: &[u8],
+    ) -> Result<bool, Error> {
+        let sql =
+            "UPDATE account SET oidc_grant = $3 WHERE id = $1 AND oidc_grant = $2 RETURNING id";
+        let statement = sqlx::query(sql).bind(account.0).bind(old).bind(new);
         Ok(!self.write(statement).await?.is_empty())
     }
 }

@@ -30,6 +30,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0021_access.sql"),
     include_str!("../../migrations/postgres/0022_hosts.sql"),
     include_str!("../../migrations/postgres/0023_account_status.sql"),
+    include_str!("../../migrations/postgres/0024_device_passwords.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.
@@ -52,6 +53,7 @@ const LOCKS: &[(i64, &str)] = &[
         "LOCK TABLE account, upload IN SHARE ROW EXCLUSIVE MODE;",
     ),
     (23, "LOCK TABLE account IN ACCESS EXCLUSIVE MODE;"),
+    (24, "LOCK TABLE account IN ACCESS EXCLUSIVE MODE;"),
 ];
 
 /// The newest migration known.

@@ -29,7 +29,7 @@ const LOGIN: &str = concat!(
     ", 0)), o.acked_above, (SELECT count(*) FROM pending_request p WHERE p.account = a.id),
      EXISTS (SELECT 1 FROM push_registration r WHERE r.account = a.id), ",
     status_columns!(),
-    " FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE"
+    ", a.device_passwords FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE"
 );
 
 fn last_activity(row: &Row<'_>, index: usize) -> rusqlite::Result<Option<LastActivity>> {
@@ -62,6 +62,7 @@ fn login(
     let read = optional(connection, &format!("{LOGIN} {condition}"), params, |row| {
         let record = || -> rusqlite::Result<Result<LoginRecord, Error>> {
             let credentials = decode_credentials(&blob(row, 2)?);
+            let device_passwords = crate::device_passwords::decode(&blob(row, 20)?);
             let preferences =
                 decode_archive_preferences(row.get::<_, Option<String>>(4)?.as_deref());
             let blocked = decode_strings(&row.get::<_, String>(6)?);
@@ -76,6 +77,7 @@ fn login(
                     id,
                     disabled,
                     credentials: credentials?,
+                    device_passwords: device_passwords?,
                     roster_version,
                     archive_preferences: preferences?,
                     block_list: BlockList {
@@ -313,7 +315,7 @@ pub(super) fn create(
 }
 
 pub(super) fn set_keys(connection: &Connection, id: AccountId, keys: &[u8]) -> Result<bool, Error> {
-    let sql = "UPDATE account SET credentials = ?2 WHERE id = ?1";
+    let sql = "UPDATE account SET credentials = ?2, device_passwords = x'' WHERE id = ?1";
     Ok(execute(connection, sql, params![id.0, keys])? > 0)
 }
 

@@ -3,9 +3,12 @@
 use async_trait::async_trait;
 use rusqlite::params;
 
-use super::{Sqlite, all, execute, optional};
+use super::{Sqlite, all, blob, execute, optional};
 use crate::codec::encode_credentials;
-use crate::{AccountId, ClientRecord, Clients, Credentials, Error, Timestamp};
+use crate::{
+    AccountId, ClientRecord, Clients, Credentials, DevicePassword, Error, Timestamp,
+    device_passwords,
+};
 
 macro_rules! select {
     ($rest:literal) => {
@@ -142,6 +145,37 @@ impl Clients for Sqlite {
     ) -> Result<bool, Error> {
         let (old, new) = (encode_credentials(old), encode_credentials(new));
         let sql = "UPDATE account SET credentials = ?3 WHERE id = ?1 AND credentials = ?2";
+        self.write(move |c| Ok(execute(c, sql, params![account.0, old, new])? > 0))
+            .await
+    }
+
+    async fn device_passwords_swap(
+        &self,
+        account: AccountId,
+        old: &[DevicePassword],
+        new: &[DevicePassword],
+    ) -> Result<bool, Error> {
+        let (old, new) = (device_passwords::encode(old), device_passwords::encode(new));
+        let sql =
+            "UPDATE account SET device_passwords = ?3 WHERE id = ?1 AND device_passwords = ?2";
+        self.write(move |c| Ok(execute(c, sql, params![account.0, old, new])? > 0))
+            .await
+    }
+
+    async fn oidc_grant_get(&self, account: AccountId) -> Result<Vec<u8>, Error> {
+        let sql = "SELECT oidc_grant FROM account WHERE id = ?1";
+        let found = self.read(move |c| optional(c, sql, [account.0], |row| blob(row, 0)));
+        Ok(found.await?.unwrap_or_default())
+    }
+
+    async fn oidc_grant_swap(
+        &self,
+        account: AccountId,
+        old: &[u8],
+        new: &[u8],
+    ) -> Result<bool, Error> {
+        let (old, new) = (old.to_vec(), new.to_vec());
+        let sql = "UPDATE account SET oidc_grant = ?3 WHERE id = ?1 AND oidc_grant = ?2";
         self.write(move |c| Ok(execute(c, sql, params![account.0, old, new])? > 0))
             .await
     }

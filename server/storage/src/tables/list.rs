@@ -40,6 +40,8 @@ pub(crate) const TABLES: &[Table] = &[
             ("contact_policy", Text),
             ("last_login", Integer),
             ("limited_at", Integer),
+            ("device_passwords", Bytes),
+            ("oidc_grant", Bytes),
         ],
     },
     Table {

@@ -71,3 +71,31 @@ pub async fn keys_are_upgraded_only_if_unchanged(bench: &mut Bench) {
     assert!(!s.account_upgrade_keys(alice, &old, &old).await.unwrap());
     assert_eq!(keys().await, new);
 }
+
+pub fn device_password(id: i64) -> eider_storage::DevicePassword {
+    eider_storage::DevicePassword {
+        id,
+        name: format!("Téléphone {id}"),
+        created: at(1),
+        last_used: at(2),
+        credentials: super::keys(3),
+    }
+}
+
+pub async fn device_passwords_and_grants_are_replaced_only_if_unchanged(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let login = async || s.account_by_id(alice).await.unwrap().unwrap();
+    let two = [device_password(-1), device_password(2)];
+    assert!(s.device_passwords_swap(alice, &[], &two).await.unwrap());
+    assert!(!s.device_passwords_swap(alice, &[], &[]).await.unwrap());
+    assert_eq!(login().await.device_passwords, two);
+    let keys = super::keys(4);
+    assert!(s.account_set_keys(alice, &keys, &[]).await.unwrap());
+    assert!(login().await.device_passwords.is_empty());
+
+    assert!(s.oidc_grant_get(alice).await.unwrap().is_empty());
+    assert!(s.oidc_grant_swap(alice, b"", b"one").await.unwrap());
+    assert!(!s.oidc_grant_swap(alice, b"", b"two").await.unwrap());
+    assert_eq!(s.oidc_grant_get(alice).await.unwrap(), b"one");
+}

@@ -208,6 +208,7 @@ macro_rules! conformance {
             reports::the_newest_reports_stay,
             clients::clients_are_kept_updated_and_forgotten,
             clients::keys_are_upgraded_only_if_unchanged,
+            clients::device_passwords_and_grants_are_replaced_only_if_unchanged,
             rooms::room_life, rooms::changes_are_whole, rooms::the_last_affiliation_of_a_change_wins,
             rooms::lists_of_rooms, rooms::accounts_and_rooms,
             sessions::records_are_as_last_written,

@@ -183,6 +183,9 @@ async fn furnished(s: &Arc<dyn Storage>) -> AccountId {
     s.client_add(alice, &clients::client("a", 1), 9)
         .await
         .unwrap();
+    let passwords = [clients::device_password(1)];
+    let added = s.device_passwords_swap(alice, &[], &passwords).await;
+    assert!(added.unwrap() && s.oidc_grant_swap(alice, b"", b"grant").await.unwrap());
     let bob = "bob@example.org";
     s.roster_put(alice, &item(bob), Expect::Any, 9)
         .await
@@ -289,6 +292,13 @@ async fn client_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) {
         .account_upgrade_keys(eve, &keys, &Default::default())
         .await;
     table.cell("account_upgrade_keys", upgraded.unwrap());
+    let passwords = [clients::device_password(1)];
+    let removed = s.device_passwords_swap(eve, &passwords, &[]).await;
+    table.cell("device_passwords_swap", !removed.unwrap());
+    let grant = s.oidc_grant_get(eve).await;
+    table.cell("oidc_grant_get", grant.unwrap().is_empty());
+    let replaced = s.oidc_grant_swap(eve, b"grant", b"").await;
+    table.cell("oidc_grant_swap", !replaced.unwrap());
 }
 
 async fn account_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) {
