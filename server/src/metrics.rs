@@ -92,7 +92,7 @@ pub enum LoginOutcome {
     Forbidden,
     /// Given up or broken off by the client.
     Aborted,
-    /// The storage did not answer in time.
+    /// The database or the account source did not answer.
     Unavailable,
 }
 
@@ -243,6 +243,10 @@ metrics! {
     pub hook_backlog_events: Sampled = sampled(&["hook"]) => Max,
     /// Age of the oldest event that waits in the database for a hook, in seconds. In a cluster, only the keeper reports this.
     pub hook_oldest_seconds: Sampled = sampled(&["hook"]) => Max,
+    /// 1 if the last query to the host's account source failed, or if the source knows none of the accounts, otherwise 0.
+    pub source_failing: Sampled = sampled(&["host"]) => Max,
+    /// Queries to the host's account source, by outcome: answered or failed.
+    pub source_queries: Sampled = sampled_total(&["host", "outcome"]),
     /// Messages detected as duplicates of an earlier transmission.
     pub resends_recognised: Counter = counter,
     /// Panics caught. Each one closed a session or discarded the in-memory state of a room.

@@ -7,6 +7,7 @@ mod duplicates;
 mod filters;
 mod inbound;
 mod iq;
+mod new_recipients;
 mod pending_requests;
 mod privileged;
 mod write_order;
@@ -29,6 +30,7 @@ use crate::account::federation::RemoteDomains;
 use crate::account::message::Message;
 use crate::account::presence::Presence;
 use crate::account::roster::Rosters;
+use crate::account::sourced::SourcedAccounts;
 use crate::account::writer::{Stored, Writer};
 use crate::cluster::peers::Stay;
 use crate::cluster::slots::Slot;
@@ -112,6 +114,7 @@ pub struct Router {
     writer: Writer,
     routes: Arc<Routes>,
     pep: Arc<Pep>,
+    sourced: Arc<SourcedAccounts>,
     rooms: Rooms,
     pubsub: PubsubServices,
     resends: Arc<Resends>,
@@ -142,6 +145,8 @@ pub struct RouterParts {
     pub routes: Arc<Routes>,
     /// PEP, which receives clients' answers to capability queries and owners' decisions on subscriptions.
     pub pep: Arc<Pep>,
+    /// Creates recipients who are in an account source.
+    pub sourced: Arc<SourcedAccounts>,
     /// Group chats.
     pub rooms: Rooms,
     /// Publish-subscribe services.
@@ -185,6 +190,7 @@ impl Router {
             writer: parts.writer,
             routes: parts.routes,
             pep: parts.pep,
+            sourced: parts.sourced,
             rooms: parts.rooms,
             pubsub: parts.pubsub,
             resends: parts.resends,
@@ -217,7 +223,8 @@ impl Router {
         }
         let config = self.config.borrow().clone();
         if stanza.kind() == Kind::Presence {
-            return self.presence(config, from, stanza);
+            let first = self.new_recipient(&config, from, stanza);
+            return first.unwrap_or_else(|| self.presence(config, from, stanza));
         }
         // A stanza without `to` is addressed to the sender's own account (RFC 6120 §10.3).
         let to = match stanza.to() {
@@ -248,6 +255,13 @@ impl Router {
         }
         if decides_on_subscription(from, stanza) {
             return self.decision(from, stanza);
+        }
+        // For an admitted stanza, the member that read it has done this.
+        if matches!(destination, Destination::Account(host) if host.source.kind.is_some())
+            && turn != Turn::Admitted
+            && let Some(step) = self.new_recipient(&config, from, stanza)
+        {
+            return step;
         }
         self.message(&config, from, &to, destination, stanza, turn)
     }

@@ -193,6 +193,7 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
             core.extensions.registration.clone(),
             core.extensions.invitations.clone(),
         ),
+        core.extensions.sourced.clone(),
     ));
     begun.internal.open(&streams);
     let parts = core.parts.clone();
@@ -354,6 +355,8 @@ pub(crate) fn start_maintenance(
     let invitations = core.extensions.invitations.clone();
     let finishing = async move { invitations.finish_pending().await };
     tokio::spawn(stop.clone().run_until_cancelled_owned(finishing));
+    let rechecking = core.extensions.sourced.clone().recheck();
+    tokio::spawn(stop.clone().run_until_cancelled_owned(rechecking));
     if let Some(files) = files {
         tokio::spawn(maintenance::files::run(
             storage.clone(),

@@ -61,7 +61,7 @@ const IMPORTS: [(&str, &str); 33] = [
     ),
     (
         "router",
-        "access account services config destination peers pipeline sessions slots spec xep",
+        "access account services config destination peers pipeline sessions slots sources spec xep",
     ),
     (
         "c2s",

@@ -59,6 +59,21 @@ impl Account {
         config.host(&self.host)?.max_accounts
     }
 
+    /// Checks that this server keeps the account's password.
+    ///
+    /// # Errors
+    /// If the host's account source does.
+    pub fn check_is_local(&self, config: &Config) -> Result<(), Error> {
+        let host = config.host(&self.host);
+        match host.is_some_and(|host| host.is_from_source(&self.localpart)) {
+            true => Err(Error::Password(format!(
+                "the password of {} is managed by the host's account source, because the name is not in source.local_accounts",
+                self.jid()
+            ))),
+            false => Ok(()),
+        }
+    }
+
     /// The bare JID.
     pub fn jid(&self) -> String {
         format!("{}@{}", self.localpart, self.host)
@@ -171,7 +186,7 @@ pub struct AccountChanges {
     /// Who is bound.
     pub sessions: Arc<Sessions>,
     /// What is remembered of accounts.
-    facts: Arc<AccountCache>,
+    pub(super) facts: Arc<AccountCache>,
     /// Tells contacts of accounts that are removed.
     pub(super) presence: Arc<Presence>,
     /// Where accounts are.
@@ -349,6 +364,14 @@ impl AccountChanges {
         invitation: Option<&str>,
     ) -> Result<usize, Error> {
         let (jid, storage) = (account.jid(), self.storage.as_ref());
+        let sets_password = match change {
+            Change::Add(_) | Change::Password(_) => true,
+            Change::Create(new) => new.password.is_some(),
+            Change::Remove | Change::Enable(_) | Change::Update(_) => false,
+        };
+        if sets_password {
+            account.check_is_local(config)?;
+        }
         let events = match change.word() {
             Some(word) => account_events(storage, config, (&account.host, &jid), word).await?,
             None => Vec::new(),
@@ -385,7 +408,10 @@ impl AccountChanges {
         let mut handles = self.sessions.of(&jid);
         handles.retain(|handle| asking.is_none_or(|asking| asking.key != handle.key));
         let ended = end(&handles, reason).await;
-        if matches!(change, Change::Password(_)) {
+        if matches!(
+            change,
+            Change::Password(_) | Change::Update(StatusUpdate::DisabledBySource(true))
+        ) {
             self.push().password_changed(&jid, asking).await;
         }
         Ok(ended)
@@ -441,6 +467,12 @@ async fn change_stored(
         Change::Create(new) => return create(storage, config, account, new, events).await,
         Change::Update(update) => {
             let id = id(storage, account).await?;
+            // A new password in the source does not end tokens, so they must not become valid again with the account.
+            if *update == StatusUpdate::DisabledBySource(true) {
+                for client in storage.client_list(id).await? {
+                    storage.client_remove(id, &client.id).await?;
+                }
+            }
             let is_applied = storage.account_update(id, update, events).await?;
             if !is_applied && matches!(update, StatusUpdate::Subject(_)) {
                 return Err(Error::Exists(account.jid()));

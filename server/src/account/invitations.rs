@@ -190,6 +190,9 @@ impl Invitations {
         }
         self.check_members()?;
         let named = new.name.map(|name| address(name, new.host)).transpose()?;
+        if let Some(named) = &named {
+            Account::of(named).check_is_local(&config)?;
+        }
         let (owner, hours) = match new.kind {
             Kind::Reset => (named.as_ref(), config.invitations.reset_valid_hours),
             _ => (new.inviter, config.invitations.valid_hours),
@@ -385,14 +388,14 @@ impl Invitations {
 }
 
 fn inviters(config: &Config, host: &str) -> Inviters {
-    let host = config.host(host);
+    // On a host with a source, only that decides who gets an account.
+    let host = config.host(host).filter(|host| host.source.kind.is_none());
     host.map_or(Inviters::Off, |host| host.invitations)
 }
 
 /// Whether a host accepts tokens of this kind. Password reset links do not depend on the `invitations` option.
 pub fn is_enabled(config: &Config, host: &str, kind: Kind) -> bool {
-    let host = config.host(host);
-    host.is_some_and(|host| kind == Kind::Reset || host.invitations != Inviters::Off)
+    config.host(host).is_some() && (kind == Kind::Reset || inviters(config, host) != Inviters::Off)
 }
 
 fn address(name: &str, host: &str) -> Result<BareJid, Error> {

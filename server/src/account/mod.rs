@@ -15,6 +15,7 @@ pub mod presence;
 pub mod presence_rules;
 pub mod push;
 pub mod roster;
+pub mod sourced;
 pub mod stanza_ids;
 pub mod strangers;
 pub mod subscription;

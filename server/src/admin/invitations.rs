@@ -129,7 +129,7 @@ fn failure(error: Error) -> Failure {
         )
         .hint("for a forgotten password, run: eider user reset ACCOUNT"),
         Error::NotAllowed => Failure::new(FailureKind::Failed, "invitations are off for this host")
-            .hint("set invitations = \"admins\" in its [[hosts]] section"),
+            .hint("set invitations = \"admins\" in its [[hosts]] section; a host with an account source has none"),
         _ => Failure::new(FailureKind::Failed, what),
     }
 }

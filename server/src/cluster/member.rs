@@ -198,6 +198,7 @@ async fn compose(
     let mirrors = core.dispatcher.mirrors.clone();
     let operating = operating(&begun, joined, (&election, &peers), mirrors);
     let invitations = core.extensions.invitations.clone();
+    let sourced = core.extensions.sourced.clone();
     let core = Arc::new(Mutex::new(Some(core)));
     let local = core.clone();
     let registrations = Arc::new(Registrations {
@@ -209,7 +210,7 @@ async fn compose(
     let keys = login_keys(storage.as_ref(), &config).await?;
     let held = cluster::Held::new(joined.store.lease());
     let (shown, signup) = ((tls, policy), (registrations as _, invitations));
-    let mut streams = begun.streams(shown, storage.clone(), revocations, keys, signup);
+    let mut streams = begun.streams(shown, storage.clone(), revocations, keys, signup, sourced);
     let versions = peers.clone();
     streams.all_have_sasl2 = Some(Arc::new(move || !versions.has_older_member()));
     streams.may_speak = Some(Arc::new(move || held.is_held()));

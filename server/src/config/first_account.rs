@@ -25,6 +25,10 @@ pub(super) fn faults(config: &Config) -> Option<(&'static str, String, &'static 
     let host = jid
         .as_ref()
         .filter(|jid| jid.localpart().is_some_and(is_name));
+    let is_from_source = |jid: &BareJid| {
+        let mut named = config.host(jid.domain()).into_iter().zip(jid.localpart());
+        named.any(|(host, name)| host.is_from_source(name))
+    };
     let what = match (&first.address, host) {
         _ if first.address.is_some() != first.password.is_some() => {
             "must be set together with first_account.password: set both or neither"
@@ -32,6 +36,9 @@ pub(super) fn faults(config: &Config) -> Option<(&'static str, String, &'static 
         (Some(_), None) => "must be an account, for example you@example.org",
         (Some(_), Some(jid)) if config.host(jid.domain()).is_none() => {
             "must be on one of the configured hosts"
+        }
+        (Some(_), Some(jid)) if is_from_source(jid) => {
+            "must be listed in its host's source.local_accounts"
         }
         _ => return None,
     };

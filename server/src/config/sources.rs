@@ -74,6 +74,25 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
             }
             continue;
         }
+        for (option, is_on) in [
+            ("registration", host.registration),
+            ("anonymous", host.anonymous),
+        ] {
+            if is_on {
+                let what =
+                    "must be false on a host with an account source; use another host for guests";
+                found.add(&format!("hosts.{i}.{option}"), true, what);
+            }
+        }
+        let has_keys = source.kind == Some(SourceKind::Oidc)
+            || (source.kind == Some(SourceKind::Sql) && source.sql.scram.is_some());
+        if !config.login.plain && (!has_keys || source.offer_scram == OfferScram::Never) {
+            let what = format!(
+                "must be true, because the account source of {} needs it",
+                host.name
+            );
+            found.add("login.plain", false, what);
+        }
         for name in &source.local_accounts {
             if eider_xmpp::jid::prepare_localpart(name).is_err() {
                 let what = "must be a user name without the domain, for example bot";

@@ -163,6 +163,17 @@ pub const CONDITIONS: &[Condition] = &[
         remedy: "Run `eider check`. If the database works, it is too slow for the load.",
     },
     Condition {
+        name: "source-failing",
+        severity: Urgency::Critical,
+        scope: Scope::Cluster,
+        measure: Measure::Gauge("eider_source_failing"),
+        by: Some("host"),
+        trigger: Trigger::On,
+        seconds: 120,
+        summary: "The account source of {subject} is failing, so its users cannot log in with their passwords.",
+        remedy: "Run `eider check`, and look for \"source\" in the log.",
+    },
+    Condition {
         name: "members-partitioned",
         severity: Urgency::Warning,
         scope: Scope::Cluster,

@@ -103,8 +103,17 @@ impl Router {
         let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return;
         };
+        let (is_for_account, new) = {
+            let config = self.config.borrow();
+            let new = self.arrives_for_new(&config, &stanza);
+            (wraps_message(&config, &stanza), new)
+        };
+        if let Some(account) = new
+            && !Box::pin(self.create_for_arrival(&stanza, account)).await
+        {
+            return;
+        }
         // What a component says for an account begins at the home of that.
-        let is_for_account = wraps_message(&self.config.borrow(), &stanza);
         let said = is_for_account
             .then(|| privilege::message(&stanza))
             .flatten();

@@ -9,6 +9,7 @@ use eider_storage::Storage;
 use super::{Begun, extensions};
 use crate::access::{Admission, Attempts, Policy};
 use crate::account::invitations::Invitations;
+use crate::account::sourced::SourcedAccounts;
 use crate::config::ConfigWatch;
 use crate::stream::{self, BeforeLogin, PasswordWorkers, Revocations, StreamParts};
 use crate::tls::TlsContext;
@@ -54,6 +55,7 @@ impl Begun {
         revocations: Arc<Revocations>,
         keys: stream::LoginKeys,
         (open, invitations): (Arc<dyn BeforeLogin>, Arc<Invitations>),
+        accounts: Arc<SourcedAccounts>,
     ) -> StreamParts {
         let workers = std::thread::available_parallelism().map_or(1, usize::from);
         let (admission, passwords) = (
@@ -73,6 +75,7 @@ impl Begun {
             admission,
             attempts: Arc::new(Attempts::default()),
             storage,
+            accounts,
             revocations,
             metrics: self.metrics.clone(),
             passwords,

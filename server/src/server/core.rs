@@ -142,6 +142,8 @@ impl Core {
         ground.peers.open(&(dispatcher.clone() as Arc<dyn Taker>));
         tokio::spawn(reconfigure(parts.clone()));
         tokio::spawn(parts.presence.push.clone().run(parts.draining.clone()));
+        let sources = extensions.sourced.sources.clone().look_after();
+        tokio::spawn(parts.draining.clone().run_until_cancelled_owned(sources));
         Ok(Core {
             parts,
             extensions: Arc::new(extensions),
@@ -350,6 +352,7 @@ async fn parts(
         presence: presence.clone(),
         writer: writer.clone(),
         pep: extensions.pep.clone(),
+        sourced: extensions.sourced.clone(),
         rooms,
         pubsub,
         resends: resends.clone(),

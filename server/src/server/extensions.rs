@@ -14,6 +14,7 @@ use crate::account::invitations::Invitations;
 use crate::account::notices::Notices;
 use crate::account::presence::Presence;
 use crate::account::roster::Rosters;
+use crate::account::sourced::SourcedAccounts;
 use crate::account::stanza_ids::StanzaIds;
 use crate::admin::ad_hoc;
 use crate::admin::socket::Starting;
@@ -22,6 +23,7 @@ use crate::config::ConfigWatch;
 use crate::metrics::Metrics;
 use crate::pubsub::Engine;
 use crate::sessions::Sessions;
+use crate::sources::AccountSources;
 use crate::uploads;
 use crate::uploads::store::Files;
 use crate::xep::archive::Archives;
@@ -85,6 +87,8 @@ pub struct Extensions {
     pub registration: Arc<Registration>,
     /// Invitations and password reset links.
     pub invitations: Arc<Invitations>,
+    /// The accounts of hosts that have an account source.
+    pub sourced: Arc<SourcedAccounts>,
     /// Changes accounts and ends sessions, for whoever administers.
     pub changes: AccountChanges,
 }
@@ -135,11 +139,18 @@ impl Extensions {
                 notices: parts.notices.clone(),
                 registration,
                 invitations,
+                sourced: sourced(parts),
                 changes: parts.changes.clone(),
             },
             routes,
         )
     }
+}
+
+fn sourced(parts: &ExtensionParts) -> Arc<SourcedAccounts> {
+    let sources = Arc::new(AccountSources::new(parts.config.clone()));
+    let (config, changes) = (parts.config.clone(), parts.changes.clone());
+    Arc::new(SourcedAccounts::new(sources, config, changes))
 }
 
 /// Builds the two ways in which users get an account.

@@ -37,6 +37,7 @@ pub(super) fn start(begun: &Begun, core: &Core, tls: &Arc<TlsContext>) {
         dispatcher.parts.resends.measure(metrics);
         dispatcher.parts.sessions.peers.measure(metrics);
         extensions.pep.measure(metrics);
+        extensions.sourced.sources.measure(metrics);
         extensions.avatars.measure(metrics);
     });
     let (config, tls) = (begun.reloader.watch(), tls.clone());

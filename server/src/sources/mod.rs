@@ -5,6 +5,7 @@
 
 mod registry;
 mod steps;
+mod unknown_names;
 
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ use crate::config::sources::SourceKind;
 
 pub use registry::{AccountSources, HostSource};
 pub use steps::Steps;
+pub use unknown_names::Sender;
 
 /// Why a source gave no certain answer. The text goes to the log and to administrators, so it must not contain a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -2,19 +2,26 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use eider_xmpp::sasl::ScramHash;
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+use super::unknown_names::UnknownNames;
 use super::{Checked, Fault, Found, Source, SourceGroup, Steps};
 use crate::config::sources::{SourceKind, SourceSettings};
 use crate::config::{ConfigWatch, Host};
+use crate::metrics::Metrics;
 
 /// Listing all groups may take this many times `timeout_ms`.
 const LISTING_TIMEOUTS: u32 = 12;
+/// How often a failing source is asked whether it answers again.
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+/// The name that is looked up for that.
+const PROBE_NAME: &str = "eider-probe";
 
 /// The sources of all hosts.
 pub struct AccountSources {
@@ -45,6 +52,43 @@ impl AccountSources {
         open.insert(host.name.clone(), source.clone());
         Some(source)
     }
+
+    /// Closes the sources that a reload has removed, and notices the end of an outage. It runs until it is dropped.
+    pub async fn look_after(self: Arc<Self>) {
+        let mut config = self.config.clone();
+        loop {
+            let now = config.borrow_and_update().clone();
+            self.open.lock().retain(|name, one| {
+                // One that could not be opened gets another try, because a missing file may exist by now.
+                one.source.is_ok() && now.host(name).is_some_and(|host| one.is_for(host))
+            });
+            let hosts = now.hosts.iter().filter(|host| host.source.kind.is_some());
+            let all: Vec<_> = hosts.filter_map(|host| self.of(&host.name)).collect();
+            let is_idle = all.is_empty();
+            let probes: Vec<_> = all.into_iter().map(HostSource::probe).collect();
+            join_all(probes).await;
+            tokio::select! {
+                () = tokio::time::sleep(PROBE_INTERVAL), if !is_idle => {}
+                changed = config.changed() => if changed.is_err() { return },
+            }
+        }
+    }
+
+    /// Reports the state and the queries of each source.
+    pub fn measure(&self, metrics: &Metrics) {
+        for one in self.open.lock().values() {
+            let host = one.host.as_str();
+            let is_failing =
+                one.is_failing.load(Ordering::Relaxed) || one.is_doubted.load(Ordering::Relaxed);
+            metrics
+                .source_failing
+                .set(&[host], f64::from(u8::from(is_failing)));
+            for (outcome, count) in [("answered", &one.answered), ("failed", &one.failed)] {
+                let count = count.load(Ordering::Relaxed) as f64;
+                metrics.source_queries.set(&[host, outcome], count);
+            }
+        }
+    }
 }
 
 /// The source of one host.
@@ -55,22 +99,36 @@ pub struct HostSource {
     pub kind: SourceKind,
     /// The settings with which it was opened.
     pub settings: SourceSettings,
+    /// The names that stanzas were sent to in vain.
+    pub unknown: UnknownNames,
     source: Result<Arc<dyn Source>, Fault>,
     places: Semaphore,
+    /// Whether the last query ended in a fault.
     is_failing: AtomicBool,
+    /// Whether that was a timeout.
+    is_slow: AtomicBool,
+    is_doubted: AtomicBool,
+    answered: AtomicU64,
+    failed: AtomicU64,
 }
 
 impl HostSource {
     /// Opens a host's source for the caller alone. `None` if the host has none.
     pub fn open(host: &Host) -> Option<HostSource> {
         let kind = host.source.kind?;
+        let source = super::open(host, kind);
         Some(HostSource {
             host: host.name.clone(),
             kind,
             settings: host.source.clone(),
-            source: super::open(host, kind),
+            unknown: UnknownNames::new(host.source.unknown_names_per_minute),
             places: Semaphore::new(host.source.concurrent_queries as usize),
-            is_failing: AtomicBool::new(false),
+            is_failing: AtomicBool::new(source.is_err()),
+            is_slow: AtomicBool::new(false),
+            is_doubted: AtomicBool::new(false),
+            answered: AtomicU64::new(0),
+            failed: AtomicU64::new(0),
+            source,
         })
     }
 
@@ -92,13 +150,22 @@ impl HostSource {
     /// Looks a name up.
     pub async fn look_up(&self, name: &str, steps: &Steps) -> Result<Found, Fault> {
         let query = |source: Arc<dyn Source>| async move { source.look_up(name, steps).await };
-        self.ask(1, query).await
+        let found = self.run(1, query).await;
+        // That answer needs no query, so it says nothing about an outage.
+        if !matches!(found, Ok(Found::CannotTell)) {
+            self.record(found.as_ref().err());
+        }
+        found
     }
 
     /// Lists the groups. `None` if the source provides none.
     pub async fn groups(&self, steps: &Steps) -> Result<Option<Vec<SourceGroup>>, Fault> {
         let query = |source: Arc<dyn Source>| async move { source.groups(steps).await };
-        self.ask(LISTING_TIMEOUTS, query).await
+        let groups = self.run(LISTING_TIMEOUTS, query).await;
+        if !matches!(groups, Ok(None)) {
+            self.record(groups.as_ref().err());
+        }
+        groups
     }
 
     /// The hashes for which the source has everybody's SCRAM keys.
@@ -107,8 +174,35 @@ impl HostSource {
         source.map_or_else(|_| Vec::new(), |source| source.scram_hashes())
     }
 
+    /// Whether the last query has timed out.
+    pub fn is_slow(&self) -> bool {
+        self.is_slow.load(Ordering::Relaxed)
+    }
+
+    /// Reports the source as failing although it answers, because its answers are implausible.
+    pub fn set_doubted(&self, is_doubted: bool) {
+        self.is_doubted.store(is_doubted, Ordering::Relaxed);
+    }
+
+    async fn probe(self: Arc<Self>) {
+        if self.is_failing.load(Ordering::Relaxed) {
+            let steps = Steps::default();
+            let _ = self.look_up(PROBE_NAME, &steps).await;
+        }
+    }
+
     /// Runs a query within `timeouts` times `timeout_ms`, which includes the wait for its turn.
     pub async fn ask<T, F: Future<Output = Result<T, Fault>>>(
+        &self,
+        timeouts: u32,
+        query: impl FnOnce(Arc<dyn Source>) -> F,
+    ) -> Result<T, Fault> {
+        let answer = self.run(timeouts, query).await;
+        self.record(answer.as_ref().err());
+        answer
+    }
+
+    async fn run<T, F: Future<Output = Result<T, Fault>>>(
         &self,
         timeouts: u32,
         query: impl FnOnce(Arc<dyn Source>) -> F,
@@ -120,14 +214,14 @@ impl HostSource {
             query(source).await
         };
         let answer = tokio::time::timeout(time, asking).await;
-        let late = |_| Err(Fault(format!("no answer within {} ms", time.as_millis())));
-        let answer = answer.unwrap_or_else(late);
-        self.record(answer.as_ref().err());
-        answer
+        self.is_slow.store(answer.is_err(), Ordering::Relaxed);
+        answer.unwrap_or_else(|_| Err(Fault(format!("no answer within {} ms", time.as_millis()))))
     }
 
-    /// Logs the start and the end of an outage.
+    /// Counts a query, and logs the start and the end of an outage.
     fn record(&self, fault: Option<&Fault>) {
+        let count = fault.map_or(&self.answered, |_| &self.failed);
+        count.fetch_add(1, Ordering::Relaxed);
         let was_failing = self.is_failing.swap(fault.is_some(), Ordering::Relaxed);
         let host = self.host.as_str();
         match (fault, was_failing) {

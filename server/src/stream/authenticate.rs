@@ -8,10 +8,11 @@ use eider_xmpp::sasl::scram::downgrade_hash;
 use eider_xmpp::sasl::{self, ClientFirst, Failure, Mechanism, Plain, ScramError, ScramHash};
 
 use super::attempts::{Exchange, WrongProof};
-use super::check::{LoginCheck, stored_keys};
+use super::check::LoginCheck;
 use super::features::Offer;
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Profile, Refusal};
+use super::source_login::KeyOwner;
 use super::{Identity, Inline, KnownClient};
 use crate::access::SessionPermit;
 use crate::config::Host;
@@ -80,8 +81,7 @@ impl Negotiation<'_> {
         let mut check = self.check(&account);
         check.begin()?;
         check.wait_for_turn().await?;
-        let login = check.look_up().await?;
-        let keys = login.as_ref().and_then(|login| stored_keys(login, hash));
+        let (keys, owner) = check.scram_keys(hash).await?;
         // An account without keys for this hash fails like an account that does not exist.
         let keys = keys.unwrap_or_else(|| check.decoy(hash));
         let exchange = Exchange {
@@ -99,8 +99,12 @@ impl Negotiation<'_> {
             .challenge(keys, &exchange.nonce, Some(&exchange.downgrade))
             .map_err(|error| scram_refusal(error, Some(&account)))?;
         let client_final = self.challenge(server_first.as_bytes()).await?;
-        match (challenged.finish(&client_final), login) {
-            (Ok(verifier), Some(login)) => {
+        match (challenged.finish(&client_final), owner) {
+            (Ok(verifier), Some(owner)) => {
+                let login = match owner {
+                    KeyOwner::Account(login) => *login,
+                    KeyOwner::Person(person) => self.check(&account).vouched(&person, None).await?,
+                };
                 let mechanism = Mechanism::Scram { hash, plus };
                 Ok((self.admit(account, mechanism, Some(login))?, verifier))
             }

@@ -39,7 +39,9 @@ impl LoginCheck<'_> {
     /// Checks a password that the client has sent as it is. Returns the account, which must still pass [`LoginCheck::allow`].
     pub async fn password(&mut self, password: Password) -> Result<LoginRecord, Failed> {
         self.begin()?;
-        let login = self.look_up().await?;
+        let source = self.source()?;
+        // Keys from before the host had a source are kept, but not used.
+        let login = self.look_up().await?.filter(|_| source.is_none());
         let found = login.as_ref().and_then(|login| {
             PLAIN_HASHES
                 .into_iter()
@@ -58,7 +60,14 @@ impl LoginCheck<'_> {
             Some(pause) => self.pause(pause).await?,
             None => self.wait_for_turn().await?,
         }
-        let (fits, counted) = self.verify(keys, password, again.is_some()).await?;
+        // A source is asked `again` too, because its password may have been changed to this one.
+        if let Some(source) = &source
+            && let Some(login) = self.ask_source(source, password.as_received()).await?
+        {
+            return Ok(login);
+        }
+        let is_wrong = again.is_some() || source.is_some();
+        let (fits, counted) = self.verify(keys, password, is_wrong).await?;
         if let Some(login) = login.filter(|_| fits) {
             return Ok(login);
         }

@@ -24,8 +24,15 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// Builds the offer. `external` is true if the client certificate names an account of the host.
-    pub fn new(config: &Config, host: &Host, bindings: &ChannelBindings, external: bool) -> Self {
+    /// Builds the offer, with SCRAM only for the `usable` hashes. `external` is true if the client certificate names an account
+    /// of the host.
+    pub fn new(
+        config: &Config,
+        host: &Host,
+        usable: &[ScramHash],
+        bindings: &ChannelBindings,
+        external: bool,
+    ) -> Self {
         let mut mechanisms = Vec::new();
         if host.external && external {
             mechanisms.push(Mechanism::External);
@@ -40,6 +47,7 @@ impl Offer {
                     config::Mechanism::ScramSha256 => ScramHash::Sha256,
                     config::Mechanism::ScramSha1 => ScramHash::Sha1,
                 });
+            let hashes = hashes.filter(move |hash| usable.contains(hash));
             hashes.map(move |hash| Mechanism::Scram { hash, plus })
         };
         let wanted = config.login.channel_binding;
@@ -179,7 +187,7 @@ mod tests {
             tls_exporter: Some([0; 32]),
             tls_server_end_point: Some(vec![0; 32]),
         };
-        let full = Offer::new(&config, &host, &tls_1_3, true);
+        let full = Offer::new(&config, &host, &ScramHash::ALL, &tls_1_3, true);
         assert_eq!(
             names(&full),
             [
@@ -195,17 +203,29 @@ mod tests {
         assert_eq!(full.bindings.len(), 2);
 
         config.login.channel_binding = false;
-        let behind_proxy = Offer::new(&config, &host, &tls_1_3, true);
+        let behind_proxy = Offer::new(&config, &host, &ScramHash::ALL, &tls_1_3, true);
         assert_eq!(names(&behind_proxy), names(&full)[3..]);
         assert!(behind_proxy.bindings.is_empty());
 
         config.login.plain = false;
         config.login.mechanisms = vec![config::Mechanism::ScramSha256];
         (host.anonymous, host.external) = (true, true);
-        let none = Offer::new(&config, &host, &ChannelBindings::default(), true);
+        let none = Offer::new(
+            &config,
+            &host,
+            &ScramHash::ALL,
+            &ChannelBindings::default(),
+            true,
+        );
         assert_eq!(names(&none), ["EXTERNAL", "SCRAM-SHA-256", "ANONYMOUS"]);
         assert!(none.bindings.is_empty() && !none.has_plus());
-        let no_certificate = Offer::new(&config, &host, &ChannelBindings::default(), false);
+        let no_certificate = Offer::new(
+            &config,
+            &host,
+            &ScramHash::ALL,
+            &ChannelBindings::default(),
+            false,
+        );
         assert_eq!(names(&no_certificate), ["SCRAM-SHA-256", "ANONYMOUS"]);
     }
 

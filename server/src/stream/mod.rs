@@ -20,6 +20,7 @@ mod sasl;
 mod sasl2;
 mod scram_upgrade;
 mod secret;
+mod source_login;
 #[cfg(test)]
 pub(crate) mod tests;
 mod transport;
@@ -58,6 +59,7 @@ pub use negotiation::{handshake, negotiate};
 pub use passwords::PasswordWorkers;
 pub use revocation::{Kick, LoginBasis, Revocations};
 pub use secret::LoginKeys;
+pub use source_login::{NoAccount, SourceAccounts};
 pub use transport::{Bytes, MaySpeak, Relayed, Secured, Transport};
 pub use web_login::{MAX_PASSWORD_BYTES, WebLogin, WebRefusal};
 
@@ -180,6 +182,8 @@ pub struct StreamParts {
     pub attempts: Arc<Attempts>,
     /// The database, for reading accounts.
     pub storage: Arc<dyn Storage>,
+    /// The hosts' account sources, and the accounts that come from them.
+    pub accounts: Arc<dyn SourceAccounts>,
     /// Counts the account changes that close sessions.
     pub revocations: Arc<Revocations>,
     /// The server's metrics.

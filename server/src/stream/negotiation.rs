@@ -176,9 +176,11 @@ impl<'a> Negotiation<'a> {
             None => {}
         }
         let host = self.open(&config).await?;
+        let hashes = self.scram_hashes(host).await?;
         let mut offer = Offer::new(
             &config,
             host,
+            &hashes,
             &self.bindings,
             self.has_certificate_for(host),
         );

@@ -156,9 +156,10 @@ impl Negotiation<'_> {
             match tried {
                 Ok(proven) => return Ok(proven),
                 // After a SASL2 failure, Monal disables the account and Conversations discards its token. After a stream error,
-                // both try again.
+                // both try again. With a source, outages are common enough to spare clients of the classic profile too.
                 Err(Failed::Refused(refusal))
-                    if is_sasl2 && refusal.failure == Failure::TemporaryAuthFailure =>
+                    if (is_sasl2 || host.source.kind.is_some())
+                        && refusal.failure == Failure::TemporaryAuthFailure =>
                 {
                     self.log_refusal(&refusal);
                     return Err(refusal.into_stream_error().into());

@@ -44,7 +44,12 @@ impl Negotiation<'_> {
             proven.identity.mechanism,
             Mechanism::Scram { .. } | Mechanism::Plain
         );
-        let Some(login) = proven.login.as_mut().filter(|_| has_password) else {
+        // The keys of a source's password are never stored.
+        let account = &proven.identity.account;
+        let name = account.localpart().unwrap_or_default();
+        let host = self.config.host(account.domain());
+        let is_local = host.is_some_and(|host| !host.is_from_source(name));
+        let Some(login) = proven.login.as_mut().filter(|_| has_password && is_local) else {
             return Ok(());
         };
         let is_requested = |task: &str| {

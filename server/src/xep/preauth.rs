@@ -72,7 +72,9 @@ impl TokenRegistration {
         let config = self.config.borrow();
         let host = config.host(host);
         host.is_some_and(|host| {
-            host.has(Feature::Registration) && host.invitations != Inviters::Off
+            host.has(Feature::Registration)
+                && host.invitations != Inviters::Off
+                && host.source.kind.is_none()
         })
     }
 }

@@ -179,6 +179,10 @@ impl Registration {
                 if named.is_ok_and(|named| named != session.bare) {
                     return Err(refuse(StanzaCondition::NotAllowed));
                 }
+                if account.check_is_local(&request.config).is_err() {
+                    let text = "change your password where your organisation manages it";
+                    return Err(refuse(StanzaCondition::NotAllowed).text(text));
+                }
                 check_password(&request.config, &password)?;
                 // Whoever else is logged in has used the old password.
                 self.apply(request, account, Change::Password(password))

@@ -25,10 +25,13 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::access::{Admission, Attempts, Policy};
+use crate::account::changes::AccountChanges;
+use crate::account::sourced::SourcedAccounts;
 use crate::clock;
 use crate::config::{C2sListener, Config, Host, Listener, Listeners, TlsMode};
 use crate::listener;
 use crate::metrics::Metrics;
+use crate::sources::AccountSources;
 use crate::stream::{Authenticated, LoginKeys, PasswordWorkers, StreamParts};
 use crate::tls::{TlsContext, local};
 
@@ -83,7 +86,10 @@ impl Server {
         assert!(findings.is_empty(), "{findings:?}");
         let random = Arc::new(SystemRandom::new());
         let (sender, watched) = watch::channel(Arc::new(config.clone()));
+        let sources = Arc::new(AccountSources::new(watched.clone()));
+        let changes = AccountChanges::of_no_server(storage.clone(), Arc::new(config.clone()));
         let parts = Arc::new(StreamParts {
+            accounts: Arc::new(SourcedAccounts::new(sources, watched.clone(), changes)),
             config: watched,
             tls: Arc::new(tls),
             policy: Arc::new(Policy::new(&config)),

@@ -164,7 +164,8 @@ impl<'a> Session<'a> {
     /// The same switch lets clients change passwords (XEP-0077 §3.3).
     fn may_change_password(&self) -> bool {
         let host = self.config.host(self.account.domain());
-        host.is_some_and(|host| host.has(Feature::Registration))
+        let name = self.account.localpart().unwrap_or_default();
+        host.is_some_and(|host| host.has(Feature::Registration) && !host.is_from_source(name))
     }
 
     /// Asks for the current password again, so that a page left open is not enough to take over the account.

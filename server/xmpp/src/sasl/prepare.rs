@@ -16,7 +16,10 @@ pub struct PasswordError;
 /// pass, as in "queries" (RFC 3454 §7), or do no more than its normalisation, or take a password as it is typed. For
 /// most passwords all of that is the same.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Password(Vec<String>);
+pub struct Password {
+    forms: Vec<String>,
+    received: String,
+}
 
 impl std::fmt::Debug for Password {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -27,7 +30,12 @@ impl std::fmt::Debug for Password {
 impl Password {
     /// Its forms, all different; there is at least one.
     pub fn forms(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(String::as_str)
+        self.forms.iter().map(String::as_str)
+    }
+
+    /// The password without any preparation, for a directory that has its own rules.
+    pub fn as_received(&self) -> &str {
+        &self.received
     }
 }
 
@@ -51,7 +59,10 @@ pub fn prepare_password(password: &str) -> Result<Password, PasswordError> {
             forms.push(form);
         }
     }
-    Ok(Password(forms))
+    Ok(Password {
+        forms,
+        received: password.to_owned(),
+    })
 }
 
 /// RFC 4013 §2 for a query: characters that Unicode 3.2 does not know stay. `None` where others are prohibited.

@@ -1,0 +1,231 @@
+//! Creates the accounts of people from a host's account source when they are first needed: at a login, or for a stanza.
+
+mod recheck;
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use async_trait::async_trait;
+use eider_storage::{
+    AccountOrigin, AccountSource, AccountStatus, DisabledBy, LoginRecord, StatusUpdate,
+};
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
+
+use crate::account::cache::AccountCache;
+use crate::account::changes::{Account, AccountChanges, Change, Error, NewAccount};
+use crate::config::ConfigWatch;
+use crate::config::sources::SourceKind;
+use crate::sources::{AccountSources, Fault, Found, HostSource, Person, Sender, Steps};
+use crate::stream::{NoAccount, SourceAccounts};
+
+/// The accounts of the hosts that have a source. Any member of a cluster can use it for any account.
+pub struct SourcedAccounts {
+    /// The sources of all hosts.
+    pub sources: Arc<AccountSources>,
+    config: ConfigWatch,
+    changes: AccountChanges,
+    facts: Arc<AccountCache>,
+}
+
+fn stored_kind(kind: SourceKind) -> AccountSource {
+    match kind {
+        SourceKind::Ldap => AccountSource::Ldap,
+        SourceKind::Sql => AccountSource::Sql,
+        SourceKind::Command => AccountSource::Command,
+        SourceKind::Http => AccountSource::Http,
+        SourceKind::Oidc => AccountSource::Oidc,
+    }
+}
+
+/// The updates for an account that may log in with this source.
+fn welcome(status: &AccountStatus, source: AccountSource) -> Vec<StatusUpdate> {
+    let mut updates = Vec::new();
+    if status.source != source {
+        updates.push(StatusUpdate::Source(source));
+    }
+    if status.disabled_by == Some(DisabledBy::Source) {
+        updates.push(StatusUpdate::DisabledBySource(false));
+    }
+    updates
+}
+
+impl SourcedAccounts {
+    /// Creates accounts through `changes`.
+    pub fn new(
+        sources: Arc<AccountSources>,
+        config: ConfigWatch,
+        changes: AccountChanges,
+    ) -> SourcedAccounts {
+        SourcedAccounts {
+            sources,
+            config,
+            facts: changes.facts.clone(),
+            changes,
+        }
+    }
+
+    /// Whether an account exists. If it does not, but its source knows the name, it is created.
+    ///
+    /// # Errors
+    /// If the source or the database gives no answer.
+    pub async fn ensure(&self, account: &BareJid) -> Result<bool, Fault> {
+        let known = self.facts.load(account).await.map_err(Fault::new)?;
+        match self.source_to_ask(account).filter(|_| known.is_none()) {
+            Some(source) => Ok(self.discover(&source, account).await? == Some(true)),
+            None => Ok(known.is_some()),
+        }
+    }
+
+    /// The source to ask about an account that does not exist, unless it has recently not known the name.
+    pub fn source_to_ask(&self, account: &BareJid) -> Option<Arc<HostSource>> {
+        let (source, name) = (self.sources.of(account.domain())?, account.localpart()?);
+        let is_local = source.settings.local_accounts.iter().any(|one| one == name);
+        (!is_local && !source.unknown.has(name, Instant::now())).then_some(source)
+    }
+
+    /// Creates the recipient of a stanza if the source knows the name. Either way, the stanza can then be routed.
+    ///
+    /// # Errors
+    /// A temporary error for the sender, if it is not known whether the recipient exists.
+    pub async fn create_recipient(
+        &self,
+        source: &HostSource,
+        account: &BareJid,
+        sender: Sender,
+    ) -> Result<(), StanzaError> {
+        let text = "the server cannot look the recipient up now; try again later";
+        let later = || {
+            let error = StanzaError::new(StanzaCondition::ResourceConstraint);
+            error.kind(ErrorType::Wait).text(text)
+        };
+        // The sender's other stanzas would wait behind each timeout.
+        if source.is_slow() {
+            return Err(later());
+        }
+        if !source.unknown.count(sender, Instant::now()) {
+            let error = StanzaError::over("unknown_names_per_minute");
+            return Err(error.kind(ErrorType::Wait).text(text));
+        }
+        let found = self.discover(source, account).await;
+        if found.map_err(|_| later())? != Some(false) {
+            source.unknown.take_back(sender);
+        }
+        Ok(())
+    }
+
+    /// Asks the source, and creates the account or remembers that there is none. `None` if the source cannot tell.
+    async fn discover(
+        &self,
+        source: &HostSource,
+        account: &BareJid,
+    ) -> Result<Option<bool>, Fault> {
+        let (name, steps) = (account.localpart().unwrap_or_default(), Steps::default());
+        let found = match source.look_up(name, &steps).await? {
+            Found::Exists(person) => match self.create(source, account, &person, None).await {
+                Ok(()) => return Ok(Some(true)),
+                Err(error) => {
+                    tracing::warn!(%account, %error, "cannot create an account that its source knows");
+                    if !matches!(error, Error::HostFull) {
+                        return Err(Fault::new(error));
+                    }
+                    Some(false)
+                }
+            },
+            Found::Disabled | Found::Absent => Some(false),
+            Found::CannotTell => None,
+        };
+        source.unknown.add(name, Instant::now());
+        Ok(found)
+    }
+
+    /// Creates an account, unless somebody else was faster.
+    async fn create(
+        &self,
+        source: &HostSource,
+        account: &BareJid,
+        person: &Person,
+        subject: Option<&str>,
+    ) -> Result<(), Error> {
+        let new = NewAccount {
+            password: None,
+            origin: AccountOrigin {
+                source: stored_kind(source.kind),
+                subject: subject.map(str::to_owned),
+                ..AccountOrigin::default()
+            },
+            display_name: person.display_name.clone(),
+        };
+        let created = self.change(account, Change::Create(new)).await;
+        // The notice from the account's home may arrive after its reply.
+        self.facts.forget_locally(account.as_str());
+        match created {
+            Err(Error::Exists(_)) => Ok(()),
+            other => other,
+        }
+    }
+
+    async fn change(&self, account: &BareJid, change: Change) -> Result<(), Error> {
+        let (config, what) = (self.config.borrow().clone(), change.done());
+        let changing = self
+            .changes
+            .change(config, Account::of(account), change, None);
+        changing.await?;
+        tracing::info!(%account, "{what}");
+        Ok(())
+    }
+
+    async fn read(&self, account: &BareJid) -> Result<Option<LoginRecord>, Error> {
+        let (host, name) = (account.domain(), account.localpart().unwrap_or_default());
+        Ok(self.changes.storage.account_login(host, name).await?)
+    }
+
+    async fn admit(
+        &self,
+        account: &BareJid,
+        person: &Person,
+        subject: Option<&str>,
+    ) -> Result<LoginRecord, Error> {
+        let missing = || Error::Missing(account.to_string());
+        let source = self.sources.of(account.domain()).ok_or_else(missing)?;
+        let mut login = self.read(account).await?;
+        if login.is_none() {
+            self.create(&source, account, person, subject).await?;
+            login = self.read(account).await?;
+        }
+        let login = login.ok_or_else(missing)?;
+        let mut updates = welcome(&login.status, stored_kind(source.kind));
+        // First, because it fails if the account is somebody else's.
+        if let Some(subject) = subject.filter(|own| login.status.subject.as_deref() != Some(*own)) {
+            updates.insert(0, StatusUpdate::Subject(subject.to_owned()));
+        }
+        if updates.is_empty() {
+            return Ok(login);
+        }
+        for update in updates {
+            self.change(account, Change::Update(update)).await?;
+        }
+        self.read(account).await?.ok_or_else(missing)
+    }
+}
+
+#[async_trait]
+impl SourceAccounts for SourcedAccounts {
+    fn sources(&self) -> &AccountSources {
+        &self.sources
+    }
+
+    async fn vouched(
+        &self,
+        account: &BareJid,
+        person: &Person,
+        subject: Option<&str>,
+    ) -> Result<LoginRecord, NoAccount> {
+        let admitted = self.admit(account, person, subject).await;
+        admitted.map_err(|error| match error {
+            Error::HostFull => NoAccount::Forbidden(error.to_string()),
+            Error::Exists(_) => NoAccount::Forbidden("the account belongs to somebody else".into()),
+            _ => NoAccount::Unavailable(error.to_string()),
+        })
+    }
+}
