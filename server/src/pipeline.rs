@@ -4,6 +4,7 @@
 
 mod amp;
 mod outgoing;
+mod privacy;
 
 use std::sync::Arc;
 
@@ -106,7 +107,10 @@ impl Pipeline {
             sides,
             is_to_room: matches!(destination, Destination::Component(Component::Rooms, _)),
         };
-        let stanza = match outgoing.stages(stanza) {
+        let stanza = match self
+            .check_sender_list(&outgoing)
+            .and_then(|()| outgoing.stages(stanza))
+        {
             Ok(stanza) => stanza,
             Err(error) => return Next::End(error_reply(&stanza.addressed(from, to), &error)),
         };
@@ -269,7 +273,7 @@ impl Pipeline {
         }
         let known = recipient;
         let recipient = known.as_deref();
-        if recipient.is_some_and(|facts| host.has(Feature::Blocking) && facts.blocks(out.from)) {
+        if recipient.is_some_and(|facts| self.refuses(host, out, facts)) {
             return refuse(&stanza, StanzaCondition::ServiceUnavailable);
         }
         let kept = recipient.is_some() && host.offline_messages && offline::storable(&stanza, kind);

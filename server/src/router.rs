@@ -236,6 +236,9 @@ impl Router {
             refuse(from, stanza, &error);
             return Step::Done;
         }
+        if let Some(step) = self.denied(from, (&to, destination), stanza) {
+            return step;
+        }
         let is_to_pubsub = matches!(destination, Destination::Component(Component::Pubsub, _));
         if stanza.kind() == Kind::Iq || is_to_pubsub {
             let stay = match turn.holds_slot(from, &to) {

@@ -233,6 +233,13 @@ fn account_cells() -> Vec<Cell> {
         account("set", CLIENTS, "revoke")
             .attributes("id='unknown'")
             .own(Refused("item-not-found")),
+        account("get", "jabber:iq:privacy", "query"),
+        account("set", "jabber:iq:privacy", "query").content("<active/>"),
+        account("set", "urn:xmpp:invisible:1", "invisible"),
+        account("set", "urn:xmpp:invisible:1", "visible"),
+        account("set", "urn:xmpp:invisible:0", "invisible"),
+        account("set", "urn:xmpp:invisible:0", "visible"),
+        account("set", "urn:xmpp:visible:0", "visible"),
         account("get", BLOCKING, "blocklist"),
         account("set", BLOCKING, "block").content(block),
         account("set", BLOCKING, "unblock").content("<item jid='paris@localhost'/>"),

@@ -19,6 +19,7 @@ use quick_cache::sync::Cache;
 use tokio::time::Instant;
 
 use crate::access::Barriers;
+use crate::account::privacy::CachedLists;
 use crate::account::push::{Devices, Registered};
 use crate::cluster::peers::{Peers, messages};
 use crate::config::ConfigWatch;
@@ -160,6 +161,8 @@ pub struct CachedAccount {
     pub owed: Owed,
     /// The devices that are registered for push notifications, if there are any.
     pub push: Option<Box<Devices>>,
+    /// Its privacy lists, if there are any.
+    pub privacy: Option<Box<CachedLists>>,
     bare: BareJid,
     blocked: HashSet<String>,
     barriers: Arc<Barriers>,
@@ -171,6 +174,7 @@ impl CachedAccount {
         bare: BareJid,
         record: LoginRecord,
         push: Option<Box<Devices>>,
+        privacy: Option<Box<CachedLists>>,
         barriers: Arc<Barriers>,
     ) -> CachedAccount {
         CachedAccount {
@@ -181,6 +185,7 @@ impl CachedAccount {
             archive_preferences: record.archive_preferences,
             owed: Owed::default(),
             push,
+            privacy,
             bare,
             blocked: record.block_list.jids.into_iter().collect(),
             barriers,
@@ -296,11 +301,19 @@ impl AccountCache {
             }
             _ => None,
         };
+        let privacy = match &known {
+            Some(record) if record.privacy_lists.is_some() => {
+                let lists = CachedLists::load(&*self.storage, &self.config, account, record);
+                Some(Box::pin(lists).await?)
+            }
+            _ => None,
+        };
         let known: Known = known.map(|record| {
             Arc::new(CachedAccount::new(
                 account.clone(),
                 record,
                 push,
+                privacy,
                 self.barriers.clone(),
             ))
         });
@@ -390,6 +403,7 @@ mod tests {
             archive_preferences: None,
             owed: Owed::default(),
             push: None,
+            privacy: None,
             bare,
             blocked: blocked.iter().map(|jid| (*jid).to_owned()).collect(),
             barriers: Arc::default(),

@@ -286,12 +286,12 @@ impl LocalDelivery {
         });
     }
 
-    /// Delivers an IQ to the resource that it names. Returns false if that resource is not bound or its mailbox refuses the IQ.
+    /// Delivers an IQ to the resource that it names. Returns false if that resource is not bound, is invisible or has no room.
     pub fn iq(&self, to: &FullJid, stanza: Stanza) -> bool {
         let Some(handle) = self.sessions.find(to) else {
             return false;
         };
-        handle.mailbox.push(Delivery::direct(stanza)).is_ok()
+        !handle.hides_from(&stanza) && handle.mailbox.push(Delivery::direct(stanza)).is_ok()
     }
 
     /// Delivers a stanza to every resource for which `wanted` returns true. Returns how many accepted it.
@@ -357,7 +357,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
     if debt.is_some() && !targets.iter().any(|target| target.has_stream()) {
         // Otherwise the message would wait for a client that may never resume, although another one is connected.
         let connected = entry.sessions.iter().filter(|handle| handle.has_stream());
-        targets.extend(best(connected));
+        targets.extend(best(connected, stanza));
     }
     let mut taken = false;
     let (mut holders, mut leavers) = (Holders::new(), Holders::new());
@@ -410,16 +410,21 @@ fn targets(sessions: &[Arc<SessionHandle>], incoming: &Incoming<'_>) -> Targets 
     match incoming.takers {
         Takers::Everyone => {
             let takers = sessions.iter().filter(|handle| handle.takes_messages());
+            let takers = takers.filter(|handle| !handle.denies_message(incoming.stanza));
             takers.cloned().collect()
         }
         // If the resource has gone since the verdict, the message is delivered as if addressed to the bare JID.
-        Takers::Resource | Takers::Account => best(sessions.iter()),
+        Takers::Resource | Takers::Account => best(sessions.iter(), incoming.stanza),
     }
 }
 
-/// The sessions with the highest non-negative priority among `sessions`.
-fn best<'a>(sessions: impl Iterator<Item = &'a Arc<SessionHandle>> + Clone) -> Targets {
-    let takers = sessions.filter(|handle| handle.takes_messages());
+/// The sessions with the highest non-negative priority among those of `sessions` whose privacy list allows the message.
+fn best<'a>(
+    sessions: impl Iterator<Item = &'a Arc<SessionHandle>> + Clone,
+    message: &Stanza,
+) -> Targets {
+    let takers =
+        sessions.filter(|handle| handle.takes_messages() && !handle.denies_message(message));
     let highest = takers.clone().filter_map(|handle| handle.priority()).max();
     takers
         .filter(|handle| handle.priority() == highest)
@@ -438,7 +443,8 @@ fn received_carbons(
     let mut holders = Holders::new();
     for handle in entry.sessions.iter().filter(|handle| handle.carbons()) {
         let has_it = debt.is_some_and(|position| entry.ledger.spares(position, handle.key));
-        if has_it || targets.iter().any(|target| target.key == handle.key) {
+        let is_target = || targets.iter().any(|target| target.key == handle.key);
+        if has_it || is_target() || handle.denies_message(stanza) {
             continue;
         }
         let copy = carbons::received(stanza, &handle.bare, &handle.full);

@@ -13,6 +13,7 @@ pub mod message;
 pub mod notices;
 pub mod presence;
 pub mod presence_rules;
+pub mod privacy;
 pub mod push;
 pub mod roster;
 pub mod sourced;

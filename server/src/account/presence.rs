@@ -12,6 +12,7 @@ mod extensions;
 mod inbound;
 mod invited;
 mod last_activity;
+mod privacy;
 mod recent;
 mod records;
 mod resync;
@@ -26,7 +27,7 @@ use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::vcard;
-use eider_xmpp::stanza::{Child, PresenceType, Stanza};
+use eider_xmpp::stanza::{Child, Fragment, PresenceType, Stanza};
 
 use crate::account::cache::{AccountCache, CachedAccount, Known};
 use crate::account::contacts::Contacts;
@@ -187,6 +188,10 @@ impl Presence {
         if !host.is_some_and(|host| host.has(Feature::Presence)) {
             return Err(StanzaError::new(StanzaCondition::ServiceUnavailable));
         }
+        if !from.privacy.is_loaded() && kind != PresenceType::Unavailable {
+            let loaded = Box::pin(self.load_privacy(from)).await;
+            loaded.map_err(|error| storage_error(&error))?;
+        }
         let forged = |child: &Child<'_>| forged_delay(config, child);
         let stanza = &stanza.rewrite().strip(&forged).build();
         match (stanza.to().zip(destination), request_of(kind)) {
@@ -228,7 +233,7 @@ impl Presence {
         let update = stanza.child("x", ns::VCARD_UPDATE);
         from.set_hides_avatar(vcard::parse_update(update.as_ref()) == vcard::Update::NoPhoto);
         let stamped = self.stamped(config, from, stanza).await;
-        let stamped = stamped.rewrite().no_to().build();
+        let stamped = with_caps(from, stamped.rewrite().no_to().build());
         let has_record = from.priority().is_none() && self.record_arrival(from, &before).await;
         let initial = self.sessions.with(from.bare.as_str(), |_| {
             let initial = from.priority().is_none();
@@ -242,7 +247,7 @@ impl Presence {
         let own = self.own(&from.bare).await;
         self.to_own(from, &stamped);
         match &own {
-            Ok(own) => self.broadcast(own, &stamped, None).await,
+            Ok(own) => self.broadcast(own, &from.privacy, &stamped, None).await,
             Err(_) => self.backlog.defer(from),
         }
         if initial {
@@ -300,7 +305,10 @@ impl Presence {
             if is_news {
                 self.to_own(&session, &stamped);
                 match self.own(account).await {
-                    Ok(own) => self.broadcast(&own, &stamped, Some(&session)).await,
+                    Ok(own) => {
+                        self.broadcast(&own, &session.privacy, &stamped, Some(&session))
+                            .await
+                    }
                     Err(_) => self.backlog.defer(&session),
                 }
             }
@@ -329,7 +337,9 @@ impl Presence {
             from.set_presence(None);
             let others = entry.is_some_and(|entry| {
                 let mut sessions = entry.sessions.iter();
-                sessions.any(|other| other.key != from.key && other.priority().is_some())
+                sessions.any(|other| {
+                    other.key != from.key && other.priority().is_some() && !other.is_hiding()
+                })
             });
             (was_shown, was_available, !others)
         });
@@ -337,6 +347,7 @@ impl Presence {
         let status = status.map(|status| status.text()).unwrap_or_default();
         // Who is unavailable already and has something to say about it, as when it disconnects, is heard.
         if is_last
+            && !from.is_hiding()
             && (was_available || !status.is_empty())
             && let Some(account) = from.account
         {
@@ -397,10 +408,10 @@ impl Presence {
             self.note_change(from);
             self.sessions.hooks.presence(&from.full, stanza);
             self.to_own(from, stanza);
-            self.broadcast(&own, stanza, None).await;
+            self.broadcast(&own, &from.privacy, stanza, None).await;
         }
         for to in from.take_directed() {
-            let told = was_shown && own.contacts.state(to.bare_str()).from();
+            let told = was_shown && own.contacts.state(to.bare_str()).from() && from.shows_to(&to);
             if !told && (!own.blocks(&to) || self.is_room(&to)) {
                 self.deliver(&to, stanza).await;
             }
@@ -496,6 +507,17 @@ fn request_of(kind: PresenceType) -> Option<Request> {
 /// Whether a known account refuses what comes from `jid`.
 fn refuses(facts: Option<&CachedAccount>, jid: &Jid) -> bool {
     facts.is_some_and(|facts| facts.blocks(jid))
+}
+
+/// XEP-0115 §8.4: a client may leave out capabilities that have not changed. They are added again, because the first presence
+/// that a contact gets must have them.
+fn with_caps(from: &SessionHandle, presence: Stanza) -> Stanza {
+    let before = from.presence().filter(|_| !presence.has("c", ns::CAPS));
+    let Some(caps) = before.and_then(|before| before.child("c", ns::CAPS)) else {
+        return presence;
+    };
+    let caps = Fragment::new(&caps);
+    presence.rewrite().append(&caps).build()
 }
 
 /// RFC 6121 §4.7.2.3: -128 to 127, 0 where absent.

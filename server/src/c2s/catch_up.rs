@@ -51,6 +51,8 @@ pub struct CatchUp {
     pub page: Option<Page>,
     /// Another session has given debts back meanwhile: they may lie behind the cursor.
     pub again: bool,
+    /// Whether the session's active list has left messages in storage. Reading again would not reduce their number.
+    pub has_denied: bool,
     /// Until when a Bind 2 client has time to fetch the messages from the archive itself.
     pub fetch_until: Option<tokio::time::Instant>,
 }

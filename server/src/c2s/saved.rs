@@ -16,10 +16,13 @@ use crate::sessions::SessionHandle;
 use crate::sessions::joined_rooms::Seats;
 use crate::sessions::ledger::Acknowledged;
 use crate::sessions::mailbox::Origin;
+use crate::sessions::privacy::Privacy;
 use crate::xep::stream_management::{Sent, StreamManagement};
 
 /// Format written now; older ones are read by what they lack.
 const VERSION: u32 = 1;
+/// The format of a session with a privacy list or invisibility. An older release ends such a session, instead of revealing it.
+const VERSION_WITH_PRIVACY: u32 = 2;
 
 /// One session as stored.
 #[derive(Debug, Serialize, Deserialize)]
@@ -66,6 +69,9 @@ pub struct Saved {
     /// The remote rooms in which only mentions wake its device.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     public_rooms: Vec<String>,
+    /// Its privacy list and invisibility.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    privacy: Option<Privacy>,
 }
 
 /// The longer resumption time of a device with push notifications. A restore does not restart it.
@@ -167,8 +173,13 @@ impl Saved {
     /// A session without its queue.
     pub(super) fn of(handle: &SessionHandle, sm: &StreamManagement, mechanism: &str) -> Saved {
         let presence = handle.presence().zip(handle.priority());
+        let privacy = handle.privacy.get().map(Arc::unwrap_or_clone);
+        let is_private = |state: &Privacy| state.is_invisible || !state.items.is_empty();
         Saved {
-            version: VERSION,
+            version: match privacy.as_ref().is_some_and(is_private) {
+                true => VERSION_WITH_PRIVACY,
+                false => VERSION,
+            },
             jid: handle.full.as_str().to_owned(),
             mechanism: mechanism.to_owned(),
             since_micros: Timestamp::from_system(handle.since).0,
@@ -194,6 +205,7 @@ impl Saved {
             has_missed: false,
             hibernation: Hibernation::of(handle),
             public_rooms: handle.push.public_rooms(),
+            privacy,
         }
     }
 
@@ -220,7 +232,7 @@ pub fn restore(
     limit_bytes: usize,
 ) -> Option<Restored> {
     let state: Saved = serde_json::from_slice(state).ok()?;
-    if state.version > VERSION {
+    if state.version > VERSION_WITH_PRIVACY {
         return None;
     }
     let full: FullJid = state.jid.parse().ok()?;
@@ -270,6 +282,9 @@ fn handle(
     if state.blocking_interest {
         handle.set_blocking_interest();
     }
+    if let Some(saved) = &state.privacy {
+        handle.change_privacy(|privacy| privacy.clone_from(saved));
+    }
     handle.set_hides_avatar(state.hides_avatar);
     handle.set_bookmarks_seen(state.bookmarks_seen.clone());
     for jid in &state.directed {
@@ -278,6 +293,7 @@ fn handle(
     handle.with_seats(|seats| *seats = state.seats.clone());
     if let Some(presence) = &state.presence {
         handle.set_presence(Some((stanza(&presence.stanza)?, presence.priority)));
+        handle.privacy.set_loaded();
     }
     Some(Arc::new(handle))
 }

@@ -211,6 +211,7 @@ async fn compose(
     let held = cluster::Held::new(joined.store.lease());
     let (shown, signup) = ((tls, policy), (registrations as _, invitations));
     let mut streams = begun.streams(shown, storage.clone(), revocations, keys, signup, sourced);
+    streams.features = begun.host_features(peers.clone());
     let versions = peers.clone();
     streams.all_have_sasl2 = Some(Arc::new(move || !versions.has_older_member()));
     streams.may_speak = Some(Arc::new(move || held.is_held()));

@@ -280,6 +280,10 @@ choice! {
         FullText = "full-text",
         /// XEP-0191: Blocking Command.
         Blocking = "blocking",
+        /// XEP-0016: Privacy Lists, with XEP-0126.
+        PrivacyLists = "privacy-lists",
+        /// XEP-0186: Invisible Command.
+        Invisible = "invisible",
         /// XEP-0280: Message Carbons.
         Carbons = "carbons",
         /// XEP-0198: Stream Management.

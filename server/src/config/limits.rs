@@ -48,6 +48,8 @@ section! {
         pub roster_groups_per_item: u32 = 32,
         /// Maximum JIDs in an account's block list.
         pub blocked_jids: u32 = 5_000,
+        /// Maximum items in all privacy lists of an account (XEP-0016), apart from its block list.
+        pub privacy_list_items: u32 = 1_000,
         /// Maximum spam and abuse reports kept per host (`eider report list`). The newest are kept.
         pub abuse_reports: u32 = 10_000,
         /// Maximum unanswered presence subscription requests per account.

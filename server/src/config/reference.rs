@@ -89,7 +89,8 @@ const SCOPES: &[(&str, &str, &str)] = &[
     (
         "cluster",
         "limits",
-        "sessions_per_account roster_items blocked_jids abuse_reports pending_requests offline_messages offline_bytes \
+        "sessions_per_account roster_items blocked_jids privacy_list_items \
+         abuse_reports pending_requests offline_messages offline_bytes \
          offline_archived_messages offline_archived_bytes pep_nodes pep_items pep_bytes pep_subscriptions \
          pep_subscriptions_per_account private_bytes preferences_bytes",
     ),

@@ -20,7 +20,11 @@ struct Outcome {
 }
 
 impl Outcome {
-    fn of_local(out: &Outgoing<'_>, next: &Next) -> Outcome {
+    fn of_local(
+        out: &Outgoing<'_>,
+        next: &Next,
+        (hides_resource, hides_all): (bool, bool),
+    ) -> Outcome {
         let message = match next {
             Next::Deliver(message) | Next::Commit(message) if !message.over_bound => Some(message),
             _ => None,
@@ -28,13 +32,16 @@ impl Outcome {
         let takers = message.and_then(|message| message.takers);
         let deliver = match message {
             Some(message) if message.owed.is_some() => Deliver::Stored,
-            _ if takers.is_some() => Deliver::Direct,
+            Some(message) if hides_all && message.rows.iter().any(|row| row.debt) => {
+                Deliver::Stored
+            }
+            _ if takers.is_some() && !hides_all => Deliver::Direct,
             _ => Deliver::None,
         };
         // §3.3.3: the offline storage stands for the bare JID.
         let is_exact = match out.to.is_bare() {
             true => (deliver != Deliver::None).then_some(deliver == Deliver::Stored),
-            false => Some(takers == Some(Takers::Resource)),
+            false => Some(takers == Some(Takers::Resource) && !hides_resource),
         };
         Outcome {
             deliver: Some(deliver),
@@ -96,7 +103,10 @@ impl Pipeline {
                         None => return Next::LoadContacts(out.to.bare()),
                     }
                 }
-                (Outcome::of_local(out, &next), out.to.domain())
+                (
+                    Outcome::of_local(out, &next, self.seems_offline(out)),
+                    out.to.domain(),
+                )
             }
             Destination::Remote if !matches!(next, Next::End(_)) => {
                 (Outcome::of_remote(out, &rules), out.from.domain())

@@ -1,15 +1,17 @@
-//! Stops IQs between two parties if one blocks the other (XEP-0191), and all stanzas that would cross a host's barrier.
+//! Stops IQs between two parties if one blocks the other (XEP-0016, XEP-0191), and all stanzas that would cross a host's barrier.
 
 use std::sync::Arc;
 
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::blocking::blocked_error;
+use eider_xmpp::payload::privacy::{Traffic, denied};
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 
-use super::{Router, Step, refuse};
+use super::{Router, Step, read_first, refuse};
 use crate::account::cache::CachedAccount;
-use crate::config::Config;
+use crate::config::{Config, Feature};
+use crate::destination::Destination;
 use crate::errors::separated;
 use crate::sessions::SessionHandle;
 
@@ -29,6 +31,31 @@ impl Router {
         self.metrics.stanza_error(&error);
         refuse(from, stanza, &error);
         true
+    }
+
+    /// XEP-0016 §2.13: stops an IQ to another account that the sender's list denies. Only the sender's home knows that list.
+    pub(super) fn denied(
+        &self,
+        from: &Arc<SessionHandle>,
+        (to, destination): (&Jid, Destination<'_>),
+        stanza: &Stanza,
+    ) -> Option<Step> {
+        let applies = stanza.kind() == Kind::Iq
+            && matches!(destination, Destination::Account(_) | Destination::Remote)
+            && to.bare_str() != from.bare.as_str()
+            && from.account.is_some()
+            && from.mailbox.home().is_none();
+        if applies && !from.privacy.is_loaded() {
+            let (presence, session) = (self.presence.clone(), from.clone());
+            return Some(read_first(from, stanza, move || {
+                let (presence, session) = (presence.clone(), session.clone());
+                async move { presence.load_privacy(&session).await }
+            }));
+        }
+        (applies && from.denies(to, Traffic::Other)).then(|| {
+            refuse(from, stanza, &denied());
+            Step::Done
+        })
     }
 
     /// XEP-0191 §3.3 and §3.5: an iq between accounts one of which blocks the other ends here.
@@ -53,9 +80,17 @@ impl Router {
         ) else {
             return Some(self.load(from, stanza, vec![from.bare.clone(), to.bare()]));
         };
-        let error = if blocks(sender.as_deref(), to) {
+        let (sender, recipient) = (sender.as_deref(), recipient.as_deref());
+        let has_blocking = config
+            .host(to.domain())
+            .is_none_or(|host| host.has(Feature::Blocking));
+        let is_refused =
+            |facts: &CachedAccount| facts.refuses(&self.sessions, to, &from.full, Traffic::Iq);
+        let error = if has_blocking && blocks(sender, to) {
             blocked_error()
-        } else if blocks(recipient.as_deref(), &from.full) {
+        } else if (has_blocking && blocks(recipient, &from.full))
+            || recipient.is_some_and(is_refused)
+        {
             StanzaError::new(StanzaCondition::ServiceUnavailable)
         } else {
             return None;

@@ -60,7 +60,7 @@ impl Router {
             }
             Destination::Account(host) => host,
         };
-        if host.has(Feature::Blocking)
+        if (host.has(Feature::Blocking) || host.has(Feature::PrivacyLists))
             && let Some(step) = self.blocked(config, from, to, stanza)
         {
             return step;

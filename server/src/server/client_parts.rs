@@ -10,7 +10,7 @@ use super::{Begun, extensions};
 use crate::access::{Admission, Attempts, Policy};
 use crate::account::invitations::Invitations;
 use crate::account::sourced::SourcedAccounts;
-use crate::config::ConfigWatch;
+use crate::cluster::peers::Peers;
 use crate::stream::{self, BeforeLogin, PasswordWorkers, Revocations, StreamParts};
 use crate::tls::TlsContext;
 use crate::uploads;
@@ -82,7 +82,7 @@ impl Begun {
             keys,
             all_have_sasl2: None,
             random: Arc::new(SystemRandom::new()),
-            features: host_features(self.reloader.watch()),
+            features: self.host_features(Peers::default()),
             before_login: Some(Arc::new(TokenRegistration {
                 config: self.reloader.watch(),
                 invitations,
@@ -93,14 +93,16 @@ impl Begun {
             stop: self.lifecycle.soft_stop().clone(),
         }
     }
-}
 
-/// The stream features that depend on the host: its entity capabilities (XEP-0115 §6.3).
-fn host_features(config: ConfigWatch) -> Arc<dyn Fn(&str) -> String + Send + Sync> {
-    Arc::new(move |host| {
-        let config = config.borrow();
-        let caps = config.host(host);
-        let caps = caps.and_then(|host| disco::host_caps(&config, host));
-        caps.map(|caps| caps.to_xml()).unwrap_or_default()
-    })
+    /// The stream features that depend on the host: its entity capabilities (XEP-0115 §6.3).
+    pub(crate) fn host_features(&self, peers: Peers) -> Arc<dyn Fn(&str) -> String + Send + Sync> {
+        let config = self.reloader.watch();
+        Arc::new(move |host| {
+            let has_older_member = peers.has_older_member();
+            let config = config.borrow();
+            let caps = config.host(host);
+            let caps = caps.and_then(|host| disco::host_caps(&config, host, has_older_member));
+            caps.map(|caps| caps.to_xml()).unwrap_or_default()
+        })
+    }
 }

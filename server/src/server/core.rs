@@ -473,6 +473,8 @@ async fn extend(
         reported: Default::default(),
     });
     routes.extend(blocking.routes());
+    routes.extend(xep::privacy::routes(&blocking));
+    routes.extend(xep::invisible::routes(&blocking));
     let watcher = Arc::new(Watcher(extensions.pep.clone()));
     let trusted = Arc::new(gateways::Watcher {
         config: parts.config,

@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 use crate::sessions::federation::{OutboundRoute, ToServer};
 use crate::sessions::joined_rooms::Seats;
 use crate::sessions::mailbox::Mailbox;
+use crate::sessions::privacy::PrivacyCell;
 use crate::sessions::push_state::PushState;
 use crate::sessions::resends::Watch;
 use crate::tasks::BackgroundTask;
@@ -69,6 +70,8 @@ pub struct SessionHandle {
     pub about: About,
     /// What push notifications need to know about the session.
     pub push: PushState,
+    /// Its privacy list and invisibility.
+    pub privacy: PrivacyCell,
     peer: Mutex<Option<IpAddr>>,
     weight: AtomicU32,
     priority: AtomicI16,
@@ -131,6 +134,7 @@ impl SessionHandle {
             ended: OnceLock::new(),
             about: About::default(),
             push: PushState::default(),
+            privacy: PrivacyCell::default(),
             peer: Mutex::new(peer),
             weight: AtomicU32::new(0),
             priority: AtomicI16::new(UNAVAILABLE),

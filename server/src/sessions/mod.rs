@@ -11,6 +11,7 @@ pub mod joined_rooms;
 pub mod ledger;
 pub mod mailbox;
 pub mod outlet;
+pub mod privacy;
 pub mod push_state;
 pub mod remote_sessions;
 pub mod resends;
@@ -22,7 +23,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use eider_storage::AccountId;
-use eider_xmpp::jid::{BareJid, FullJid};
+use eider_xmpp::jid::{BareJid, FullJid, Jid};
 use eider_xmpp::payload::carbons::Copied;
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
@@ -49,11 +50,11 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Whether any of its resources is available.
-    pub fn is_available(&self) -> bool {
+    /// Whether any of its resources is available and does not hide from `viewer`.
+    pub fn is_available_to(&self, viewer: &Jid) -> bool {
         self.sessions
             .iter()
-            .any(|handle| handle.priority().is_some())
+            .any(|handle| handle.priority().is_some() && handle.shows_to(viewer))
     }
 
     /// The session bound to `resource`.

@@ -19,6 +19,7 @@ use crate::config::Feature;
 use crate::hooks::report_events;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
+use crate::xep::privacy;
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
 /// Declares support for XEP-0191.
@@ -139,10 +140,7 @@ impl Blocking {
             Change::UnblockAll => self.unblock_all(account).await,
         };
         // Also where the outcome is not known: storage has the word.
-        self.facts.forget(session.bare.as_str());
-        for session in self.sessions.of(session.bare.as_str()) {
-            session.set_may_block(true);
-        }
+        self.invalidate(&session.bare);
         let unblocked = changed.map_err(|error| match error {
             eider_storage::Error::Conflict(_) => StanzaError::over("blocked_jids"),
             other => storage_error(&other),
@@ -152,17 +150,26 @@ impl Blocking {
             let shown = self.presence.blocked(&session.bare, jids).await;
             log_presence(&session.bare, shown);
         }
+        privacy::push_default(self, session).await;
         let (sessions, presence) = (self.sessions.clone(), self.presence.clone());
         let account = session.bare.clone();
         request.afterwards.set(async move {
             for session in sessions.of(account.as_str()) {
                 if session.blocking_interest() {
-                    push(&session, &change);
+                    push(&session, change.to_element());
                 }
             }
             log_presence(&account, presence.unblocked(&account, &unblocked).await);
         });
         Ok(None)
+    }
+
+    /// Drops the copies of a block list that may have changed.
+    pub(super) fn invalidate(&self, account: &BareJid) {
+        self.facts.forget(account.as_str());
+        for session in self.sessions.of(account.as_str()) {
+            session.set_may_block(true);
+        }
     }
 
     /// XEP-0377 §6. The block holds whatever becomes of them.
@@ -210,19 +217,20 @@ impl Blocking {
     }
 }
 
-fn log_presence(account: &BareJid, shown: Result<(), eider_storage::Error>) {
+/// Logs a failure to update presence.
+pub(super) fn log_presence(account: &BareJid, shown: Result<(), eider_storage::Error>) {
     if let Err(error) = shown {
         tracing::warn!(%account, %error, "cannot update presence after a change to the block list");
     }
 }
 
 /// §3.3: a change as other resources hear of it.
-fn push(session: &SessionHandle, change: &Change) {
+pub(super) fn push(session: &SessionHandle, change: Element) {
     let push = Element::new("iq", ns::CLIENT)
         .with_attr("type", "set")
         .with_attr("id", crate::xep::pep::token())
         .with_attr("to", session.full.as_str())
-        .with_child(change.to_element());
+        .with_child(change);
     let _ = session
         .mailbox
         .push(Delivery::push(Stanza::from_element(&push)));

@@ -88,13 +88,22 @@ pub struct Disco {
     pub remote_domains: Arc<RemoteDomains>,
 }
 
+/// Features that are not offered while a member of the previous release runs, because a session could move there.
+const AFTER_UPGRADE: &[&str] = &[
+    ns::CAPS_OPTIMIZE,
+    ns::INVISIBLE,
+    ns::INVISIBLE_0,
+    ns::PRIVACY,
+];
+
 /// What a host says of itself.
-pub fn host_info(config: &Config, host: &Host) -> Info {
+pub fn host_info(config: &Config, host: &Host, has_older_member: bool) -> Info {
     Info {
         node: None,
         identities: vec![Identity::new("server", "im").named("Eider")],
         features: features(config, host, Target::Server)
             .into_iter()
+            .filter(|feature| !(has_older_member && AFTER_UPGRADE.contains(feature)))
             .map(Into::into)
             .collect(),
         forms: contacts(host).into_iter().chain(software(host)).collect(),
@@ -102,12 +111,17 @@ pub fn host_info(config: &Config, host: &Host) -> Info {
 }
 
 /// The host's capabilities, for stream features (XEP-0115 §6.3).
-pub fn host_caps(config: &Config, host: &Host) -> Option<Element> {
+pub fn host_caps(config: &Config, host: &Host, has_older_member: bool) -> Option<Element> {
     // What components add, they say only when asked.
     if is_delegating(config, host) {
         return None;
     }
-    let caps = Caps::new(CAPS_NODE, Hash::Sha1, &host_info(config, host)).ok()?;
+    let caps = Caps::new(
+        CAPS_NODE,
+        Hash::Sha1,
+        &host_info(config, host, has_older_member),
+    )
+    .ok()?;
     Some(caps.to_element())
 }
 
@@ -223,7 +237,8 @@ impl Disco {
     }
 
     async fn host_info(&self, request: &Request) -> Result<Element, StanzaError> {
-        let info = host_info(&request.config, request.host());
+        let has_older_member = self.accounts.sessions.peers.has_older_member();
+        let info = host_info(&request.config, request.host(), has_older_member);
         let Some(node) = request.payload.attr("node") else {
             return Ok(nested(&self.remote_domains, request, "::", info).await);
         };
@@ -297,7 +312,7 @@ impl Disco {
             false => items(None, []),
         };
         if may_ask {
-            for resource in self.accounts.available(&request.to) {
+            for resource in self.accounts.available(&request.to, &request.from) {
                 answer.push(Item::new(resource).to_element());
             }
         }

@@ -6,7 +6,9 @@ use std::time::Instant;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::ns;
 use eider_xmpp::payload::last_activity;
+use eider_xmpp::payload::privacy::Traffic;
 
+use crate::account::cache::CachedAccount;
 use crate::account::presence::Presence;
 use crate::config::Feature;
 use crate::pubsub::Audience;
@@ -79,18 +81,28 @@ impl LastActivities {
             }
         }
         let here = Ok(Some(last_activity::result(0, "")));
-        if !self.accounts.available(&request.to).is_empty() {
+        if !self
+            .accounts
+            .available(&request.to, &request.from)
+            .is_empty()
+        {
             return here;
         }
         let facts = self.accounts.facts.load(&request.to).await;
         let facts = facts.map_err(|error| storage_error(&error))?;
+        let denies =
+            |facts: &CachedAccount| facts.denies(None, &request.from, Traffic::PresenceOut);
+        if facts.as_deref().is_some_and(denies) {
+            return Err(StanzaError::new(StanzaCondition::Forbidden));
+        }
         let last = match (facts, self.presence.upgrade()) {
             (Some(facts), Some(presence)) => presence.last_activity(facts.id).await,
             _ => Ok(None),
         };
         // Who has said to be unavailable is so to contacts, connected or not.
         let Some(last) = last.map_err(|error| storage_error(&error))? else {
-            return match self.sessions.of(request.to.as_str()).is_empty() {
+            let sessions = self.sessions.of(request.to.as_str());
+            return match sessions.iter().all(|one| !one.shows_to(&request.from)) {
                 // Never here at all: nothing is known, not even since when.
                 true => Err(StanzaError::new(StanzaCondition::ItemNotFound)),
                 false => here,

@@ -20,12 +20,14 @@ pub mod error_codes;
 pub mod external_services;
 pub mod hats;
 pub mod hints;
+pub mod invisible;
 pub mod last_activity;
 pub mod mentions;
 pub mod offline;
 pub mod pep;
 pub mod ping;
 pub mod preauth;
+pub mod privacy;
 pub mod private;
 pub mod published;
 pub mod push;
@@ -65,6 +67,7 @@ use crate::uploads::request as upload;
 /// Everything supported, by number.
 pub const SPECS: &[&Spec] = &[
     &last_activity::SPEC,
+    &privacy::SPEC,
     &disco::SPEC,
     &rooms::SPEC,
     &private::SPEC,
@@ -79,6 +82,7 @@ pub const SPECS: &[&Spec] = &[
     &version::SPEC,
     &pep::CAPABILITIES_SPEC,
     &components::SPEC,
+    &privacy::INVISIBILITY_SPEC,
     &disco::EXTENSIONS_SPEC,
     &commands::ADMINISTRATION_SPEC,
     &avatar::UPDATE_SPEC,
@@ -87,6 +91,7 @@ pub const SPECS: &[&Spec] = &[
     &offline::SPEC,
     &pep::SPEC,
     &pep::NICK_SPEC,
+    &invisible::SPEC,
     &blocking::SPEC,
     &ping::SPEC,
     &time::SPEC,

@@ -110,7 +110,10 @@ pub const CAPABILITIES_SPEC: Spec = Spec {
     version: "1.6.0",
     status: Status::Complete,
     note: "",
-    features: &[(Target::Server, ns::CAPS)],
+    features: &[
+        (Target::Server, ns::CAPS),
+        (Target::Server, ns::CAPS_OPTIMIZE),
+    ],
     switch: None,
 };
 

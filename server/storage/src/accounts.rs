@@ -39,6 +39,8 @@ pub struct LoginRecord {
     /// `None`: the user never set any, the host's default applies.
     pub archive_preferences: Option<ArchivePreferences>,
     pub block_list: BlockList,
+    /// The privacy lists (XEP-0016) as the server has encoded them, if there are any.
+    pub privacy_lists: Option<String>,
     pub watermark: Watermark,
     /// Pending inbound subscription requests.
     pub pending_requests: u32,

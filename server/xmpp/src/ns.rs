@@ -84,6 +84,14 @@ namespaces! {
     MUC_TRAFFIC = "http://jabber.org/protocol/muc#traffic";
     /// XEP-0048
     BOOKMARKS_OLD = "storage:bookmarks";
+    /// XEP-0016
+    PRIVACY = "jabber:iq:privacy";
+    /// XEP-0186
+    INVISIBLE = "urn:xmpp:invisible:1";
+    /// XEP-0186, earlier versions
+    INVISIBLE_0 = "urn:xmpp:invisible:0";
+    /// XEP-0186, earlier versions
+    VISIBLE_0 = "urn:xmpp:visible:0";
     /// XEP-0049
     PRIVATE = "jabber:iq:private";
     /// XEP-0050

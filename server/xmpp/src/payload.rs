@@ -25,6 +25,7 @@ pub mod muc;
 pub mod occupant_id;
 pub mod offline;
 pub mod ping;
+pub mod privacy;
 pub mod private;
 pub mod privilege;
 pub mod pubsub;

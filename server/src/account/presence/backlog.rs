@@ -5,6 +5,7 @@
 //! `cluster/peers/slot_queues.rs`.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -20,6 +21,7 @@ use super::{Own, Presence, unavailable_of};
 use crate::account::cache::CachedAccount;
 use crate::metrics::Metrics;
 use crate::sessions::mailbox::Delivery;
+use crate::sessions::privacy::{Privacy, PrivacyCell};
 use crate::sessions::{Entry, SessionHandle};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -30,11 +32,14 @@ const INCOMING_BYTES: usize = 32 * 1024 * 1024;
 /// Broadcasts that are retried concurrently.
 const CONCURRENCY: usize = 16;
 
+/// The account of a session whose presence waits, and the privacy state that applies if the session has ended by then.
+type Sender = (AccountId, Option<Arc<Privacy>>);
+
 /// The presence that waits.
 #[derive(Default)]
 pub(super) struct Backlog {
     /// By the full JID of the session, which may have ended.
-    outgoing: Mutex<HashMap<Jid, AccountId>>,
+    outgoing: Mutex<HashMap<Jid, Sender>>,
     /// By recipient.
     incoming: Mutex<HashMap<BareJid, Vec<Delivery>>>,
     incoming_bytes: AtomicUsize,
@@ -47,14 +52,14 @@ impl Backlog {
     /// Broadcasts the session's presence, or its end, once the database answers.
     pub(super) fn defer(&self, session: &SessionHandle) {
         if let Some(account) = session.account {
-            self.defer_jid(session.full.clone(), account);
+            self.defer_jid(session.full.clone(), (account, session.privacy.get()));
         }
     }
 
-    fn defer_jid(&self, jid: Jid, account: AccountId) {
+    fn defer_jid(&self, jid: Jid, sender: Sender) {
         let mut outgoing = self.outgoing.lock();
         if outgoing.len() < OUTGOING_MAX {
-            outgoing.insert(jid, account);
+            outgoing.insert(jid, sender);
         } else {
             self.dropped.fetch_add(1, Ordering::Relaxed);
         }
@@ -168,15 +173,15 @@ impl Presence {
         // Otherwise every broadcast would fail and be deferred again, twice a second.
         self.storage.ping().await?;
         let retry = |jid: Jid| async move {
-            let Some(account) = self.backlog.outgoing.lock().remove(&jid) else {
+            let Some(sender) = self.backlog.outgoing.lock().remove(&jid) else {
                 return;
             };
-            match self.broadcast_current(&jid, account).await {
-                Err(error) if error.is_transient() => return self.backlog.defer_jid(jid, account),
+            match self.broadcast_current(&jid, &sender).await {
+                Err(error) if error.is_transient() => return self.backlog.defer_jid(jid, sender),
                 Err(error) => tracing::warn!(%jid, %error, "cannot send presence to contacts"),
                 Ok(()) => {}
             }
-            self.records.change(jid, account);
+            self.records.change(jid, sender.0);
         };
         stream::iter(jids)
             .for_each_concurrent(CONCURRENCY, retry)
@@ -185,8 +190,10 @@ impl Presence {
     }
 
     /// Sends contacts the present state of a full JID: the presence of its session, or else unavailable.
-    async fn broadcast_current(&self, jid: &Jid, account: AccountId) -> Result<(), Error> {
-        let current = || self.sessions.find(&jid.to_full()?)?.presence();
+    async fn broadcast_current(&self, jid: &Jid, sender: &Sender) -> Result<(), Error> {
+        let (account, ended) = (sender.0, PrivacyCell::of(sender.1.clone()));
+        let session = || self.sessions.find(&jid.to_full()?);
+        let current = || session()?.presence();
         loop {
             let presence = current();
             let own = match presence {
@@ -200,7 +207,9 @@ impl Presence {
                 return Ok(());
             }
             let stanza = presence.clone().unwrap_or_else(|| unavailable_of(jid));
-            self.broadcast(&own, &stanza, None).await;
+            let live = session().filter(|_| presence.is_some());
+            let privacy = live.as_ref().map_or(&ended, |one| &one.privacy);
+            self.broadcast(&own, privacy, &stanza, None).await;
             // Otherwise this broadcast may have overtaken a newer one.
             if current() == presence {
                 return Ok(());

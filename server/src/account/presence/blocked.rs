@@ -1,6 +1,7 @@
 //! XEP-0191 §3.3 and §3.4: the presence that is sent when a JID is blocked or unblocked.
 
 use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::privacy::covers;
 
 use super::broadcast::probe;
 use super::{Own, Presence, refuses, unavailable_of};
@@ -50,7 +51,13 @@ impl Presence {
                 if contact.state.from() {
                     self.shown_to(account, &contact.jid, false, false).await;
                 }
-                if contact.state.to() {
+                if contact.state.to()
+                    && self
+                        .sessions
+                        .of(account.as_str())
+                        .iter()
+                        .any(|one| one.probes())
+                {
                     self.remote_domains.tell(probe(account, &contact.jid));
                 }
                 continue;
@@ -75,6 +82,7 @@ impl Presence {
         let mut watching: Vec<Jid> = session.directed();
         if session.priority().is_some() {
             let contacts = own.contacts.iter().filter(|contact| contact.state.from());
+            let contacts = contacts.filter(|contact| session.shows_to(&contact.jid.to_jid()));
             for contact in contacts.filter(|contact| same_account(jid, &contact.jid)) {
                 // A full JID or one of a domain's resources is told alone.
                 let whole = jid.resource().is_none();
@@ -97,34 +105,4 @@ impl Presence {
 fn same_account(jid: &Jid, account: &BareJid) -> bool {
     jid.domain() == account.domain()
         && (jid.localpart().is_none() || jid.localpart() == account.localpart())
-}
-
-/// XEP-0191 §2.1: the four forms of a JID in a block list.
-fn covers(jid: &Jid, other: &Jid) -> bool {
-    jid.domain() == other.domain()
-        && (jid.localpart().is_none() || jid.localpart() == other.localpart())
-        && (jid.resource().is_none() || jid.resource() == other.resource())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_form_covers_what_it_names() {
-        let jid = |text: &str| Jid::parse(text).expect("test input");
-        for (entry, other, covered) in [
-            ("a@x", "a@x", true),
-            ("a@x", "a@x/r", true),
-            ("a@x", "b@x", false),
-            ("x", "a@x/r", true),
-            ("x", "a@y", false),
-            ("a@x/r", "a@x/r", true),
-            ("a@x/r", "a@x", false),
-            ("x/r", "a@x/r", true),
-            ("x/r", "a@x/s", false),
-        ] {
-            assert_eq!(covers(&jid(entry), &jid(other)), covered, "{entry} {other}");
-        }
-    }
 }

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::stanza::{Kind, Stanza};
 
 use super::{Own, Presence, push, refuses, show, unavailable_of};
@@ -14,6 +15,7 @@ use crate::cluster::peers::{Answer, handled, messages};
 use crate::cluster::slots::Slot;
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::{Delivery, Missed};
+use crate::sessions::privacy::PrivacyCell;
 
 /// What one presence may have under way to other homes: all accounts share the room for that.
 const CROSS_MEMBER_BYTES: usize = 256 * 1024;
@@ -32,12 +34,14 @@ pub(super) enum Before {
     GoneIfNone,
     /// That there is none: all that was shown of it before is over.
     Gone,
+    /// Nothing, and each available resource is shown as unavailable, because the viewer's privacy list now denies it.
+    Withdrawn,
 }
 
 impl Before {
     /// As another home has numbered it.
     pub(super) fn numbered(number: u8) -> Before {
-        let mut all = [Before::GoneIfNone, Before::Gone].into_iter();
+        let mut all = [Before::GoneIfNone, Before::Gone, Before::Withdrawn].into_iter();
         all.find(|one| *one as u8 == number)
             .unwrap_or(Before::Nothing)
     }
@@ -80,6 +84,7 @@ impl Presence {
     pub(super) async fn broadcast(
         &self,
         own: &Own,
+        privacy: &PrivacyCell,
         stanza: &Stanza,
         while_current: Option<&SessionHandle>,
     ) {
@@ -100,7 +105,8 @@ impl Presence {
                 handled(told.drain(..)).await;
             }
             let to = contact.jid.to_jid();
-            if own.blocks(&to) || !while_current.is_none_or(is_current) {
+            if own.blocks(&to) || !privacy.shows(from, &to) || !while_current.is_none_or(is_current)
+            {
                 continue;
             }
             match peers.enter(&to) {
@@ -183,6 +189,9 @@ impl Presence {
     /// other resources and of the contacts the account is subscribed to.
     pub(super) async fn introduce(&self, viewer: &Arc<SessionHandle>, own: &Own) {
         self.show_others_of_own(viewer);
+        if !viewer.probes() {
+            return;
+        }
         let (mut unknown, mut asked) = (Vec::new(), Vec::new());
         let seen = own.contacts.iter().filter(|contact| contact.state.to());
         for (number, contact) in seen.enumerate() {
@@ -208,7 +217,7 @@ impl Presence {
     }
 
     /// Shows a contact's presence, wherever its home is now. A contact that is here cannot move while the database is read.
-    async fn show_contact(
+    pub(super) async fn show_contact(
         &self,
         contact: &BareJid,
         viewer: &Arc<SessionHandle>,
@@ -317,7 +326,9 @@ impl Presence {
             if self.show(contact, viewer, own, before) {
                 return;
             }
-            before = Before::Nothing;
+            if before != Before::Withdrawn {
+                before = Before::Nothing;
+            }
         }
         self.defer_account(contact.as_str());
     }
@@ -333,17 +344,13 @@ impl Presence {
     ) -> bool {
         let viewer_jid = viewer.full.clone();
         if self.remote_domains.has(&contact.to_jid()) {
-            if before == Before::Gone {
-                show_gone(&contact.to_jid(), viewer);
-            }
-            // Its server knows, and tells it; that of somebody blocked must not learn who is there.
-            if !own.blocks(&contact.to_jid()) {
-                self.remote_domains.tell(probe(&viewer.bare, contact));
-            }
+            self.show_remote(contact, viewer, own, before);
             return true;
         }
         self.sessions.with(contact.as_str(), |entry| {
-            let is_none = entry.as_ref().is_none_or(|entry| !entry.is_available());
+            let is_none = entry
+                .as_ref()
+                .is_none_or(|entry| !entry.is_available_to(&viewer_jid));
             if before == Before::Gone || (is_none && before == Before::GoneIfNone) {
                 show_gone(&contact.to_jid(), viewer);
             }
@@ -363,12 +370,39 @@ impl Presence {
             for handle in &entry.sessions {
                 if let Some(presence) = handle.presence()
                     && !own.blocks(&handle.full.clone())
+                    && handle.shows_to(&viewer_jid)
                 {
-                    show(viewer, presence.rewrite().to(viewer.full.clone()).build());
+                    match before {
+                        Before::Withdrawn => show_gone(&handle.full, viewer),
+                        _ => show(viewer, presence.rewrite().to(viewer.full.clone()).build()),
+                    }
                 }
             }
             true
         })
+    }
+
+    /// Asks a remote contact's server for its presence.
+    fn show_remote(&self, contact: &BareJid, viewer: &SessionHandle, own: &Own, before: Before) {
+        let address = contact.to_jid();
+        if before == Before::Withdrawn {
+            let known = self.remote_domains.present(contact);
+            for resource in &known {
+                show_gone(&resource.full, viewer);
+            }
+            if known.is_empty() {
+                show_gone(&address, viewer);
+            }
+            return;
+        }
+        if before == Before::Gone {
+            show_gone(&address, viewer);
+        }
+        // A probe tells that server that the account is online.
+        let is_wanted = viewer.probes() && !viewer.denies(&address, Traffic::PresenceIn);
+        if is_wanted && !own.blocks(&address) {
+            self.remote_domains.tell(probe(&viewer.bare, contact));
+        }
     }
 
     /// RFC 6121 §3.1.3: the requests that wait for an answer, to a resource that came online.
@@ -438,7 +472,9 @@ impl Presence {
         self.sessions.with(from.as_str(), |entry| {
             let sessions = entry.map(|entry| entry.sessions.as_slice());
             for handle in sessions.unwrap_or_default() {
-                let Some(mut presence) = handle.presence() else {
+                let is_seen =
+                    handle.shows_to(&to.to_jid()) || (gone && handle.has_directed(to.as_str()));
+                let Some(mut presence) = handle.presence().filter(|_| is_seen) else {
                     continue;
                 };
                 if gone {
@@ -474,6 +510,7 @@ mod tests {
             (Before::Nothing, 0),
             (Before::GoneIfNone, 1),
             (Before::Gone, 2),
+            (Before::Withdrawn, 3),
         ] {
             assert_eq!(before as u8, number);
             assert!(Before::numbered(number) == before);

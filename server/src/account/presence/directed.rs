@@ -7,10 +7,10 @@ use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::blocking::blocked_error;
+use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::stanza::{PresenceType, Stanza};
 
-use super::{Own, Presence, refuses, show};
+use super::{Own, Presence, refuses, show, with_caps};
 use crate::account::cache::CachedAccount;
 use crate::account::presence_rules::{Probe, ProbeAnswer};
 use crate::account::subscription::{Request, State};
@@ -41,14 +41,7 @@ impl Presence {
             }
             Err(error) => return Err(storage_error(&error)),
         };
-        let leaves_room = || {
-            kind == PresenceType::Unavailable
-                && from.has_directed(to.bare_str())
-                && self.is_room(to)
-        };
-        if own.blocks(to) && !leaves_room() {
-            return Err(blocked_error());
-        }
+        self.check_lists(from, &own, kind, to)?;
         let is_remote = matches!(destination, Destination::Remote);
         match kind {
             PresenceType::Probe if matches!(destination, Destination::Component(..)) => {
@@ -68,8 +61,9 @@ impl Presence {
                 };
             }
             PresenceType::Available => {
-                let told_anyway =
-                    from.priority().is_some() && own.contacts.state(to.bare_str()).from();
+                let told_anyway = from.priority().is_some()
+                    && own.contacts.state(to.bare_str()).from()
+                    && from.shows_to(to);
                 let max = config.limits.directed_presences as usize;
                 if !told_anyway && !from.add_directed(to.clone(), max) {
                     return Err(StanzaError::over("directed_presences")
@@ -81,6 +75,10 @@ impl Presence {
             _ => {}
         }
         let stamped = match kind {
+            // It can be the first presence that a subscriber gets from an invisible session.
+            PresenceType::Available if own.contacts.state(to.bare_str()).from() => {
+                with_caps(from, self.stamped(config, from, stanza).await)
+            }
             PresenceType::Available => self.stamped(config, from, stanza).await,
             _ => stanza.clone(),
         };
@@ -167,7 +165,11 @@ impl Presence {
         };
         // A request that waits for its answer is not answered by asking.
         let waits = state.is_some_and(State::pending_in);
+        let facts = theirs.facts.as_deref();
+        let is_denied =
+            facts.is_some_and(|facts| facts.denies(None, &prober, Traffic::PresenceOut));
         match self.probe_answer(from, to, state) {
+            ProbeAnswer::Unsubscribed | ProbeAnswer::Offline if is_denied => {}
             ProbeAnswer::Unsubscribed if waits => {}
             ProbeAnswer::Unsubscribed => self.unsubscribed(config, from, probe, to, own).await,
             ProbeAnswer::Offline => self.answer_offline(from, probe, to, &theirs).await,
@@ -176,6 +178,7 @@ impl Presence {
                 let presences = sessions
                     .unwrap_or_default()
                     .iter()
+                    .filter(|h| h.shows_to(&prober))
                     .filter_map(|h| h.presence());
                 presences.for_each(|p| show(from, p.rewrite().to(prober.clone()).build()));
             }),
@@ -196,7 +199,9 @@ impl Presence {
         self.sessions.with(to.bare_str(), |entry| {
             let sessions = entry.map(|entry| entry.sessions.as_slice());
             let sessions = sessions.unwrap_or_default();
-            let available = sessions.iter().filter(|h| h.priority().is_some());
+            let available = sessions
+                .iter()
+                .filter(|h| h.priority().is_some() && h.shows_to(&from.full));
             let available: Vec<&str> = available.filter_map(|h| h.full.resource()).collect();
             let directed = sessions
                 .iter()
@@ -261,7 +266,13 @@ pub(super) fn enqueue(entry: &Entry, facts: Option<&CachedAccount>, delivery: &D
             Some(resource) => handle.full.resource() == Some(resource),
             None => kind != Ok(PresenceType::Error) && handle.priority().is_some(),
         };
-        if gets {
+        // The session checks its list itself, but has it only from its first presence on.
+        let is_denied = || {
+            !handle.privacy.is_loaded()
+                && facts
+                    .is_some_and(|facts| facts.denies(Some(&**handle), from, Traffic::PresenceIn))
+        };
+        if gets && !is_denied() {
             if kind == Ok(PresenceType::Unavailable) && delivery.origin == Origin::Direct {
                 handle.remove_directed(from);
             }

@@ -147,7 +147,7 @@ impl Presence {
     ///
     /// It writes the roster item directly. A pre-approval (RFC 6121 §3.4) would also let the contact subscribe again later.
     async fn grant(
-        &self,
+        self: &Arc<Self>,
         config: &Config,
         id: AccountId,
         (account, contact): (&BareJid, &BareJid),

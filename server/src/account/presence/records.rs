@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::{Own, Presence, unavailable_of};
 use crate::cluster::peers::messages;
 use crate::cluster::slots::Slots;
+use crate::sessions::privacy::Privacy;
 use crate::sessions::{Entry, SessionHandle};
 
 /// Between two commits.
@@ -34,6 +35,8 @@ const GIVEN: Duration = Duration::from_secs(10);
 const GIVEN_AFTER_TAKEOVER: Duration = Duration::from_secs(1);
 /// Records that are read or written at once.
 const PAGE: usize = 1_000;
+/// Precedes the session's privacy state, which is stored among its directed presence. No address starts like this.
+const PRIVACY_PREFIX: &str = "@";
 
 /// Records that may be other than stored.
 #[derive(Default)]
@@ -98,7 +101,11 @@ impl Presence {
     }
 
     /// A session has come from another home.
-    pub fn taken_up(&self, session: &Arc<SessionHandle>) {
+    pub fn taken_up(self: &Arc<Self>, session: &Arc<SessionHandle>) {
+        // Its copy of the lists or the roster may be older than the stored ones.
+        if session.privacy.get().is_some() {
+            self.apply_lists_later(&session.bare);
+        }
         if self.sessions.peers.is_member() {
             self.records.note(session);
             self.gap_of(session);
@@ -239,7 +246,7 @@ impl Presence {
         let session = session.filter(|session| session.account == Some(account));
         let directed = session.iter().flat_map(|session| session.directed());
         let directed = directed.filter(|to| self.may_outlive(to));
-        let record = SessionRecord {
+        let mut record = SessionRecord {
             account,
             resource: jid.resource().unwrap_or_default().to_owned(),
             bare: jid.bare_str().to_owned(),
@@ -251,6 +258,9 @@ impl Presence {
         let is_seen = is_available || !record.directed.is_empty();
         if let Some(session) = session.filter(|_| is_seen) {
             session.set_recorded();
+            let privacy = session.privacy.get();
+            let privacy = privacy.and_then(|state| serde_json::to_string(&*state).ok());
+            (record.directed).extend(privacy.map(|json| format!("{PRIVACY_PREFIX}{json}")));
         }
         (record, is_seen)
     }
@@ -283,6 +293,8 @@ impl Presence {
                 .is_some_and(|facts| facts.id == record.account);
             let contacts = own.contacts.iter().filter(|one| is_its && one.state.from());
             let contacts = contacts.map(|one| (one.jid.to_jid(), true));
+            let privacy = privacy_of(&record);
+            let contacts = contacts.filter(|(to, _)| privacy.shows(&jid, to));
             let directed = record.directed.iter().filter_map(|to| Jid::parse(to).ok());
             let contacts = contacts.chain([(jid.bare().to_jid(), true)]);
             for (to, is_contact) in contacts.chain(directed.map(|to| (to, false))) {
@@ -302,7 +314,8 @@ impl Presence {
         self.sessions.with(jid.bare_str(), |entry| {
             let session = entry.and_then(|entry| entry.find(jid.resource()?));
             let is_seen = session.is_some_and(|session| {
-                session.has_directed(to.bare_str()) || (is_contact && session.presence().is_some())
+                session.has_directed(to.bare_str())
+                    || (is_contact && session.presence().is_some() && session.shows_to(&to))
             });
             // Its slot may have left since the caller looked; then the session lives on at the next home.
             let is_seen = is_seen || !self.is_served(jid);
@@ -316,4 +329,11 @@ impl Presence {
             }
         });
     }
+}
+
+/// The privacy state that a session had when its record was written.
+fn privacy_of(record: &SessionRecord) -> Privacy {
+    let json = (record.directed.iter()).find_map(|entry| entry.strip_prefix(PRIVACY_PREFIX));
+    let privacy = json.and_then(|json| serde_json::from_str(json).ok());
+    privacy.unwrap_or_default()
 }

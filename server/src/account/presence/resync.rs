@@ -191,7 +191,9 @@ impl Presence {
         let (mut probed, mut asked) = (HashSet::new(), JoinSet::new());
         for session in sessions.values().filter_map(Weak::upgrade) {
             self.records.note(&session);
-            let is_first = session.priority().is_some() && probed.insert(session.bare.clone());
+            let is_first = session.priority().is_some()
+                && session.probes()
+                && probed.insert(session.bare.clone());
             self.tell_contacts_again(&session, &domain, is_first).await;
             let directed = session.directed().into_iter();
             for room in directed.filter(|to| to.domain() == domain && to.resource().is_some()) {
@@ -250,7 +252,8 @@ impl Presence {
             // Read anew: a subscription may have ended while this waited.
             let contacts = self.own_when_available(&session.bare).await.contacts;
             self.sessions.with(session.bare.as_str(), |_| {
-                let sees = contacts.state(contact.jid.as_str()).from();
+                let sees = contacts.state(contact.jid.as_str()).from()
+                    && session.shows_to(&contact.jid.to_jid());
                 if let Some(presence) = session.presence().filter(|_| sees) {
                     self.remote_domains
                         .tell(presence.rewrite().to(&contact.jid).build());

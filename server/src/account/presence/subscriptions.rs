@@ -14,6 +14,7 @@ use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::blocking::blocked_error;
+use eider_xmpp::payload::privacy::{Traffic, denied};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 use tokio::time::timeout;
@@ -134,6 +135,9 @@ impl Presence {
         let own = self.own(&from.bare).await.map_err(|e| storage_error(&e))?;
         if own.blocks(&to.to_jid()) {
             return Err(blocked_error());
+        }
+        if from.denies(&to.to_jid(), Traffic::Other) {
+            return Err(denied());
         }
         let stamped = stanza.rewrite();
         let stanza = stamped.from(from.bare.clone()).to(to.clone()).build();
@@ -351,7 +355,10 @@ impl Presence {
         let Some(facts) = self.facts.load(to).await? else {
             return Ok(None);
         };
-        if refuses(Some(&facts), &from.to_jid()) {
+        let sender = from.to_jid();
+        if refuses(Some(&facts), &sender)
+            || facts.refuses(&self.sessions, &to.to_jid(), &sender, Traffic::Other)
+        {
             return Ok(None);
         }
         if request == Request::Subscribe
@@ -450,7 +457,8 @@ impl Presence {
 
     /// RFC 6121 §2.1.6: a push of `query` to every interested resource of the account. To be
     /// called under the roster's lock.
-    pub fn push_roster(&self, account: &BareJid, query: &Element) {
+    pub fn push_roster(self: &Arc<Self>, account: &BareJid, query: &Element) {
+        self.apply_roster_push(account, query);
         for watcher in self.watchers() {
             watcher.roster_changed(account, query);
         }

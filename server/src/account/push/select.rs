@@ -6,9 +6,10 @@ use std::sync::Arc;
 use eider_storage::{AccountId, PushDue, Timestamp};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
+use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::payload::push::Notify;
 use eider_xmpp::payload::{forwarding, hints, references};
-use eider_xmpp::stanza::{MessageType, Stanza};
+use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 
 use super::devices::{Device, Devices};
 use super::summary::{Summary, proposal_of, text_of};
@@ -112,8 +113,9 @@ impl Wake {
         let is_for_all = to.is_bare() || stanza.message_type() == MessageType::Chat;
         let gets_it = |device: &Device| {
             let resource = Some(device.resource.as_str());
+            let session = bound.iter().find(|one| one.full.resource() == resource);
             (is_for_all || to.resource() == resource)
-                && (is_stored || bound.iter().any(|one| one.full.resource() == resource))
+                && session.map_or(is_stored, |one| !one.denies_message(stanza))
         };
         if let Some(message) = mention_in(stanza) {
             let mut room = InRoom::remote(&message);
@@ -196,7 +198,11 @@ fn select(
             && room.is_none_or(|room| follows(account.bare(), devices, device, stanza, room))
     };
     let wanting: Vec<_> = devices.all.iter().filter(wants).collect();
-    if wanting.is_empty() || account.blocks(sender) {
+    let traffic = match stanza.kind() {
+        Kind::Message => Traffic::Message,
+        Kind::Presence | Kind::Iq => Traffic::Other,
+    };
+    if wanting.is_empty() || account.blocks(sender) || account.denies(None, sender, traffic) {
         return None;
     }
     let encrypts = wanting.iter().any(|one| one.settings.encryption.is_some());

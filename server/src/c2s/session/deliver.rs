@@ -31,6 +31,9 @@ impl Session {
 
     /// Sends a stanza from the mailbox to the client, or queues it behind the owed messages.
     pub(super) fn deliver(&mut self, delivery: Delivery) {
+        if self.handle.drops(&delivery) {
+            return;
+        }
         if delivery.origin == Origin::Answer {
             if delivery.debt.is_some() {
                 self.note_fetch();

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::{Move, Session};
 use crate::c2s::catch_up::{CatchUp, Owed, Page};
 use crate::sessions::control::Control;
+use crate::sessions::ledger::Holders;
 use crate::sessions::mailbox::{Delivery, Origin, Queued};
 use crate::sessions::{Entry, SessionHandle};
 
@@ -195,7 +196,8 @@ impl Session {
         Move::Some
     }
 
-    fn deliver_owed(&mut self, owed: Vec<Owed>) {
+    fn deliver_owed(&mut self, mut owed: Vec<Owed>) {
+        let (has_active_list, mut has_denied) = (self.handle.active_list().is_some(), false);
         let claimed: Vec<Owed> = self
             .parts
             .sessions
@@ -203,14 +205,25 @@ impl Session {
                 let Some(entry) = entry else {
                     return Vec::new();
                 };
+                // A message that the session's active list denies stays owed to the account.
+                let is_left =
+                    |one: &mut Owed| has_active_list && self.handle.denies_message(&one.stanza);
+                for left in owed.extract_if(.., is_left) {
+                    entry.ledger.add(left.position, Holders::new());
+                    has_denied = true;
+                }
                 owed.into_iter()
                     .filter(|owed| entry.claim(owed.position, self.handle.key))
                     .collect()
             });
-        let (expired, claimed): (Vec<Owed>, Vec<Owed>) = claimed
-            .into_iter()
-            .partition(|owed| self.parts.catch_up.has_expired(&owed.stanza));
-        // Expired messages are paid without being delivered.
+        if let Some(catch_up) = self.catch_up.as_mut() {
+            catch_up.has_denied |= has_denied;
+        }
+        let (expired, claimed): (Vec<Owed>, Vec<Owed>) = claimed.into_iter().partition(|owed| {
+            self.parts.catch_up.has_expired(&owed.stanza)
+                || (!has_active_list && self.handle.denies_message(&owed.stanza))
+        });
+        // Expired messages, and those that the default list now denies, are paid without being delivered.
         self.pay(expired.iter().map(|owed| owed.position));
         self.take_mail();
         let fetched = self.fetched();
@@ -284,7 +297,7 @@ impl Session {
         self.pass_all_behind_owed();
         self.request_acknowledgement();
         // The ledger keeps dropping debts while there are too many, so live stanzas do not wait for this repeat.
-        if !is_complete {
+        if !is_complete && !catch_up.has_denied {
             self.start_catch_up();
         }
     }

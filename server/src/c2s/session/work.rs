@@ -134,7 +134,8 @@ impl Session {
             let histogram = self.parts.metrics.stanza_seconds.of(entry.stanza.kind());
             histogram.observe(read_at.elapsed().as_secs_f64());
         }
-        if entry.stanza.kind() == Kind::Presence {
+        // An IQ can make the session unavailable too (XEP-0186 §3.2).
+        if entry.stanza.kind() != Kind::Message {
             self.after_presence();
         }
         if entry.counted {

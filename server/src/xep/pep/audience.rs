@@ -5,6 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use eider_storage::AccountId;
 use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::privacy::Traffic;
 
 use crate::account::cache::{AccountCache, CachedAccount};
 use crate::account::contacts::{self, Contacts};
@@ -27,10 +28,11 @@ pub struct Accounts {
 }
 
 impl Accounts {
-    /// The available resources of an account whose home is here.
-    pub fn available(&self, account: &BareJid) -> Vec<Jid> {
-        let all = local_resources(&self.sessions, &self.remote_domains, account, "");
-        all.into_iter().map(|(resource, _)| resource).collect()
+    /// The available resources of an account whose home is here, except those that hide from `viewer`.
+    pub fn available(&self, account: &BareJid, viewer: &Jid) -> Vec<Jid> {
+        let all = self.sessions.of(account.as_str()).into_iter();
+        let shown = all.filter(|one| one.priority().is_some() && one.shows_to(viewer));
+        shown.map(|one| one.full.clone()).collect()
     }
 
     async fn facts(
@@ -63,12 +65,18 @@ pub fn local_resources(
         .collect()
 }
 
+/// Whether the account blocks `other`, or its default privacy list denies all stanzas to it.
+fn is_blocked(facts: &CachedAccount, other: &BareJid) -> bool {
+    let other = other.to_jid();
+    facts.blocks(&other) || facts.denies(None, &other, Traffic::Other)
+}
+
 fn contact(found: &contacts::Contact, facts: &CachedAccount) -> Contact {
     Contact {
         jid: found.jid.clone(),
         sees_presence: found.state.from(),
         groups: found.groups.iter().map(|group| group.to_string()).collect(),
-        blocked: facts.blocks(&found.jid.to_jid()),
+        blocked: is_blocked(facts, &found.jid),
     }
 }
 
@@ -88,7 +96,7 @@ impl Audience for Accounts {
         let Some(facts) = self.facts(account).await? else {
             return Ok(stranger);
         };
-        let blocked = facts.blocks(&other.to_jid());
+        let blocked = is_blocked(&facts, other);
         let roster = self.roster(facts.id).await?;
         let found = roster.find(other.as_str());
         Ok(found.map_or(

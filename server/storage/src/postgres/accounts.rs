@@ -31,7 +31,7 @@ macro_rules! login {
             "), o.acked_above, (SELECT count(*) FROM pending_request p WHERE p.account = a.id),
              EXISTS (SELECT 1 FROM push_registration r WHERE r.account = a.id), ",
             status_columns!(),
-            ", a.device_passwords FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE ",
+            ", a.device_passwords, a.privacy_lists FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE ",
             $condition
         )
     };
@@ -67,6 +67,7 @@ fn login(row: &PgRow) -> Result<LoginRecord, Error> {
         disabled: flag(row, 1)?,
         credentials: decode_credentials(get(row, 2)?)?,
         device_passwords: crate::device_passwords::decode(get(row, 20)?)?,
+        privacy_lists: get(row, 21)?,
         roster_version: get(row, 3)?,
         archive_preferences: decode_archive_preferences(get(row, 4)?)?,
         block_list: BlockList {

@@ -31,6 +31,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0022_hosts.sql"),
     include_str!("../../migrations/postgres/0023_account_status.sql"),
     include_str!("../../migrations/postgres/0024_device_passwords.sql"),
+    include_str!("../../migrations/postgres/0025_privacy_lists.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.
@@ -54,6 +55,7 @@ const LOCKS: &[(i64, &str)] = &[
     ),
     (23, "LOCK TABLE account IN ACCESS EXCLUSIVE MODE;"),
     (24, "LOCK TABLE account IN ACCESS EXCLUSIVE MODE;"),
+    (25, "LOCK TABLE account IN ACCESS EXCLUSIVE MODE;"),
 ];
 
 /// The newest migration known.

@@ -117,6 +117,23 @@ impl Preferences for Postgres {
         lease.end(result).await
     }
 
+    async fn privacy_set(
+        &self,
+        account: AccountId,
+        lists: Option<&str>,
+        blocked: &[String],
+        version: i64,
+    ) -> Result<bool, Error> {
+        let sql = "UPDATE account SET privacy_lists = $2, blocked = $3, blocked_version = blocked_version + 1
+                   WHERE id = $1 AND blocked_version = $4 RETURNING 1";
+        let statement = sqlx::query(sql)
+            .bind(account.0)
+            .bind(lists)
+            .bind(encode_strings(blocked))
+            .bind(version);
+        Ok(!self.write(statement).await?.is_empty())
+    }
+
     async fn private_get(
         &self,
         account: AccountId,

@@ -29,7 +29,7 @@ const LOGIN: &str = concat!(
     ", 0)), o.acked_above, (SELECT count(*) FROM pending_request p WHERE p.account = a.id),
      EXISTS (SELECT 1 FROM push_registration r WHERE r.account = a.id), ",
     status_columns!(),
-    ", a.device_passwords FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE"
+    ", a.device_passwords, a.privacy_lists FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE"
 );
 
 fn last_activity(row: &Row<'_>, index: usize) -> rusqlite::Result<Option<LastActivity>> {
@@ -63,6 +63,7 @@ fn login(
         let record = || -> rusqlite::Result<Result<LoginRecord, Error>> {
             let credentials = decode_credentials(&blob(row, 2)?);
             let device_passwords = crate::device_passwords::decode(&blob(row, 20)?);
+            let privacy_lists = row.get(21)?;
             let preferences =
                 decode_archive_preferences(row.get::<_, Option<String>>(4)?.as_deref());
             let blocked = decode_strings(&row.get::<_, String>(6)?);
@@ -78,6 +79,7 @@ fn login(
                     disabled,
                     credentials: credentials?,
                     device_passwords: device_passwords?,
+                    privacy_lists,
                     roster_version,
                     archive_preferences: preferences?,
                     block_list: BlockList {

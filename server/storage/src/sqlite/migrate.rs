@@ -30,6 +30,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0022_hosts.sql"),
     include_str!("../../migrations/sqlite/0023_account_status.sql"),
     include_str!("../../migrations/sqlite/0024_device_passwords.sql"),
+    include_str!("../../migrations/sqlite/0025_privacy_lists.sql"),
 ];
 
 /// The newest migration known.

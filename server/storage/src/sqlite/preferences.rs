@@ -98,6 +98,20 @@ impl Preferences for Sqlite {
         .await
     }
 
+    async fn privacy_set(
+        &self,
+        account: AccountId,
+        lists: Option<&str>,
+        blocked: &[String],
+        version: i64,
+    ) -> Result<bool, Error> {
+        let sql = "UPDATE account SET privacy_lists = ?2, blocked = ?3, blocked_version = blocked_version + 1
+                   WHERE id = ?1 AND blocked_version = ?4";
+        let (lists, blocked) = (lists.map(str::to_owned), encode_strings(blocked));
+        self.write(move |c| Ok(execute(c, sql, params![account.0, lists, blocked, version])? > 0))
+            .await
+    }
+
     async fn private_get(
         &self,
         account: AccountId,

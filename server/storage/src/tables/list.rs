@@ -42,6 +42,7 @@ pub(crate) const TABLES: &[Table] = &[
             ("limited_at", Integer),
             ("device_passwords", Bytes),
             ("oidc_grant", Bytes),
+            ("privacy_lists", Text),
         ],
     },
     Table {

@@ -180,7 +180,7 @@ macro_rules! conformance {
             invitations::a_token_works_once_and_only_for_its_purpose,
             idempotency::a_key_belongs_to_its_first_attempt, idempotency::old_idempotency_keys_are_deleted,
             roster::roster_life, roster::roster_versions, roster::roster_expectations, roster::pending_requests,
-            preferences::blocking, preferences::private_and_vcard, preferences::archive_preferences,
+            preferences::blocking, preferences::privacy_lists, preferences::private_and_vcard, preferences::archive_preferences,
             archive::positions_are_dense, archive::positions_survive, archive::time_is_monotone, archive::a_clock_that_was_ahead, archive::pages, archive::pages_of_bytes,
             search::filters, search::full_text, search::full_text_follows_deletions, archive::own_bytes_and_tombstones,
             archive::tombstones_come_with_what_names_them, archive::retention,

@@ -42,6 +42,35 @@ pub async fn blocking(bench: &mut Bench) {
     assert!(matches!(gone, Err(Error::Conflict(_))));
 }
 
+pub async fn privacy_lists(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    s.blocking_add(alice, &strings(&["a@x"]), 3).await.unwrap();
+    let blocked = strings(&["b@x"]);
+    let stale = s.privacy_set(alice, Some("stale"), &[], 0).await;
+    assert!(
+        !stale.unwrap(),
+        "the block list has changed since it was read"
+    );
+    assert!(
+        s.privacy_set(alice, Some("lists"), &blocked, 1)
+            .await
+            .unwrap()
+    );
+    let record = s.account_by_id(alice).await.unwrap().unwrap();
+    assert_eq!(record.privacy_lists.as_deref(), Some("lists"));
+    assert_eq!(
+        (record.block_list.version, record.block_list.jids),
+        (2, blocked)
+    );
+    assert!(s.privacy_set(alice, None, &[], 2).await.unwrap());
+    let record = s.account_by_id(alice).await.unwrap().unwrap();
+    assert_eq!(
+        (record.privacy_lists, record.block_list.jids.len()),
+        (None, 0)
+    );
+}
+
 pub async fn private_and_vcard(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;

@@ -378,6 +378,8 @@ async fn preference_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Tabl
         .await
         .unwrap();
     table.cell("blocking_add", list.jids == ["y@example.org"]);
+    let set = s.privacy_set(eve, Some("{}"), &[], list.version);
+    table.cell("privacy_set", set.await.unwrap());
     table.cell(
         "private_get",
         s.private_get(eve, "urn:p", "p").await.unwrap().is_none(),

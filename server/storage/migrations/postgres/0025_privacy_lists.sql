@@ -1,0 +1,2 @@
+-- The privacy lists (XEP-0016) as JSON, or NULL. `blocked` still decides who is blocked.
+ALTER TABLE account ADD COLUMN privacy_lists text;
