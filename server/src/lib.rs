@@ -18,6 +18,7 @@ mod destination;
 mod dns;
 mod errors;
 pub mod fault;
+mod file_proxy;
 mod gateways;
 mod hooks;
 mod https;

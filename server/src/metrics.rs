@@ -227,6 +227,10 @@ metrics! {
     pub turn_packets: Counter = counter,
     /// Bytes relayed for calls.
     pub turn_bytes: Counter = counter,
+    /// File transfers through the SOCKS5 proxy that have ended.
+    pub file_proxy_transfers: Counter = counter,
+    /// Bytes relayed by the SOCKS5 proxy.
+    pub file_proxy_bytes: Counter = counter,
     /// Push notifications, by outcome: accepted, refused, failed (retried later), expired or dropped.
     push_notifications: Family<OneLabel, Counter> = family(&["outcome"]),
     /// Devices for which a push notification may be due.

@@ -180,6 +180,7 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
     let files = open_files(&config, &storage, lifecycle).await;
     let (shown, ended, peers) = ((&tls, &policy), Arc::default(), Peers::default());
     let core = build(&begun, &storage, files.as_ref(), shown, ended, peers).await?;
+    listeners.extend(listeners::start_file_proxy(&begun, &core)?);
     let hosts = core.open_outbound().await?;
     restore_sessions(&core, lifecycle).await?;
     let keys = stream::LoginKeys::in_directory(&config.data_directory, &SystemRandom::new())
@@ -357,6 +358,12 @@ pub(crate) fn start_maintenance(
     tokio::spawn(stop.clone().run_until_cancelled_owned(finishing));
     let rechecking = core.extensions.sourced.clone().recheck();
     tokio::spawn(stop.clone().run_until_cancelled_owned(rechecking));
+    let transfers = crate::file_proxy::usage::maintain(
+        storage.clone(),
+        reloader.watch(),
+        crate::clock::timestamp(),
+    );
+    tokio::spawn(stop.clone().run_until_cancelled_owned(transfers));
     if let Some(files) = files {
         tokio::spawn(maintenance::files::run(
             storage.clone(),

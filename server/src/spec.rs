@@ -31,11 +31,18 @@ pub enum Component {
     Rooms,
     /// Publish-subscribe (XEP-0060).
     Pubsub,
+    /// The SOCKS5 proxy for file transfers (XEP-0065).
+    Proxy,
 }
 
 impl Component {
     /// All there are.
-    pub const ALL: [Component; 3] = [Component::Upload, Component::Rooms, Component::Pubsub];
+    pub const ALL: [Component; 4] = [
+        Component::Upload,
+        Component::Rooms,
+        Component::Pubsub,
+        Component::Proxy,
+    ];
 
     /// Its domain.
     pub fn domain(self, host: &Host) -> String {
@@ -43,6 +50,7 @@ impl Component {
             Component::Upload => format!("upload.{}", host.name),
             Component::Rooms => host.rooms_domain(),
             Component::Pubsub => host.pubsub_domain(),
+            Component::Proxy => format!("proxy.{}", host.name),
         }
     }
 
@@ -52,6 +60,7 @@ impl Component {
             Component::Upload => "HTTP File Upload",
             Component::Rooms => "Group Chats",
             Component::Pubsub => "Publish-Subscribe",
+            Component::Proxy => "SOCKS5 Bytestreams",
         }
     }
 
@@ -61,6 +70,7 @@ impl Component {
             Component::Upload => config.takes_uploads(host),
             Component::Rooms => host.has(Feature::Rooms),
             Component::Pubsub => host.has(Feature::Pubsub),
+            Component::Proxy => config.file_proxy_domain(host).is_some(),
         }
     }
 

@@ -81,6 +81,14 @@ fn upload(kind: &'static str, ns: &'static str, name: &'static str) -> Cell {
     }
 }
 
+/// A request to the SOCKS5 proxy.
+fn proxy(kind: &'static str, ns: &'static str, name: &'static str) -> Cell {
+    Cell {
+        target: Target::Component(Component::Proxy),
+        ..server(kind, ns, name)
+    }
+}
+
 /// A request to the service that has the host's rooms.
 fn rooms(kind: &'static str, ns: &'static str, name: &'static str) -> Cell {
     Cell {
@@ -190,6 +198,9 @@ fn upload_cells() -> Vec<Cell> {
         upload("get", INFO, "query"),
         upload("get", ITEMS, "query"),
         upload("get", "urn:xmpp:http:upload:0", "request").attributes("filename='a' size='1'"),
+        proxy("get", INFO, "query"),
+        proxy("get", ITEMS, "query"),
+        proxy("get", "http://jabber.org/protocol/bytestreams", "query"),
     ]
 }
 
@@ -483,6 +494,7 @@ async fn ask_every_cell(
             Target::Component(Component::Upload) => format!("upload.{host}"),
             Target::Component(Component::Rooms) => format!("conference.{host}"),
             Target::Component(Component::Pubsub) => format!("pubsub.{host}"),
+            Target::Component(Component::Proxy) => format!("proxy.{host}"),
         };
         if gets(&cell) == Gets::Unasked {
             continue;
@@ -509,7 +521,7 @@ fn without_echo(all: &str, payload: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nobody_gets_at_another_account() -> Result<()> {
-    let server = Server::start(Kind::Eider, "")?;
+    let server = Server::start(Kind::Eider, "[file_proxy]\nenabled = true")?;
     let users = ["juliet", "eve", "paris"].map(str::to_owned);
     server.add_accounts(&users, PASSWORD).await?;
     let host = server.domain.clone();

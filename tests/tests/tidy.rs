@@ -20,7 +20,7 @@ const UNSAFE_FILES: [&str; 0] = [];
 
 /// Which folder or file of `server/src` may import which, beside [`ANYWHERE`]. Each imports only what stands above it, so
 /// that none needs itself on a detour. Tests may import what they like.
-const IMPORTS: [(&str, &str); 33] = [
+const IMPORTS: [(&str, &str); 34] = [
     ("slots", ""),
     ("https", ""),
     ("dns", ""),
@@ -39,6 +39,7 @@ const IMPORTS: [(&str, &str); 33] = [
     ("stream", "access config sources tls"),
     ("listener", "access config stream"),
     ("calls", "config dns listener tls"),
+    ("file_proxy", "access calls config hooks listener peers tls"),
     ("web", "access uploads config listener stream tls"),
     ("cluster", "config slots"),
     ("sessions", "hooks peers slots stream"),
@@ -48,7 +49,7 @@ const IMPORTS: [(&str, &str); 33] = [
     ),
     (
         "xep",
-        "access account calls uploads config hooks peers pubsub sessions spec stream",
+        "access account calls file_proxy uploads config hooks peers pubsub sessions spec stream",
     ),
     ("pipeline", "account config destination sessions spec"),
     (
@@ -70,11 +71,11 @@ const IMPORTS: [(&str, &str); 33] = [
     ("pages", "account config sources stream tls web"),
     (
         "admin",
-        "access account calls uploads hooks services config dns peers s2s sessions sources stream tls web xep",
+        "access account calls file_proxy uploads hooks services config dns peers s2s sessions sources stream tls web xep",
     ),
     (
         "server",
-        "access account admin aws uploads c2s calls cluster hooks services config listener pages peers pubsub router s2s sessions slots sources stream tls web xep",
+        "access account admin aws uploads c2s calls file_proxy cluster hooks services config listener pages peers pubsub router s2s sessions slots sources stream tls web xep",
     ),
     ("cli", "admin config dns https s2s server uploads xep"),
     ("lib", ""),

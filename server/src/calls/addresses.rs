@@ -28,12 +28,17 @@ pub(super) fn without_dns(config: &Config) -> Vec<IpAddr> {
     if !config.calls.public_addresses.is_empty() {
         return config.calls.public_ips();
     }
+    own_public_addresses(config.calls.local_address())
+}
+
+/// The public ones among the addresses that this machine sends from, IPv4 first. `listening` replaces these addresses.
+pub fn own_public_addresses(listening: Option<IpAddr>) -> Vec<IpAddr> {
     let source = |(any, target): (IpAddr, IpAddr)| {
         let socket = UdpSocket::bind((any, 0)).ok()?;
         socket.connect((target, ANY_PORT)).ok()?;
         Some(socket.local_addr().ok()?.ip())
     };
-    let mut own: Vec<IpAddr> = match config.calls.local_address() {
+    let mut own: Vec<IpAddr> = match listening {
         Some(address) => vec![address],
         None => ROUTES.into_iter().filter_map(source).collect(),
     };

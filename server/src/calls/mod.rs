@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use self::relay::Running;
 use crate::config::Config;
 
-pub use self::addresses::is_local;
+pub use self::addresses::{is_local, own_public_addresses};
 
 /// How many members a client is told of. Allocations die with their member, so the second one is for the next attempt.
 const MEMBERS_OFFERED: usize = 2;

@@ -71,6 +71,9 @@ enum Command {
     /// List or delete uploaded files
     #[command(subcommand)]
     Upload(cli::upload::Upload),
+    /// List file transfers through the proxy
+    #[command(subcommand)]
+    Transfer(cli::transfer::Transfer),
     /// List spam and abuse reports
     #[command(subcommand)]
     Report(cli::report::Report),
@@ -230,6 +233,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Archive(command) => cli::archive::run(global, command).await,
             Command::Push(command) => cli::push::run(global, command).await,
             Command::Upload(command) => cli::upload::run(global, command).await,
+            Command::Transfer(command) => cli::transfer::run(global, command).await,
             Command::Alert(command) => cli::alert::run(global, command).await,
             Command::Limit(command) => cli::alert::run_limit(global, command).await,
             Command::Report(command) => cli::report::run(global, command).await,

@@ -41,10 +41,11 @@ pub struct Add {
     /// The JID that gets the events as messages; requires hook_api.allow_jids
     #[arg(long)]
     jid: Option<String>,
-    /// The events, separated by commas: message, offline_message, room_message, presence, login, logout, account, report, alert
+    /// The events, separated by commas: message, offline_message, room_message, presence, login, logout, account, report, alert,
+    /// transfer
     #[arg(long, value_delimiter = ',', value_parser = word::<HookEventKind>)]
     events: Vec<HookEventKind>,
-    /// The actions to allow or refuse, separated by commas: message, registration, room_join
+    /// The actions to allow or refuse, separated by commas: message, registration, room_join, transfer
     #[arg(long, value_delimiter = ',', value_parser = word::<HookFilter>, requires = "on_failure")]
     filters: Vec<HookFilter>,
     /// What happens if a filter does not answer: allow or refuse

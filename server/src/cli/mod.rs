@@ -45,6 +45,7 @@ pub mod status;
 pub mod storage;
 mod token;
 pub mod trace;
+mod transfer;
 mod upload;
 pub mod user;
 mod vcard;

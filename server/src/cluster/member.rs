@@ -194,6 +194,7 @@ async fn compose(
     let (shown, ended, uploads) = ((&tls, &policy), revocations.clone(), files.as_ref());
     let built = server::build(&begun, &storage, uploads, shown, ended, peers.clone());
     let core = built.await?;
+    listeners.extend(listeners::start_file_proxy(&begun, &core)?);
     core.look_after().await;
     let mirrors = core.dispatcher.mirrors.clone();
     let operating = operating(&begun, joined, (&election, &peers), mirrors);

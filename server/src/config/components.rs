@@ -295,7 +295,8 @@ pub fn name_fault(config: &Config, at: usize, name: &str) -> Option<String> {
 
 fn is_service(config: &Config, host: &Host, name: &str) -> bool {
     let takes_uploads = config.takes_uploads(host) && name == format!("upload.{}", host.name);
-    takes_uploads || host.service_domains().any(|service| service == name)
+    let is_proxy = config.file_proxy_domain(host).as_deref() == Some(name);
+    takes_uploads || is_proxy || host.service_domains().any(|service| service == name)
 }
 
 #[cfg(test)]

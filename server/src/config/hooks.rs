@@ -76,6 +76,8 @@ choice! {
         Report = "report",
         /// An alert began or ended.
         Alert = "alert",
+        /// A file transfer through the proxy ended. The event is its usage record.
+        Transfer = "transfer",
     }
 }
 
@@ -88,6 +90,8 @@ choice! {
         Registration = "registration",
         /// Somebody joins or creates a room.
         RoomJoin = "room_join",
+        /// Somebody starts a file transfer through the proxy.
+        Transfer = "transfer",
     }
 }
 

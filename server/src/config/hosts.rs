@@ -33,6 +33,8 @@ section! {
         pub max_accounts: Option<u32> = None,
         /// Maximum total size of the files that the host's accounts have uploaded. If unset, only each account has a quota.
         pub upload_quota_bytes: Option<u64> = None,
+        /// Maximum bytes that the file transfer proxy relays for the host's accounts per calendar month. 0 means no limit.
+        pub file_proxy_monthly_bytes: u64 = 0,
         /// The traffic class of the host's sessions, including its administrators. A rule in `traffic.assign` takes precedence.
         pub traffic_class: Option<String> = None,
         /// Whether the host is cut off from this server's other hosts. No stanza passes between their accounts, rooms and pubsub
@@ -308,6 +310,8 @@ choice! {
         Pubsub = "pubsub",
         /// XEP-0363: HTTP File Upload.
         Uploads = "uploads",
+        /// XEP-0065: the SOCKS5 proxy for file transfers, if `file_proxy.enabled` is set.
+        FileProxy = "file-proxy",
         /// XEP-0202: Entity Time.
         Time = "time",
         /// XEP-0050: Ad-Hoc Commands.

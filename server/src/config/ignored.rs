@@ -109,6 +109,11 @@ const DEPENDENCIES: &[Dependency] = &[
         reason: "calls.external_server replaces the built-in server",
     },
     Dependency {
+        keys: "file_proxy.",
+        is_met: |config| config.file_proxy.enabled,
+        reason: "file_proxy.enabled is not true",
+    },
+    Dependency {
         keys: "tls.client_authorities",
         is_met: |config| config.hosts.iter().any(|host| host.external),
         reason: "no host has external = true",

@@ -17,6 +17,7 @@ pub mod commands;
 pub mod compatibility;
 pub mod components;
 pub mod federation;
+pub mod file_proxy;
 pub mod first_account;
 pub mod hooks;
 pub mod hosts;
@@ -73,6 +74,7 @@ pub use components::{
 pub use federation::{
     Direction, Federation, FederationDomain, FederationRule, ServerProof, is_within,
 };
+pub use file_proxy::FileProxy;
 pub use first_account::FirstAccount;
 pub use hooks::{Hook, HookApi, HookEventKind, HookFallback, HookFilter};
 pub use hosts::{
@@ -171,6 +173,8 @@ section! {
         pub uploads: Uploads = Uploads::default(),
         /// STUN and TURN servers, which audio and video calls need to cross NAT routers and firewalls.
         pub calls: Calls = Calls::default(),
+        /// The SOCKS5 proxy (XEP-0065, "proxy65"), which relays file transfers between clients that cannot reach each other.
+        pub file_proxy: FileProxy = FileProxy::default(),
         /// The database.
         pub storage: Storage = Storage::default(),
         /// Several servers (members) that share one PostgreSQL database and act as one service. Failed logins are counted

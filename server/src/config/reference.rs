@@ -36,7 +36,11 @@ const TABLE_HEADER: &str = "\n| Option | Type | Default | Restart | Counted per 
 /// for every kind of listener. An empty scope marks numbers that are not limits; durations and ports need no entry.
 const SCOPES: &[(&str, &str, &str)] = &[
     ("member", "", "worker_threads"),
-    ("cluster", "hosts", "max_accounts upload_quota_bytes"),
+    (
+        "cluster",
+        "hosts",
+        "max_accounts upload_quota_bytes file_proxy_monthly_bytes",
+    ),
     (
         "cluster",
         "hosts.rooms",
@@ -144,6 +148,16 @@ const SCOPES: &[(&str, &str, &str)] = &[
         "allocations allocations_per_account bytes_per_second bytes_per_second_per_account",
     ),
     ("item", "registration", "password_min_characters"),
+    (
+        "member",
+        "file_proxy",
+        "pending_connections pending_connections_per_address transfers transfers_per_account",
+    ),
+    (
+        "cluster",
+        "file_proxy",
+        "monthly_transfers_per_account monthly_bytes_per_account monthly_bytes",
+    ),
     ("cluster", "invitations", "per_account"),
     ("cluster", "push", "registrations refusals"),
 ];

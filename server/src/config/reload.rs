@@ -34,6 +34,9 @@ const AT_START: &[&str] = &[
     "calls.address",
     "calls.port",
     "calls.tls_port",
+    "file_proxy.enabled",
+    "file_proxy.address",
+    "file_proxy.port",
 ];
 
 /// The options of an open listener that a reload applies.
@@ -113,6 +116,7 @@ impl Config {
                 tls_port: running.calls.tls_port,
                 ..self.calls
             },
+            file_proxy: self.file_proxy.followed_by(&running.file_proxy),
             ..self
         }
     }

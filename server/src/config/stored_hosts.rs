@@ -170,6 +170,7 @@ impl Config {
     pub fn domains_of(&self, host: &Host) -> impl Iterator<Item = String> + use<> {
         let mut domains = vec![host.name.clone()];
         domains.extend(host.service_domains());
+        domains.extend(self.file_proxy_domain(host));
         domains.extend(
             self.takes_uploads(host)
                 .then(|| format!("upload.{}", host.name)),

@@ -20,6 +20,7 @@ pub(super) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     hosts::names(config, &mut found);
     listeners(config, &mut found);
     super::calls::validate(config, &mut found);
+    super::file_proxy::validate(config, &mut found);
     login(config, &mut found);
     super::admin::validate(config, &mut found);
     super::invitations::validate(config, &mut found);

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use eider_storage::{Error, HookEvent, Report, Storage};
+use eider_storage::{Error, HookEvent, Report, Storage, Transfer};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::{Kind, Stanza};
 use eider_xmpp::{datetime, ns};
@@ -301,4 +301,26 @@ pub async fn report_events(
     });
     let kind = (HookEventKind::Report, report.host.as_str());
     stored(storage, config, kind, &report.reporter, data).await
+}
+
+/// The events to store with the final usage record of a transfer.
+///
+/// # Errors
+/// If the added hooks cannot be read.
+pub async fn transfer_events(
+    storage: &dyn Storage,
+    config: &Config,
+    transfer: &Transfer,
+) -> Result<Vec<HookEvent>, Error> {
+    let data = json!({
+        "id": transfer.id,
+        "account": transfer.account,
+        "peer": transfer.peer,
+        "started": datetime::format_seconds(transfer.started_at.0),
+        "ended": datetime::format_seconds(transfer.updated_at.0),
+        "bytes": transfer.bytes,
+        "outcome": transfer.outcome,
+    });
+    let kind = (HookEventKind::Transfer, transfer.host.as_str());
+    stored(storage, config, kind, &transfer.account, data).await
 }

@@ -1,4 +1,4 @@
-//! Asks hooks whether a message, a registration or a room join is allowed. They are asked in order, until one refuses.
+//! Asks hooks whether a message, a registration, a room join or a transfer is allowed. They are asked in order, until one refuses.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -137,6 +137,25 @@ impl Hooks {
             data["address"] = json!(address.filter(|_| hook.covers(&[from.domain()])));
             data
         })
+    }
+
+    /// Asks whether the proxy may relay a transfer that is charged to `account`. `from` has asked for its activation.
+    ///
+    /// # Errors
+    /// The error for the client, if it is not allowed.
+    pub async fn check_transfer(
+        &self,
+        account: &BareJid,
+        peer: &BareJid,
+        from: &Jid,
+    ) -> Result<(), StanzaError> {
+        let kind = HookFilter::Transfer;
+        let data = |_: &Hook| json!({ "account": account.as_str(), "peer": peer.as_str(), "from": from.as_str() });
+        let shared = self.wanting(filter_bit(kind));
+        match shared.and_then(|shared| Question::new(shared, kind, &[account.domain()], data)) {
+            Some(question) => question.ask().await,
+            None => Ok(()),
+        }
     }
 
     /// Asks whether somebody may register an account. `invitation` is the id of the invitation, if there is one.

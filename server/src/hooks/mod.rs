@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::backlog::discard;
 pub use self::copies::Courier;
-pub use self::events::{account_events, report_events};
+pub use self::events::{account_events, report_events, transfer_events};
 pub use self::running::{Definition, Running};
 pub use self::webhook::is_address_outside;
 

@@ -51,12 +51,12 @@ impl Definition {
 
     /// Whether any of its events can be stored in the database.
     pub(super) fn has_stored_events(&self) -> bool {
-        use HookEventKind::{Account, Message, OfflineMessage, Report, RoomMessage};
+        use HookEventKind::{Account, Message, OfflineMessage, Report, RoomMessage, Transfer};
         let mut events = self.hook.events.iter();
         events.any(|kind| {
             matches!(
                 kind,
-                Message | OfflineMessage | RoomMessage | Account | Report
+                Message | OfflineMessage | RoomMessage | Account | Report | Transfer
             )
         })
     }

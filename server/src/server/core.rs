@@ -412,6 +412,7 @@ async fn build_dispatcher(
         pep: extensions.pep.clone(),
         changes: extensions.changes.clone(),
         notices: extensions.notices.clone(),
+        file_proxy: extensions.file_proxy.clone(),
         answers: ground.answers.clone(),
         mirrors: Arc::default(),
         anonymous: Anonymous::default(),

@@ -20,6 +20,7 @@ use crate::admin::ad_hoc;
 use crate::admin::socket::Starting;
 use crate::calls::Calls;
 use crate::config::ConfigWatch;
+use crate::file_proxy::FileProxy;
 use crate::metrics::Metrics;
 use crate::pubsub::Engine;
 use crate::sessions::Sessions;
@@ -83,6 +84,8 @@ pub struct Extensions {
     pub clients: Clients,
     /// Messages of the day and welcome messages.
     pub notices: Arc<Notices>,
+    /// The SOCKS5 proxy for file transfers.
+    pub file_proxy: Arc<FileProxy>,
     /// Registration before login.
     pub registration: Arc<Registration>,
     /// Invitations and password reset links.
@@ -130,6 +133,8 @@ impl Extensions {
         routes.extend(xep::private::routes(&storage, &bookmarks));
         routes.extend(registration.routes());
         routes.extend(account_routes(parts, &accounts, &avatars));
+        let file_proxy = file_proxy(parts);
+        routes.extend(xep::bytestreams::routes(&file_proxy, &accounts));
         routes.extend(discovery_routes(parts, &accounts, &pep, &invitations));
         (
             Extensions {
@@ -137,6 +142,7 @@ impl Extensions {
                 avatars,
                 clients: Clients::new(&parts.changes),
                 notices: parts.notices.clone(),
+                file_proxy,
                 registration,
                 invitations,
                 sourced: sourced(parts),
@@ -151,6 +157,16 @@ fn sourced(parts: &ExtensionParts) -> Arc<SourcedAccounts> {
     let sources = Arc::new(AccountSources::new(parts.config.clone()));
     let (config, changes) = (parts.config.clone(), parts.changes.clone());
     Arc::new(SourcedAccounts::new(sources, config, changes))
+}
+
+fn file_proxy(parts: &ExtensionParts) -> Arc<FileProxy> {
+    Arc::new(FileProxy::new(
+        parts.config.clone(),
+        parts.storage.clone(),
+        parts.sessions.peers.clone(),
+        parts.policy.clone(),
+        parts.metrics.clone(),
+    ))
 }
 
 /// Builds the two ways in which users get an account.

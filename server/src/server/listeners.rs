@@ -6,6 +6,7 @@ use axum::Router;
 use eider_storage::Storage;
 use tokio::sync::watch;
 
+use super::core::Core;
 use super::keys::secret;
 use super::{Begun, Error};
 use crate::config::{Config, Listener, TlsMode, WebTls};
@@ -68,6 +69,15 @@ pub(crate) async fn start_relay(
     started
         .await
         .map_err(Error::system("cannot start the TURN server"))
+}
+
+/// Starts the SOCKS5 proxy if it is enabled, and returns a description of its listener.
+pub(crate) fn start_file_proxy(begun: &Begun, core: &Core) -> Result<Option<String>, Error> {
+    let settings = begun.reloader.current().file_proxy.clone();
+    let what = format!("file_proxy, {}:{}", settings.address, settings.port);
+    let listen = || core.extensions.file_proxy.listen(&begun.lifecycle);
+    let listening = settings.enabled.then(listen).transpose();
+    listening.map_err(Error::system(what))
 }
 
 /// Accepts connections on every listener while `open` is true. `router` handles HTTP requests, `serve` authenticated clients, and

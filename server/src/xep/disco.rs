@@ -22,7 +22,7 @@ use crate::xep::pep::audience::Accounts;
 use crate::xep::{
     Access, Answer, Request, Route, Spec, Status, Target, features, handler, storage_error,
 };
-use crate::xep::{amp, result_sets, version};
+use crate::xep::{amp, bytestreams, result_sets, version};
 
 /// Declares support for XEP-0030.
 pub const SPEC: Spec = Spec {
@@ -189,23 +189,30 @@ fn components(config: &Config, host: &Host) -> Vec<Item> {
     served.filter_map(item).chain(external).collect()
 }
 
-/// What the service that takes files says of itself. It has no nodes.
-fn upload_answer(is_info: bool, request: &Request) -> Result<Element, StanzaError> {
+/// The answer of the upload service or the proxy. They have no nodes.
+fn service_answer(
+    service: Component,
+    is_info: bool,
+    request: &Request,
+) -> Result<Element, StanzaError> {
     if request.payload.attr("node").is_some() {
         return Err(StanzaError::new(StanzaCondition::ItemNotFound));
     }
     Ok(match is_info {
+        true if service == Component::Proxy => {
+            bytestreams::info(&request.config, request.host()).to_element()
+        }
         true => request::info(&request.config, request.host()).to_element(),
         false => items(None, []),
     })
 }
 
 impl Disco {
-    /// Both namespaces, for hosts, accounts and uploads. Rooms answer for themselves.
+    /// Both namespaces, for hosts, accounts, uploads and the proxy. Rooms answer for themselves.
     pub fn routes(self: &Arc<Self>) -> Vec<Route> {
         let mut routes = Vec::new();
-        let upload = Target::Component(Component::Upload);
-        for target in [Target::Server, Target::Account, upload] {
+        let [upload, proxy] = [Component::Upload, Component::Proxy].map(Target::Component);
+        for target in [Target::Server, Target::Account, upload, proxy] {
             for namespace in [ns::DISCO_INFO, ns::DISCO_ITEMS] {
                 routes.push(Route {
                     target,
@@ -230,7 +237,7 @@ impl Disco {
         match (target, is_info) {
             (Target::Server, true) => self.host_info(request).await.map(Some),
             (Target::Server, false) => result_sets::page(self.host_items(request)?, request),
-            (Target::Component(_), is_info) => upload_answer(is_info, request).map(Some),
+            (Target::Component(service), _) => service_answer(service, is_info, request).map(Some),
             (Target::Account, true) => self.account_info(request).await.map(Some),
             (Target::Account, false) => self.account_items(request).await,
         }

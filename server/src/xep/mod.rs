@@ -8,6 +8,7 @@ pub mod archive;
 pub mod avatar;
 pub mod blocking;
 pub mod bookmarks;
+pub mod bytestreams;
 pub mod capabilities;
 pub mod carbons;
 pub mod channel_search;
@@ -75,6 +76,7 @@ pub const SPECS: &[&Spec] = &[
     &vcard::SPEC,
     &result_sets::SPEC,
     &pep::PUBSUB_SPEC,
+    &bytestreams::SPEC,
     &register::SPEC,
     &amp::SPEC,
     &avatar::AVATAR_SPEC,

@@ -40,6 +40,7 @@ mod sessions;
 mod sqlite;
 mod stored_hosts;
 mod tables;
+mod transfers;
 mod uploads;
 mod values;
 mod words;
@@ -100,6 +101,9 @@ pub use sessions::{SavedSession, SavedSessions, SessionRecord};
 pub use stored_hosts::{
     HOSTS_VERSION_KEY, StoredHost, StoredHostList, StoredHostState, StoredHosts,
 };
+pub use transfers::{
+    Allowance, Reservation, Transfer, TransferFilter, TransferQuota, TransferQuotas, Transfers,
+};
 pub use uploads::{
     HOST_UPLOADS, Reserved, UPLOAD_SLOT_SECONDS, Upload, UploadLimits, UploadPurpose, Uploads,
 };
@@ -126,6 +130,7 @@ pub trait Storage:
     + Rooms
     + SavedSessions
     + StoredHosts
+    + Transfers
     + Uploads
     + Clients
     + Maintenance
@@ -155,6 +160,7 @@ impl<T> Storage for T where
         + Rooms
         + SavedSessions
         + StoredHosts
+        + Transfers
         + Uploads
         + Clients
         + Maintenance

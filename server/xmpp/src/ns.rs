@@ -118,10 +118,10 @@ namespaces! {
     PUBSUB_SUBSCRIBE_OPTIONS = "http://jabber.org/protocol/pubsub#subscribe_options";
     /// XEP-0060
     PUBSUB_SUBSCRIBE_AUTHORIZATION = "http://jabber.org/protocol/pubsub#subscribe_authorization";
-    /// XEP-0065
-    BYTESTREAMS = "http://jabber.org/protocol/bytestreams";
     /// XEP-0066
     OOB = "jabber:x:oob";
+    /// XEP-0065
+    BYTESTREAMS = "http://jabber.org/protocol/bytestreams";
     /// XEP-0077
     REGISTER = "jabber:iq:register";
     /// XEP-0077 §10.1

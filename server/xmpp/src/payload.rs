@@ -4,6 +4,7 @@ pub mod amp;
 pub mod blocking;
 pub mod bookmarks;
 pub mod bosh;
+pub mod bytestreams;
 pub mod caps;
 pub mod carbons;
 pub mod channel_search;

@@ -188,6 +188,12 @@ impl Server {
         );
         lay_over(&mut config, listeners.parse()?);
         let extra: toml::Table = extra.parse()?;
+        if extra.contains_key("file_proxy") {
+            let (address, port) = (self.address, free_port()?);
+            let own =
+                format!("[file_proxy]\naddress = '{address}'\nname = '{address}'\nport = {port}");
+            lay_over(&mut config, own.parse()?);
+        }
         let federates = extra.contains_key("federation");
         lay_over(&mut config, extra);
         if federates {

@@ -17,7 +17,7 @@ use crate::dns::is_public;
 use crate::tls;
 
 /// How long an answer may take.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 const NOT_RUNNING: Kind = Kind {
     id: "server-not-running",
@@ -224,6 +224,7 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
             findings.extend(can_open(&addresses));
         }
     }
+    findings.extend(super::file_proxy::check(config, running).await);
     findings
 }
 
@@ -239,7 +240,7 @@ fn without(config: &Config, listener: Listener) -> Option<&'static Kind> {
 }
 
 /// An unspecified address is reached over loopback.
-fn reachable(address: SocketAddr, ipv6_alone: bool) -> SocketAddr {
+pub(super) fn reachable(address: SocketAddr, ipv6_alone: bool) -> SocketAddr {
     let ip = match address.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
         IpAddr::V6(ip) if ip.is_unspecified() && ipv6_alone => IpAddr::V6(Ipv6Addr::LOCALHOST),
@@ -370,7 +371,7 @@ async fn starts_tls(stream: &mut TcpStream) -> io::Result<bool> {
 }
 
 /// Tries to listen, first address that works; without one the first problem.
-fn can_open(addresses: &[SocketAddr]) -> Option<Finding> {
+pub(super) fn can_open(addresses: &[SocketAddr]) -> Option<Finding> {
     let mut problem = None;
     for address in addresses {
         match std::net::TcpListener::bind(address) {

@@ -10,6 +10,7 @@ pub mod cluster;
 pub mod configuration;
 pub mod database;
 pub mod dns;
+mod file_proxy;
 pub mod finding;
 mod handshake;
 mod hooks;
@@ -42,6 +43,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         web::KINDS,
         uploads::KINDS,
         calls::KINDS,
+        file_proxy::KINDS,
         push::KINDS,
         hooks::KINDS,
         database::KINDS,

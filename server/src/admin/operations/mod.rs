@@ -60,6 +60,7 @@ pub mod sessions;
 #[cfg(test)]
 mod tests;
 pub mod tokens;
+pub mod transfers;
 pub mod uploads;
 pub mod users;
 pub mod vcards;
@@ -104,6 +105,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         server::OPERATIONS,
         sessions::OPERATIONS,
         tokens::OPERATIONS,
+        transfers::OPERATIONS,
         uploads::OPERATIONS,
         users::OPERATIONS,
         vcards::OPERATIONS,

@@ -93,6 +93,7 @@ token-remove {"request":"token-remove","name":"eider_hunter2-0123456789012345678
 console-link {"request":"console-link","scopes":["all"],"hosts":["one.example"]}
 audit-list {"request":"audit-list","host":"one.example","after":"1","limit":5}
 certificate-renew {"request":"certificate-renew","host":"one.example"}
+transfer-list {"request":"transfer-list","host":"one.example","account":"a@one.example","month":"2026-03","limit":5}
 upload-list {"request":"upload-list","account":"a@one.example","after":"1","limit":5}
 upload-delete {"request":"upload-delete","account":"a@one.example","id":"hunter2"}
 upload-slot {"request":"upload-slot","host":"one.example"}

@@ -21,6 +21,7 @@ use crate::c2s::mirrors::Mirrors;
 use crate::c2s::session::SessionParts;
 use crate::cluster::peers::{Arrival, Push, Taker, messages};
 use crate::cluster::slots::{NOBODY, Run, Slot, Slots, View};
+use crate::file_proxy::FileProxy;
 use crate::muc::is_farewell;
 use crate::s2s::Federation;
 use crate::sessions::control::Control;
@@ -42,6 +43,7 @@ pub(crate) struct Dispatcher {
     pub pep: Arc<Pep>,
     pub changes: AccountChanges,
     pub notices: Arc<Notices>,
+    pub file_proxy: Arc<FileProxy>,
     pub answers: Starting,
     pub mirrors: Arc<Mirrors>,
     pub anonymous: Anonymous,

@@ -322,6 +322,9 @@ protocol::messages! {
 
     /// Asks for the state of each hook on a run. With `reload`, a command has changed the added hooks.
     55 => HookStates { reload: bool } -> Json<Vec<payload::HookState>>;
+
+    /// Starts a transfer through the SOCKS5 proxy, if the run has its connections.
+    56 => ActivateBytestream { #[serde(with = "payload::json")] stream: payload::Bytestream } -> Json<payload::Activation>;
 }
 
 /// Encodes a message or a reply with postcard.

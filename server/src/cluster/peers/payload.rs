@@ -211,6 +211,34 @@ pub struct Client {
     pub has_token: bool,
 }
 
+/// A transfer through the SOCKS5 proxy that is allowed to start.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Bytestream {
+    /// The hash that both of its connections have named (XEP-0065 §6.3.2).
+    pub hash: String,
+    /// The host of `account`.
+    pub host: String,
+    /// The bare JID of the account that is charged.
+    pub account: String,
+    /// The bare JID of the other party.
+    pub peer: String,
+}
+
+/// A member's answer to the activation of a [`Bytestream`]. The greatest answer of all members counts.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Activation {
+    /// It has neither of the connections.
+    Unknown,
+    /// It or its database did not answer.
+    Failed,
+    /// It has only one of the connections.
+    OneParty,
+    /// The limit with this name is reached.
+    Over(String),
+    /// It is relaying the bytes.
+    Started,
+}
+
 /// The state of one hook on one member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookState {

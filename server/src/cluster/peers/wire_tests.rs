@@ -311,6 +311,10 @@ fn accounts(lines: &mut Lines) {
 }
 
 fn clients(lines: &mut Lines) {
+    let stream = serde_json::json!({ "hash": "a", "host": "h", "account": "a@h", "peer": "b@h" });
+    let stream = serde_json::from_value(stream).unwrap();
+    let over = super::payload::Activation::Over("l".into());
+    lines.add(messages::ActivateBytestream { stream }, [over]);
     let message = messages::Clients {
         account: bare("a@h"),
         revoke: Some("id".into()),

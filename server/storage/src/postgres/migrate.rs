@@ -32,6 +32,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0023_account_status.sql"),
     include_str!("../../migrations/postgres/0024_device_passwords.sql"),
     include_str!("../../migrations/postgres/0025_privacy_lists.sql"),
+    include_str!("../../migrations/postgres/0026_transfers.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.

@@ -38,6 +38,7 @@ mod statement;
 mod stored;
 mod stored_hosts;
 pub(crate) mod tables;
+mod transfers;
 mod uploads;
 mod writer;
 mod writer_lock;

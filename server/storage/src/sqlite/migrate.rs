@@ -31,6 +31,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0023_account_status.sql"),
     include_str!("../../migrations/sqlite/0024_device_passwords.sql"),
     include_str!("../../migrations/sqlite/0025_privacy_lists.sql"),
+    include_str!("../../migrations/sqlite/0026_transfers.sql"),
 ];
 
 /// The newest migration known.

@@ -26,6 +26,7 @@ mod roster;
 mod sessions;
 mod stored_hosts;
 pub(crate) mod tables;
+mod transfers;
 mod uploads;
 mod worker;
 

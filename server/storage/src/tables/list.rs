@@ -371,6 +371,33 @@ pub(crate) const TABLES: &[Table] = &[
         ],
     },
     Table {
+        name: "transfer",
+        key: 1,
+        columns: &[
+            ("id", Text),
+            ("host", Text),
+            ("account", Text),
+            ("peer", Text),
+            ("month", Integer),
+            ("started_at", Integer),
+            ("updated_at", Integer),
+            ("bytes", Integer),
+            ("charged", Integer),
+            ("outcome", Text),
+        ],
+    },
+    Table {
+        name: "transfer_usage",
+        key: 2,
+        columns: &[
+            ("month", Integer),
+            ("name", Text),
+            ("host", Text),
+            ("bytes", Integer),
+            ("transfers", Integer),
+        ],
+    },
+    Table {
         name: "push_registration",
         key: 2,
         columns: &[

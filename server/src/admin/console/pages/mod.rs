@@ -13,6 +13,7 @@ mod overview;
 mod rooms;
 mod sessions;
 mod tokens;
+mod transfers;
 mod users;
 
 use axum::Router;
@@ -47,6 +48,7 @@ pub const MENU: &[(&str, &[MenuItem])] = &[
         ("/console/rooms", "Rooms", "room-list"),
         ("/console/pubsub", "Pubsub", "pubsub-list"),
         ("/console/uploads", "Uploads", "upload-list"),
+        ("/console/transfers", "File transfers", "transfer-list"),
         ("/console/federation", "Federation", "federation-list"),
         ("/console/components", "Components", "component-list"),
     ]),
@@ -94,6 +96,7 @@ pub fn routes() -> Router {
         .route("/console/sessions/events", get(trace::events))
         .route("/console/sessions/trace", page(trace::page))
         .route("/console/tokens", page(tokens::list))
+        .route("/console/transfers", page(transfers::list))
         .route("/console/uploads", page(accounts::uploads))
         .route("/console/{unknown}", page(unknown))
 }

@@ -522,3 +522,10 @@ impl Handle<Dispatcher> for messages::HookStates {
         });
     }
 }
+
+impl Handle<Dispatcher> for messages::ActivateBytestream {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let work = async move { Some(home.file_proxy.activate_here(&self.stream).await) };
+        spawn_handler(receipt, work);
+    }
+}

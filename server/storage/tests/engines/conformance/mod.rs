@@ -24,6 +24,7 @@ pub mod search;
 pub mod sessions;
 pub mod stored_hosts;
 pub mod strangers;
+pub mod transfers;
 pub mod uploads;
 
 pub use maintenance::fill;
@@ -206,6 +207,8 @@ macro_rules! conformance {
             stored_hosts::hosts_change_only_from_their_version, stored_hosts::limits_of_a_host_hold_in_a_race,
             stored_hosts::erasing_spares_other_hosts,
             reports::the_newest_reports_stay,
+            transfers::reservations_never_exceed_a_quota,
+            transfers::records_are_listed_and_swept,
             clients::clients_are_kept_updated_and_forgotten,
             clients::keys_are_upgraded_only_if_unchanged,
             clients::device_passwords_and_grants_are_replaced_only_if_unchanged,

@@ -79,6 +79,13 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("push_due_set", "the server's own"),
     ("push_due_clear", "the server's own"),
     ("push_due_list", "the server's own"),
+    (
+        "transfer_store",
+        "the server's own: of the account that is charged",
+    ),
+    ("transfer_list", "an administrator's"),
+    ("transfer_stale", "maintenance"),
+    ("transfer_sweep", "maintenance"),
     ("report_add", "the server's own: of the account that asks"),
     ("report_list", "an administrator's"),
     ("hook_events", "the server's own"),

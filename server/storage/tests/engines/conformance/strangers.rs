@@ -40,6 +40,7 @@ const TRAITS: &[&str] = &[
     include_str!("../../../src/roster.rs"),
     include_str!("../../../src/sessions.rs"),
     include_str!("../../../src/stored_hosts.rs"),
+    include_str!("../../../src/transfers.rs"),
     include_str!("../../../src/uploads.rs"),
 ];
 

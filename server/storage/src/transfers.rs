@@ -1,0 +1,209 @@
+//! XEP-0065: the usage records and monthly quotas of transfers through the SOCKS5 proxy.
+//!
+//! A transfer reserves bytes from its quotas before it relays them, and returns the rest when it ends. The quotas therefore
+//! hold for any number of servers, and a crash loses at most one reservation.
+
+use async_trait::async_trait;
+
+use crate::{Error, HookEvent, Timestamp};
+
+/// A reservation takes at most half of what is left of a quota, unless that is less than this.
+const LAST_RESERVATION_BYTES: u64 = 64 * 1024;
+
+/// The usage record of one transfer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Transfer {
+    /// Unique, and chosen by the caller.
+    pub id: String,
+    pub host: String,
+    /// The bare JID of the local account that is charged.
+    pub account: String,
+    /// The bare JID of the other party.
+    pub peer: String,
+    /// The month whose quotas it uses, for example 202603.
+    pub month: i64,
+    pub started_at: Timestamp,
+    /// When it ended, or when it was last known to be running.
+    pub updated_at: Timestamp,
+    /// The bytes that were relayed, in both directions together.
+    pub bytes: u64,
+    /// How it ended. `None` while it runs.
+    pub outcome: Option<String>,
+}
+
+/// The limits per month. 0 means no limit.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct TransferQuotas {
+    pub account_transfers: u64,
+    pub account_bytes: u64,
+    pub host_bytes: u64,
+    pub server_bytes: u64,
+}
+
+/// Names a field of [`TransferQuotas`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TransferQuota {
+    AccountTransfers,
+    AccountBytes,
+    HostBytes,
+    ServerBytes,
+}
+
+/// What a transfer asks for when it is stored.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Reservation {
+    /// Whether the transfer is starting. Only then is its record created.
+    pub is_first: bool,
+    /// How many bytes it wants to relay from now on. With 0, it keeps what it has reserved.
+    pub bytes: u64,
+    pub quotas: TransferQuotas,
+}
+
+/// The answer to a [`Reservation`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Allowance {
+    /// The transfer may go on until it has relayed this many bytes in total.
+    UpTo(u64),
+    /// This quota is used up. Nothing was stored.
+    Exhausted(TransferQuota),
+    /// The record already has an outcome, or was deleted. Nothing was stored.
+    Ended,
+}
+
+/// Selects usage records. An unset field matches all.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TransferFilter {
+    pub host: Option<String>,
+    pub account: Option<String>,
+    pub month: Option<i64>,
+}
+
+/// Storage of the usage records and quotas of the SOCKS5 proxy.
+#[async_trait]
+pub trait Transfers {
+    /// Stores a record with `events`, and reserves bytes for it. A record with an outcome returns its unused bytes instead.
+    /// The call can be repeated if its result is unknown.
+    async fn transfer_store(
+        &self,
+        transfer: &Transfer,
+        reservation: Reservation,
+        events: &[HookEvent],
+    ) -> Result<Allowance, Error>;
+
+    /// At most `limit` records, the newest first. `after` is the start and the id of the last record of the previous page.
+    async fn transfer_list(
+        &self,
+        filter: &TransferFilter,
+        after: Option<(Timestamp, &str)>,
+        limit: u32,
+    ) -> Result<Vec<Transfer>, Error>;
+
+    /// At most `limit` records without an outcome that were last updated before this time.
+    async fn transfer_stale(&self, before: Timestamp, limit: u32) -> Result<Vec<Transfer>, Error>;
+
+    /// Deletes the ended records that started before a time, and the quota counters of months before `month`, at most `limit`
+    /// of each. Returns the number of deleted rows.
+    async fn transfer_sweep(&self, before: Timestamp, month: i64, limit: u32)
+    -> Result<u64, Error>;
+}
+
+/// What the database has about a transfer that is about to be stored.
+pub(crate) struct Stored {
+    /// The bytes that its record holds, and whether that has an outcome.
+    pub record: Option<(i64, bool)>,
+    /// The name, the bytes and the number of transfers of each of its counters that exists.
+    pub usage: Vec<(String, i64, i64)>,
+}
+
+/// The changes to write.
+pub(crate) struct Charge {
+    /// The bytes that the record now holds.
+    pub total: i64,
+    /// The bytes and the transfers to add to each counter.
+    pub more: (i64, i64),
+}
+
+impl Transfer {
+    /// The name and the host of each counter that it is charged to.
+    pub(crate) fn counters(&self) -> [(&str, &str); 3] {
+        let (account, host) = (self.account.as_str(), self.host.as_str());
+        [(account, host), (host, host), ("", "")]
+    }
+
+    /// Decides what [`Transfers::transfer_store`] writes. The error is its answer if it writes nothing.
+    pub(crate) fn charge(&self, asked: Reservation, stored: &Stored) -> Result<Charge, Allowance> {
+        let usage = |name: &str| {
+            let found = stored.usage.iter().find(|row| row.0 == name);
+            found.map_or((0, 0), |row| (row.1.max(0) as u64, row.2.max(0) as u64))
+        };
+        let (quotas, transfers) = (asked.quotas, usage(&self.account).1);
+        let before = match stored.record {
+            Some((charged, false)) => charged,
+            None if asked.is_first && (1..=transfers).contains(&quotas.account_transfers) => {
+                return Err(Allowance::Exhausted(TransferQuota::AccountTransfers));
+            }
+            None if asked.is_first => 0,
+            _ => return Err(Allowance::Ended),
+        };
+        let mut total = self.bytes;
+        if self.outcome.is_none() {
+            let held = (before as u64).saturating_sub(self.bytes);
+            let mut more = asked.bytes.saturating_sub(held);
+            let limits = [
+                (TransferQuota::AccountBytes, quotas.account_bytes),
+                (TransferQuota::HostBytes, quotas.host_bytes),
+                (TransferQuota::ServerBytes, quotas.server_bytes),
+            ];
+            let all = limits.into_iter().zip(self.counters());
+            for ((quota, max), (name, _)) in all.filter(|((_, max), _)| *max != 0) {
+                let left = max.saturating_sub(usage(name).0);
+                if left == 0 && held == 0 && asked.bytes > 0 {
+                    return Err(Allowance::Exhausted(quota));
+                }
+                more = more.min(left).min((left / 2).max(LAST_RESERVATION_BYTES));
+            }
+            total += held + more;
+        }
+        Ok(Charge {
+            total: total as i64,
+            more: (total as i64 - before, stored.record.is_none().into()),
+        })
+    }
+}
+
+// Both engines run these statements. SQLite numbers `$N` by first appearance, so the parameters must first appear in order.
+pub(crate) const READ_RECORD: &str =
+    "SELECT charged, outcome IS NOT NULL FROM transfer WHERE id = $1";
+pub(crate) const READ_USAGE: &str =
+    "SELECT name, bytes, transfers FROM transfer_usage WHERE month = $1 AND name IN ($2, $3, '')";
+pub(crate) const WRITE_RECORD: &str =
+    "INSERT INTO transfer (id, host, account, peer, month, started_at, updated_at, bytes, outcome, charged)
+     VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) ON CONFLICT (id) DO UPDATE
+     SET updated_at = excluded.updated_at, bytes = excluded.bytes, outcome = excluded.outcome, charged = excluded.charged";
+pub(crate) const ADD_USAGE: &str =
+    "INSERT INTO transfer_usage (month, name, host, bytes, transfers) VALUES ($1, $2, $3, $4, $5) ON CONFLICT (month, name)
+     DO UPDATE SET bytes = transfer_usage.bytes + excluded.bytes, transfers = transfer_usage.transfers + excluded.transfers";
+pub(crate) const STALE: &str =
+    "SELECT id, host, account, peer, month, started_at, updated_at, bytes, outcome FROM transfer
+     WHERE outcome IS NULL AND updated_at < $1 LIMIT $2";
+pub(crate) const SWEEP: [&str; 2] = [
+    "DELETE FROM transfer WHERE id IN (SELECT id FROM transfer WHERE started_at < $1 AND outcome IS NOT NULL LIMIT $2)",
+    "DELETE FROM transfer_usage WHERE (month, name) IN (SELECT month, name FROM transfer_usage WHERE month < $1 LIMIT $2)",
+];
+
+impl TransferFilter {
+    /// The query of [`Transfers::transfer_list`]. With `OR` for the host and the account, it could not use their indexes.
+    pub(crate) fn query(&self) -> String {
+        let matches = |is_set: bool, column: &str, number: u8| match is_set {
+            true => format!("{column} = ${number}"),
+            false => format!("CAST(${number} AS text) IS NULL"),
+        };
+        format!(
+            "SELECT id, host, account, peer, month, started_at, updated_at, bytes, outcome FROM transfer
+             WHERE {} AND {} AND month = coalesce($3, month) AND started_at <= $4 AND (started_at < $4 OR id < $5)
+             ORDER BY started_at DESC, id DESC LIMIT $6",
+            matches(self.host.is_some(), "host", 1),
+            matches(self.account.is_some(), "account", 2),
+        )
+    }
+}
