@@ -8,6 +8,7 @@ import slixmpp
 from slixmpp.xmlstream import ET
 import contacts
 import encryption
+import privacy
 import rooms
 from client import Client, waiter
 from shared import *
@@ -149,7 +150,7 @@ async def main():
     await step("blocking", blocking(romeo, juliet))
     await step("file", upload(romeo))
     await step("resumption", resumption(romeo, juliet))
-    for name, part in (*rooms.parts, *encryption.parts):
+    for name, part in (*privacy.parts, *rooms.parts, *encryption.parts):
         await step(name, part(romeo, juliet))
     await step("direct TLS", offline(juliet))
     await step("TLS 1.2", older_tls())

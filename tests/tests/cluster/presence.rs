@@ -174,3 +174,54 @@ async fn a_subscription_request_that_another_home_cannot_store_is_returned() -> 
     ensure!(error.to_string().contains("it may have arrived"), "{error}");
     Ok(())
 }
+
+/// Checks that `hidden` sends `viewer` no presence, and that its active list refuses the viewer's message.
+async fn stays_hidden(hidden: &mut Client, viewer: &mut Client, id: &str) -> Result<()> {
+    let message =
+        |to: &str| format!("<message type='chat' to='{to}' id='{id}'><body>hi</body></message>");
+    hidden
+        .send(b"<presence><status>here</status></presence>")
+        .await?;
+    hidden.send(message(&bare_jid(viewer)).as_bytes()).await?;
+    let from = Some(hidden.jid.as_str());
+    let shows = |node: &Node| node.attr("from") == from && node.attr("type") != Some("unavailable");
+    let first = viewer.until(shows).await?;
+    ensure!(first.name == "message", "{id}: {first}");
+    viewer.send(message(&hidden.jid).as_bytes()).await?;
+    let answer =
+        viewer.until(|node| node.attr("id") == Some(id) && node.attr("type") == Some("error"));
+    let answer = answer.await?.to_string();
+    ensure!(answer.contains("service-unavailable"), "{id}: {answer}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_active_list_and_invisibility_survive_a_move_and_a_failover() -> Result<()> {
+    let cluster = Cluster::start(3, "")?;
+    block_in_place(|| cluster.stands_a_death())?;
+    block_in_place(|| cluster.spread())?;
+    let [mut viewer, mut hidden] = log_in_at_homes(&cluster, [0, 1]).await?;
+    let account = bare_jid(&hidden);
+    let (user, _) = account.split_once('@').context("no localpart")?;
+    hidden.manage(true, true).await?;
+    subscribe(&mut viewer, &mut hidden).await?;
+    for request in [
+        "<query xmlns='jabber:iq:privacy'><list name='l'>\
+         <item type='subscription' value='from' action='deny' order='1'><message/></item></list></query>",
+        "<query xmlns='jabber:iq:privacy'><active name='l'/></query>",
+        "<invisible xmlns='urn:xmpp:invisible:1'/>",
+    ] {
+        let answer = hidden.ask("set", "set", request).await?;
+        ensure!(answer.attr("type") == Some("result"), "{answer}");
+    }
+    viewer.send(b"<presence/>").await?;
+    viewer.barrier().await?;
+    pin(&cluster, &account, 2).await?;
+    stays_hidden(&mut hidden, &mut viewer, "moved").await?;
+    hidden.barrier().await?;
+    cluster.members[2].kill();
+    until_cut(&mut hidden).await?;
+    let (mut again, _) = resumed(&cluster.members[1], user, &hidden).await?;
+    again.jid.clone_from(&hidden.jid);
+    stays_hidden(&mut again, &mut viewer, "failed-over").await
+}
