@@ -45,7 +45,7 @@ impl Writing {
         let entry = |key: &str, fields: &[Field]| {
             let first = fields.first().map_or("", |field| field.name);
             let value = match value.as_str() {
-                Some(text) if !holds_secret(shape) => format!("{text:?}"),
+                Some(text) if !must_be_hidden(key, value, shape) => format!("{text:?}"),
                 _ => "…".to_owned(),
             };
             let example = self.assignment(key, &format!("'[{{{first} = {value}}}]'"));
@@ -92,6 +92,15 @@ impl Writing {
             None => "; `eider config example` lists all options".to_owned(),
         }
     }
+}
+
+/// Whether a value that does not fit its shape may be a secret. A domain in place of a host's section is none.
+pub(super) fn must_be_hidden(key: &str, value: &Value, shape: &Shape) -> bool {
+    let is_host = key.trim_end_matches(|c: char| c == '.' || c.is_ascii_digit()) == "hosts";
+    let is_domain = value
+        .as_str()
+        .is_some_and(|text| !text.contains(['=', ':']));
+    holds_secret(shape) && !(is_host && is_domain)
 }
 
 /// Whether a value of this shape can have a secret in it.

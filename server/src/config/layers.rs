@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use figment::value::{Dict, Tag, Value};
 
-use super::advice::{Writing, holds_secret};
+use super::advice::{Writing, holds_secret, must_be_hidden};
 use super::aliases::{current_key, fields};
 use super::load::{Problem, shown};
 use super::schema::{Field, Shape};
@@ -132,7 +132,7 @@ impl Layer {
             Ok(value) => value,
             Err(what) => {
                 let what = self.writing.section(key, &value, shape).unwrap_or(what);
-                let written = match holds_secret(shape) {
+                let written = match must_be_hidden(key, &value, shape) {
                     true => HIDDEN.to_owned(),
                     false => shown(key, &value),
                 };

@@ -215,6 +215,7 @@ fn merge(
     config.overridden_secrets = overridden.cloned().collect();
     if let Some(directory) = credentials {
         config.read_component_secrets(directory, read);
+        config.read_source_secrets(directory, read);
     }
     let problems = validate::problems(&config, |key| place(&layers, key));
     if problems.is_empty() {

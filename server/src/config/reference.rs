@@ -51,6 +51,7 @@ const SCOPES: &[(&str, &str, &str)] = &[
         "hosts.source",
         "concurrent_queries unknown_names_per_minute",
     ),
+    ("member", "hosts.source.command", "processes"),
     ("item", "hosts.rooms", "history ban_list_entries"),
     (
         "cluster",

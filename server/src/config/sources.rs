@@ -1,8 +1,25 @@
 //! The `[hosts.source]` section: the directory, database or service that has a host's accounts and passwords.
 
+mod command;
+mod http;
+mod ldap;
+mod sql;
+
+use std::path::Path;
+
+use axum::http::Uri;
+
+pub use self::command::CommandSettings;
+pub use self::http::HttpSettings;
+pub use self::ldap::LdapSettings;
+pub use self::sql::{SqlSettings, StoredScram};
+use super::layers::ReadSecret;
 use super::schema::{choice, section};
 use super::validate::Findings;
-use super::{Config, Host};
+use super::{Config, Host, Secret};
+
+/// The checks of a subsection: an option, whether it is wrong, and what it must be.
+type Mistakes = Vec<(&'static str, bool, &'static str)>;
 
 section! {
     /// Where a host's accounts come from.
@@ -24,6 +41,14 @@ section! {
         /// The time within which somebody who is disabled in the source, or removed from it, is logged out. 0 turns this
         /// check off.
         pub recheck_seconds: u32 = 900,
+        /// The settings for `kind = "ldap"`.
+        pub ldap: LdapSettings = LdapSettings::default(),
+        /// The settings for `kind = "sql"`.
+        pub sql: SqlSettings = SqlSettings::default(),
+        /// The settings for `kind = "command"`.
+        pub command: CommandSettings = CommandSettings::default(),
+        /// The settings for `kind = "http"`.
+        pub http: HttpSettings = HttpSettings::default(),
     }
 }
 
@@ -63,6 +88,58 @@ impl Host {
     }
 }
 
+impl Config {
+    /// Fills the secrets of sources from credentials that are named after the host, as in `hosts.example.org.source.sql.dsn`.
+    pub(super) fn read_source_secrets(&mut self, directory: &Path, read: ReadSecret) {
+        for Host { name, source, .. } in &mut self.hosts {
+            for (key, secret) in [
+                ("ldap.bind_password", &mut source.ldap.bind_password),
+                ("sql.dsn", &mut source.sql.dsn),
+                ("http.lookup_token", &mut source.http.lookup_token),
+            ] {
+                let file = directory.join(format!("hosts.{name}.source.{key}"));
+                if secret.is_none() && file.exists() {
+                    *secret = read(&file).ok().map(|text| Secret::new(text.trim_end()));
+                }
+            }
+        }
+    }
+}
+
+/// Whether a text is a URL with one of these schemes, a host, and no user name or password.
+fn is_url(text: &str, schemes: [&str; 2]) -> bool {
+    let url = text.parse::<Uri>().unwrap_or_default();
+    let authority = url.authority().map_or("", |authority| authority.as_str());
+    let host = url.host().unwrap_or_default();
+    schemes.contains(&url.scheme_str().unwrap_or_default())
+        && !host.is_empty()
+        && !authority.contains('@')
+        && (url.port_u16().is_some() || authority == host)
+}
+
+/// Checks the subsection of the source's kind.
+fn validate_kind<P: Fn(&str) -> String>(
+    at: usize,
+    source: &SourceSettings,
+    found: &mut Findings<P>,
+) {
+    let (kind, mistakes) = match source.kind {
+        Some(SourceKind::Ldap) => ("ldap", source.ldap.mistakes()),
+        Some(SourceKind::Sql) => ("sql", source.sql.mistakes()),
+        Some(SourceKind::Command) => ("command", source.command.mistakes()),
+        Some(SourceKind::Http) => ("http", source.http.mistakes()),
+        _ => return,
+    };
+    let values = serde_json::to_value(source).unwrap_or_default();
+    for (key, _, what) in mistakes.into_iter().filter(|mistake| mistake.1) {
+        found.add(
+            &format!("hosts.{at}.source.{kind}.{key}"),
+            &values[kind][key],
+            what,
+        );
+    }
+}
+
 pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     for (i, host) in config.hosts.iter().enumerate() {
         let (source, key) = (&host.source, |name| format!("hosts.{i}.source.{name}"));
@@ -99,6 +176,7 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
                 found.add(&key("local_accounts"), name, what);
             }
         }
+        validate_kind(i, source, found);
         found.range(&key("timeout_ms"), source.timeout_ms, 100..=60_000);
         let queries = source.concurrent_queries;
         found.range(&key("concurrent_queries"), queries, 1..=1_000);

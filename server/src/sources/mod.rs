@@ -3,21 +3,31 @@
 //! Every query ends in an answer or a [`Fault`]. An answer is certain, and the server acts on it: it refuses a login, or logs
 //! somebody out. Everything else is a fault, for example a timeout, a search that hit a limit or a reply that cannot be read.
 
+mod command;
+mod http;
+mod ldap;
 mod registry;
+mod sql;
 mod steps;
 mod unknown_names;
 
+use std::path::Path;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use eider_xmpp::sasl::{ScramHash, ScramKeys};
+use rustls::RootCertStore;
 
 use crate::config::Host;
 use crate::config::sources::SourceKind;
+use crate::{https, random, text};
 
 pub use registry::{AccountSources, HostSource};
 pub use steps::Steps;
 pub use unknown_names::Sender;
+
+/// The most characters that are kept of a full name.
+const DISPLAY_NAME_CHARS: usize = 200;
 
 /// Why a source gave no certain answer. The text goes to the log and to administrators, so it must not contain a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -38,6 +48,19 @@ pub struct Person {
     pub display_name: Option<String>,
     /// The person's SCRAM keys, at most one set for each hash.
     pub keys: Vec<ScramKeys>,
+}
+
+impl Person {
+    /// Somebody without keys. The name is shortened, and loses the characters that cannot be shown.
+    fn named(display_name: Option<&str>) -> Person {
+        let all = display_name.unwrap_or_default().trim().chars();
+        let shown = all.filter(|c| text::is_printable(*c));
+        let name = String::from_iter(shown.take(DISPLAY_NAME_CHARS));
+        Person {
+            display_name: (!name.is_empty()).then_some(name),
+            keys: Vec::new(),
+        }
+    }
 }
 
 /// The answer to a password.
@@ -92,18 +115,41 @@ pub trait Source: Send + Sync {
         Ok(None)
     }
 
+    /// Tests the source without knowing a user, for `eider check`.
+    async fn probe(&self, steps: &Steps) -> Result<(), Fault> {
+        let name = format!("eider-check-{}", u64::from_be_bytes(random::bytes()));
+        if let Checked::Right(_) = self.check(&name, &name, steps).await? {
+            return Err(Fault::new("it accepts a random name and password"));
+        }
+        match self.look_up(&name, steps).await? {
+            Found::Exists(_) => Err(Fault::new("it reports that a random name exists")),
+            _ => Ok(()),
+        }
+    }
+
     /// The hashes for which [`Source::look_up`] returns everybody's SCRAM keys.
     fn scram_hashes(&self) -> Vec<ScramHash> {
         Vec::new()
     }
 }
 
+/// The CAs in `ca_file`, or else the public ones and those of the system.
+fn authorities(ca_file: Option<&Path>) -> Result<RootCertStore, Fault> {
+    let Some(file) = ca_file else {
+        let mut roots = https::public_authorities();
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        return Ok(roots);
+    };
+    https::authorities(file).map_err(|reason| Fault(format!("{}: {reason}", file.display())))
+}
+
 /// Builds a host's source without waiting for anything. It connects when it is first asked, and stops when it is dropped.
-fn open(_host: &Host, kind: SourceKind) -> Result<Arc<dyn Source>, Fault> {
+fn open(host: &Host, kind: SourceKind) -> Result<Arc<dyn Source>, Fault> {
     match kind {
-        SourceKind::Ldap | SourceKind::Sql | SourceKind::Command | SourceKind::Http => {
-            Err(Fault(format!("sources of the kind {kind} are not built")))
-        }
+        SourceKind::Ldap => Ok(Arc::new(ldap::Directory::open(host)?)),
+        SourceKind::Sql => Ok(Arc::new(sql::Sql::open(host)?)),
+        SourceKind::Command => Ok(Arc::new(command::Extauth::open(host))),
+        SourceKind::Http => Ok(Arc::new(http::Http::open(host)?)),
 
         SourceKind::Oidc => Err(Fault::new("sources of the kind oidc are not built")),
     }

@@ -17,7 +17,7 @@ use crate::config::{ConfigWatch, Host};
 use crate::metrics::Metrics;
 
 /// Listing all groups may take this many times `timeout_ms`.
-const LISTING_TIMEOUTS: u32 = 12;
+pub(super) const LISTING_TIMEOUTS: u32 = 12;
 /// How often a failing source is asked whether it answers again.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 /// The name that is looked up for that.
@@ -213,8 +213,11 @@ impl HostSource {
             let _place = self.places.acquire().await.map_err(Fault::new)?;
             query(source).await
         };
+        let began = tokio::time::Instant::now();
         let answer = tokio::time::timeout(time, asking).await;
-        self.is_slow.store(answer.is_err(), Ordering::Relaxed);
+        // A source with several servers gives up on each of them before the whole time has passed.
+        let is_slow = !matches!(answer, Ok(Ok(_))) && began.elapsed() >= time / 2;
+        self.is_slow.store(is_slow, Ordering::Relaxed);
         answer.unwrap_or_else(|_| Err(Fault(format!("no answer within {} ms", time.as_millis()))))
     }
 

@@ -6,6 +6,7 @@
 
 mod access;
 mod account_status;
+mod account_table;
 mod accounts;
 mod archive;
 mod audit;
@@ -52,6 +53,7 @@ pub use account_status::{
     AccountFilter, AccountOrigin, AccountSource, AccountStatus, ContactPolicy, DisabledBy,
     StatusUpdate, Trust,
 };
+pub use account_table::{AccountRow, AccountTable};
 pub use accounts::{
     AccountSummary, Accounts, Credentials, HOST_ACCOUNTS, LastActivity, LoginRecord, ScramKeys,
 };

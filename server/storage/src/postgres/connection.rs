@@ -28,6 +28,10 @@ const IS_STANDBY: &str = "SELECT pg_is_in_recovery()";
 pub(crate) const POOLED: &str = "the database is behind a connection pooler in transaction mode; \
      connect directly, or use session mode";
 
+/// The advice that follows a denied permission.
+pub(crate) const MUST_OWN: &str =
+    ": the connecting role must own the database (ALTER DATABASE … OWNER TO …)";
+
 /// What a pooler says under the code of a broken connection (08P01), and goes on saying until somebody changes something.
 const REFUSALS: [&str; 7] = [
     "unsupported",
@@ -258,9 +262,7 @@ pub(crate) fn error(error: sqlx::Error) -> Error {
         sqlx::Error::Database(database) => match database.code().as_deref() {
             Some("25006") => Error::Unavailable(format!("the server is read-only: {text}")),
             Some("XX001" | "XX002") => Error::Corrupt(text),
-            Some("42501") => Error::Other(format!(
-                "{text}: the connecting role must own the database (ALTER DATABASE … OWNER TO …)"
-            )),
+            Some("42501") => Error::Other(format!("{text}{MUST_OWN}")),
             // A prepared statement that is not there, or is there already.
             Some("26000" | "42P05") => Error::Other(format!("{text}: {POOLED}")),
             // Connection, resources, operator's intervention, system, deadlock, lock time-out.

@@ -7,7 +7,7 @@ mod archive;
 mod archive_query;
 mod audit;
 mod clients;
-mod connection;
+pub(crate) mod connection;
 mod describe;
 mod fence;
 mod hooks;

@@ -308,6 +308,10 @@ fn advice_fits_where_a_value_came_from() {
             "write --set hosts='[{name = \"a.example\"}]'",
         ),
         (
+            environment("EIDER_HOSTS", "[{source.http.lookup_token = 'hunter2'"),
+            "hosts = (secret): ",
+        ),
+        (
             environment("EIDER_LOGGING", "debug"),
             "set its keys one by one, for example EIDER_LOGGING__LEVEL=…",
         ),
