@@ -72,6 +72,18 @@ pub enum User {
         /// The account, for example anna@example.org
         account: String,
     },
+    /// Look a user up in the host's account source, and show each step
+    ///
+    /// This creates no account, and also works while the server is stopped.
+    Test {
+        /// The account, for example anna@example.org
+        account: String,
+        /// Also check a password
+        #[arg(long)]
+        with_password: bool,
+        #[command(flatten)]
+        password: PasswordSource,
+    },
     /// Block logins to an account and close its sessions; its data is kept
     Disable {
         /// The account, for example anna@example.org
@@ -141,6 +153,11 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
             list(global, &limited(ask(global, request).await?, limit));
             Ok(())
         }
+        User::Test {
+            account,
+            with_password,
+            password,
+        } => super::source::test(global, account, with_password, &password).await,
         User::Show { account } => {
             let info: AccountInfo = ask(global, UserShow { account }).await?;
             show(global, &info);

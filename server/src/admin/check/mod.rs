@@ -23,6 +23,7 @@ pub mod push;
 pub(crate) mod run;
 mod same_config;
 pub mod services;
+mod sources;
 pub mod system;
 pub mod uploads;
 pub mod web;
@@ -38,6 +39,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         certificates::KINDS,
         acme::KINDS,
         logins::KINDS,
+        sources::KINDS,
         dns::KINDS,
         services::KINDS,
         web::KINDS,

@@ -6,7 +6,7 @@ use std::time::UNIX_EPOCH;
 
 use super::{
     Finding, acme, calls, certificates, cluster, configuration, database, dns, hooks, listeners,
-    logins, services, system, uploads, web,
+    logins, services, sources, system, uploads, web,
 };
 use crate::admin::operations::Operation;
 use crate::admin::operations::certificates::CertificateList;
@@ -71,10 +71,9 @@ pub(crate) async fn all(
     let (host, after, limit) = (None, None, None);
     let all = CertificateList { host, after, limit };
     let shown = match running {
-        true => server.ask(all).await,
-        false => Ok(Vec::new()),
+        true => server.ask(all).await.unwrap_or_default(),
+        false => Vec::new(),
     };
-    let shown = shown.unwrap_or_default();
     let ordered = shown
         .iter()
         .filter(|one| one.from.as_deref() == Some("ordered"));
@@ -83,6 +82,7 @@ pub(crate) async fn all(
     findings.extend(services::check_certificates(config, now, &ordered));
     findings.extend(acme::check_orders(&shown));
     findings.extend(status.iter().flat_map(logins::check));
+    findings.extend(sources::check(server, config).await);
     if running {
         findings.extend(service_findings(server, config, check).await);
     }

@@ -49,6 +49,7 @@ const TEXTS: &[(&str, &str, &str)] = &[
     ("user-enable", "Enable account", "The account was changed."),
     ("user-passwd", "Set password", "The password was changed."),
     ("user-remove", "Remove account", "The account was removed."),
+    ("user-test", "Test account source", ""),
     ("welcome-set", "Set welcome message", "The welcome message was changed."),
 ];
 

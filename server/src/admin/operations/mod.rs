@@ -57,6 +57,7 @@ pub mod rooms;
 pub mod rosters;
 pub mod server;
 pub mod sessions;
+pub mod sources;
 #[cfg(test)]
 mod tests;
 pub mod tokens;
@@ -104,6 +105,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         rosters::OPERATIONS,
         server::OPERATIONS,
         sessions::OPERATIONS,
+        sources::OPERATIONS,
         tokens::OPERATIONS,
         transfers::OPERATIONS,
         uploads::OPERATIONS,

@@ -26,6 +26,8 @@ user-remove {"request":"user-remove","account":"a@one.example"}
 user-show {"request":"user-show","account":"a@one.example"}
 user-list {"request":"user-list","host":"one.example","search":"a","limit":5}
 user-enable {"request":"user-enable","account":"a@one.example","enabled":false}
+user-test {"request":"user-test","account":"a@localhost","password":"hunter2"}
+source-test {"request":"source-test","host":"one.example"}
 user-find {"request":"user-find","account":"a@one.example"}
 user-count {"request":"user-count","host":"one.example"}
 disabled-users {"request":"disabled-users","host":"one.example","limit":5}
@@ -234,6 +236,7 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
         [
             "calls",
             "backup",
+            "source-test",
             "upload-slot",
             "cluster-recover",
             "cluster-save",

@@ -90,8 +90,14 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let columns = ["Account", "State", "Created", "Last logout", ""];
     let table = Table::new(&columns, rows, empty(&visit)).pages(pages);
     let host = visit.host();
+    let config = visit.commands.config.get();
+    let has_source = config
+        .host(&host)
+        .is_some_and(|host| host.source.kind.is_some());
+    let test = visit.action("Test source", "user-test", &[]);
     let page = Page::new("Accounts", &format!("The users of {host}."))
         .action(visit.action("Invite", "invitation-create", &[("host", &host)]))
+        .action(test.filter(|_| has_source))
         .action(visit.primary("Add account", "user-add", &[]))
         .section(Section::new("", table));
     Ok(with_filters(&visit, page))
