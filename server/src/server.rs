@@ -296,6 +296,7 @@ impl Begun {
         let live = Live {
             accounts: core.extensions.changes.clone(),
             notices: core.extensions.notices.clone(),
+            groups: core.extensions.groups.clone(),
             alerts: self.alerts.clone(),
             hooks: core.parts.sessions.hooks.clone(),
             actor: core.parts.router.clone(),
@@ -364,6 +365,8 @@ pub(crate) fn start_maintenance(
         crate::clock::timestamp(),
     );
     tokio::spawn(stop.clone().run_until_cancelled_owned(transfers));
+    let groups = core.extensions.groups.clone().run();
+    tokio::spawn(stop.clone().run_until_cancelled_owned(groups));
     if let Some(files) = files {
         tokio::spawn(maintenance::files::run(
             storage.clone(),

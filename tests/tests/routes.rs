@@ -171,6 +171,8 @@ fn server_cells() -> Vec<Cell> {
         server("get", LAST, "query"),
         server("get", PING, "ping"),
         server("get", "jabber:iq:version", "query"),
+        server("get", "jabber:iq:search", "query"),
+        server("set", "jabber:iq:search", "query"),
         server("get", "urn:xmpp:time", "time"),
         server("get", "urn:xmpp:extdisco:2", "services").everyone(UNAVAILABLE),
         server("get", "urn:xmpp:extdisco:2", "credentials").everyone(UNAVAILABLE),

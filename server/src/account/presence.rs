@@ -16,6 +16,7 @@ mod privacy;
 mod recent;
 mod records;
 mod resync;
+mod shared;
 mod subscriptions;
 
 use std::collections::BTreeSet;

@@ -45,6 +45,11 @@ pub enum Error {
     /// The roster is full, or others change the item all the time.
     #[error("the roster is full, or the item is being changed concurrently")]
     Full,
+    /// A shared group keeps the contact in the roster.
+    #[error(
+        "this contact is in a shared group with you; block the contact, or ask an administrator"
+    )]
+    Shared,
     /// Too many others wait for the user's answer.
     #[error("too many subscription requests are pending")]
     TooManyRequests,
@@ -56,6 +61,7 @@ impl Error {
         match self {
             Error::Storage(error) => storage_error(error),
             Error::NotFound => StanzaError::new(StanzaCondition::ItemNotFound),
+            Error::Shared => StanzaError::new(StanzaCondition::NotAllowed).text(self.to_string()),
             Error::Full => StanzaError::over("roster_items")
                 .kind(ErrorType::Wait)
                 .text(self.to_string()),
@@ -120,7 +126,7 @@ impl Weighter<AccountId, Contacts> for ByContacts {
     }
 }
 
-fn shown(item: &RosterItem) -> Element {
+pub(super) fn shown(item: &RosterItem) -> Element {
     let shown = ItemView {
         jid: &item.jid,
         name: item.name.as_deref(),
@@ -132,7 +138,7 @@ fn shown(item: &RosterItem) -> Element {
     shown.to_element()
 }
 
-fn removed(jid: &str) -> Element {
+pub(super) fn removed(jid: &str) -> Element {
     let shown = ItemView {
         jid,
         name: None,
@@ -144,11 +150,11 @@ fn removed(jid: &str) -> Element {
     shown.to_element()
 }
 
-fn push(version: i64, item: Element) -> Element {
+pub(super) fn push(version: i64, item: Element) -> Element {
     query(Some(&version.to_string()), [item])
 }
 
-fn stored_state(state: State) -> Subscription {
+pub(super) fn stored_state(state: State) -> Subscription {
     match (state.to(), state.from()) {
         (false, false) => Subscription::None,
         (true, false) => Subscription::To,
@@ -261,6 +267,9 @@ impl Rosters {
     pub async fn remove(&self, account: AccountId, jid: &Jid) -> Result<Removal, Error> {
         let item = self.storage.roster_item(account, jid.as_str()).await?;
         let item = item.filter(|item| !item.hidden).ok_or(Error::NotFound)?;
+        if item.shared.is_some() {
+            return Err(Error::Shared);
+        }
         let pending = self.is_pending(account, jid.bare_str()).await?;
         let version = self
             .storage
@@ -336,6 +345,10 @@ impl Rosters {
     ) -> Result<(Outbound, Option<Element>), Error> {
         for _ in 0..TRIES {
             let (item, before) = self.read(account, contact).await?;
+            let is_shared = item.as_ref().is_some_and(|item| item.shared.is_some());
+            if is_shared && matches!(request, Request::Unsubscribe | Request::Unsubscribed) {
+                return Err(Error::Shared);
+            }
             let decision = subscription::outbound(before, request);
             let Some(pushed) = self
                 .apply(account, contact, item, before, decision.next, limits)

@@ -13,6 +13,7 @@ use tokio::sync::mpsc;
 use super::alerts::Board;
 use super::audit::{self, Backlog};
 use super::console_links::ConsoleLinks;
+use super::groups::SharedGroups;
 use super::log::LogControl;
 use super::operations::cluster::ClusterRecover;
 use super::operations::{Caller, Context, Identity, Placement, Request, authorize};
@@ -41,6 +42,8 @@ pub struct Live {
     pub notices: Arc<Notices>,
     /// Its alerts and fullest limits.
     pub alerts: Arc<Board>,
+    /// Its shared groups.
+    pub groups: Arc<SharedGroups>,
     /// Its hooks.
     pub hooks: Hooks,
     /// Sends stanzas in the name of its accounts and hosts.

@@ -20,6 +20,7 @@ pub mod console_links;
 pub(crate) mod courier;
 pub mod federation;
 pub mod grant;
+pub mod groups;
 pub mod health;
 pub mod hooks;
 pub mod hosts;

@@ -51,6 +51,9 @@ enum Command {
     /// List or change the contacts of an account
     #[command(subcommand)]
     Roster(cli::roster::Roster),
+    /// Manage shared groups, whose members are contacts of each other
+    #[command(subcommand)]
+    Group(cli::group::Group),
     /// Show or replace the vCard of an account
     #[command(subcommand)]
     Vcard(cli::vcard::Vcard),
@@ -227,6 +230,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Room(command) => cli::room::run(global, command).await,
             Command::Pubsub(command) => cli::pubsub::run(global, command).await,
             Command::Client(command) => cli::client::run(global, command).await,
+            Command::Group(command) => cli::group::run(global, command).await,
             Command::Roster(command) => cli::roster::run(global, command).await,
             Command::Vcard(command) => cli::vcard::run(global, command).await,
             Command::Send(command) => cli::send::run(global, command).await,

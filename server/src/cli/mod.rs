@@ -15,6 +15,7 @@ pub mod config;
 mod console;
 pub mod dev;
 pub mod federation;
+mod group;
 mod hook;
 mod host;
 mod idle;

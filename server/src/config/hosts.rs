@@ -320,5 +320,7 @@ choice! {
         Registration = "registration",
         /// XEP-0357: Push Notifications.
         Push = "push",
+        /// XEP-0055: the user search.
+        Search = "search",
     }
 }

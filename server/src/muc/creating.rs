@@ -46,3 +46,19 @@ pub fn settings_of_command(host: &Host) -> RoomSettings {
     };
     config.stored(None)
 }
+
+/// The settings of a room that is created for a shared group.
+pub fn settings_of_group(host: &Host, name: &str) -> RoomSettings {
+    let config = RoomConfig {
+        name: name.to_owned(),
+        is_open: true,
+        persistent: true,
+        public: false,
+        public_log: false,
+        members_only: true,
+        open_invitations: false,
+        shows_jids: true,
+        ..initial_config(host)
+    };
+    config.stored(None)
+}

@@ -52,7 +52,7 @@ mod tests;
 
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 
-pub use creating::settings_of_command;
+pub use creating::{settings_of_command, settings_of_group};
 pub use delivery::is_farewell;
 pub use operator_commands::change_stored;
 pub use service::{Rooms, RoomsParts, name_of};

@@ -413,6 +413,7 @@ async fn build_dispatcher(
         changes: extensions.changes.clone(),
         notices: extensions.notices.clone(),
         file_proxy: extensions.file_proxy.clone(),
+        groups: extensions.groups.clone(),
         answers: ground.answers.clone(),
         mirrors: Arc::default(),
         anonymous: Anonymous::default(),

@@ -17,6 +17,7 @@ use crate::account::roster::Rosters;
 use crate::account::sourced::SourcedAccounts;
 use crate::account::stanza_ids::StanzaIds;
 use crate::admin::ad_hoc;
+use crate::admin::groups::SharedGroups;
 use crate::admin::socket::Starting;
 use crate::calls::Calls;
 use crate::config::ConfigWatch;
@@ -37,6 +38,7 @@ use crate::xep::last_activity::LastActivities;
 use crate::xep::pep::audience::Accounts;
 use crate::xep::pep::{self, Pep, PepParts};
 use crate::xep::register::{Registration, RegistrationParts};
+use crate::xep::user_search::UserSearch;
 use crate::xep::vcard::VCards;
 use crate::xep::{self, Route};
 
@@ -92,6 +94,8 @@ pub struct Extensions {
     pub invitations: Arc<Invitations>,
     /// The accounts of hosts that have an account source.
     pub sourced: Arc<SourcedAccounts>,
+    /// Applies shared groups to their members.
+    pub groups: Arc<SharedGroups>,
     /// Changes accounts and ends sessions, for whoever administers.
     pub changes: AccountChanges,
 }
@@ -136,6 +140,7 @@ impl Extensions {
         let file_proxy = file_proxy(parts);
         routes.extend(xep::bytestreams::routes(&file_proxy, &accounts));
         routes.extend(discovery_routes(parts, &accounts, &pep, &invitations));
+        let sourced = sourced(parts);
         (
             Extensions {
                 pep,
@@ -145,12 +150,27 @@ impl Extensions {
                 file_proxy,
                 registration,
                 invitations,
-                sourced: sourced(parts),
+                groups: shared_groups(parts, bookmarks, &sourced),
+                sourced,
                 changes: parts.changes.clone(),
             },
             routes,
         )
     }
+}
+
+fn shared_groups(
+    parts: &ExtensionParts,
+    bookmarks: Arc<Bookmarks>,
+    sourced: &Arc<SourcedAccounts>,
+) -> Arc<SharedGroups> {
+    Arc::new(SharedGroups::new(
+        parts.config.clone(),
+        parts.storage.clone(),
+        parts.changes.clone(),
+        bookmarks,
+        sourced.clone(),
+    ))
 }
 
 fn sourced(parts: &ExtensionParts) -> Arc<SourcedAccounts> {
@@ -246,6 +266,11 @@ fn discovery_routes(
 ) -> Vec<Route> {
     let mut commands = ad_hoc::commands(&parts.answers, &parts.policy);
     commands.extend(xep::commands::invitations::commands(invitations));
+    let search = UserSearch {
+        storage: parts.storage.clone(),
+        facts: parts.facts.clone(),
+    };
+    commands.push(Box::new(search.clone()));
     let custom = ad_hoc::custom_commands(&parts.answers, &parts.policy);
     let commands = Arc::new(Commands::new(commands, custom));
     let disco = Arc::new(Disco {
@@ -256,5 +281,6 @@ fn discovery_routes(
     });
     let mut routes = commands.routes();
     routes.extend(disco.routes());
+    routes.extend(search.routes());
     routes
 }

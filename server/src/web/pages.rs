@@ -11,6 +11,7 @@ mod language;
 mod layout;
 mod request;
 mod ticket;
+mod user_search;
 
 use std::sync::Arc;
 

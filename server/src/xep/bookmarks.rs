@@ -4,6 +4,7 @@
 //! are updated before a change is acknowledged, so they are read, and send notifications, like any other data. A bookmark that is
 //! only in a copy was stored by an older version, and is merged into the list at the account's next bookmark request.
 
+mod by_server;
 mod stores;
 
 use std::collections::HashMap;

@@ -43,6 +43,7 @@ pub mod session;
 pub mod slow_mode;
 pub mod stream_management;
 pub mod time;
+pub mod user_search;
 pub mod vcard;
 pub mod version;
 
@@ -74,6 +75,7 @@ pub const SPECS: &[&Spec] = &[
     &private::SPEC,
     &commands::SPEC,
     &vcard::SPEC,
+    &user_search::SPEC,
     &result_sets::SPEC,
     &pep::PUBSUB_SPEC,
     &bytestreams::SPEC,

@@ -422,9 +422,15 @@ impl Pep {
                 tracing::warn!(%account, %error, "cannot update PEP subscriptions after a roster change")
             }
         }
+        if sees_more {
+            self.send_last_items(account, contact);
+        }
+    }
+
+    /// Sends an account's last items to the clients of a contact, wherever its home is.
+    fn send_last_items(self: &Arc<Self>, account: &BareJid, contact: &BareJid) {
         let peers = &self.parts.sessions.peers;
         match peers.remote_slot(&contact.to_jid()) {
-            _ if !sees_more => {}
             Some(slot) => {
                 let (viewer, account) = (contact.clone(), account.clone());
                 peers.send(slot, &messages::LastItems { viewer, account }, drop);
@@ -549,6 +555,10 @@ impl PresenceWatcher for Watcher {
         if let Some(interests) = session.interests() {
             self.0.start_last_items(session, interests.nodes().to_vec());
         }
+    }
+
+    fn subscribed(&self, account: &BareJid, contact: &BareJid) {
+        self.0.send_last_items(account, contact);
     }
 
     fn subscription_changed<'a>(

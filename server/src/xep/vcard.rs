@@ -9,6 +9,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::vcard;
 
 use crate::account::cache::AccountCache;
+use crate::account::user_search;
 use crate::config::Feature;
 use crate::xep::avatar::Avatars;
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
@@ -93,6 +94,7 @@ impl VCards {
         self.avatars
             .vcard_written(request, account, photo.as_ref(), (&before, &photo_hash))
             .await;
-        Ok(())
+        let indexed = user_search::vcard_changed(&*self.storage, &request.to, account).await;
+        indexed.map_err(|error| storage_error(&error))
     }
 }

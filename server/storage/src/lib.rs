@@ -19,6 +19,7 @@ mod copy;
 mod device_passwords;
 mod dsn;
 mod error;
+mod groups;
 mod heads;
 mod hooks;
 mod idempotency;
@@ -43,6 +44,7 @@ mod stored_hosts;
 mod tables;
 mod transfers;
 mod uploads;
+mod user_search;
 mod values;
 mod words;
 
@@ -71,6 +73,7 @@ pub use copy::{check_restorable, copy, restore};
 pub use device_passwords::DevicePassword;
 pub use dsn::split_dsn;
 pub use error::Error;
+pub use groups::{GroupProgress, Groups, SharedGroup};
 pub use hooks::{HookBacklog, HookEvent, HookEvents};
 pub use idempotency::{Attempt, EarlierAttempt, Idempotency};
 pub use invitations::{InvitationKind, InvitationRecord, Invitations, PendingContact};
@@ -97,7 +100,8 @@ pub use rooms::{
     RoomsListed,
 };
 pub use roster::{
-    Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot, Subscription,
+    Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot, SharedContact,
+    Subscription,
 };
 pub use sessions::{SavedSession, SavedSessions, SessionRecord};
 pub use stored_hosts::{
@@ -109,6 +113,7 @@ pub use transfers::{
 pub use uploads::{
     HOST_UPLOADS, Reserved, UPLOAD_SLOT_SECONDS, Upload, UploadLimits, UploadPurpose, Uploads,
 };
+pub use user_search::{SearchEntry, UserSearch};
 pub use values::{AccountId, Run, Timestamp};
 
 /// Everything the server keeps, behind one handle.
@@ -118,6 +123,8 @@ pub trait Storage:
     + Audit
     + Roster
     + Archive
+    + Groups
+    + UserSearch
     + HookEvents
     + Idempotency
     + Invitations
@@ -148,6 +155,8 @@ impl<T> Storage for T where
         + Audit
         + Roster
         + Archive
+        + Groups
+        + UserSearch
         + HookEvents
         + Idempotency
         + Invitations

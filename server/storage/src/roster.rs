@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::{AccountId, Error, Timestamp};
 
@@ -32,6 +33,21 @@ pub struct RosterItem {
     pub hidden: bool,
     /// The roster version in which the item last changed. Ignored on writing.
     pub version: i64,
+    /// Set while shared groups keep this contact in the roster.
+    pub shared: Option<SharedContact>,
+}
+
+/// What shared groups did to a roster item, so that it can be undone.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct SharedContact {
+    /// The shared groups that the account and the contact have in common.
+    pub groups: Vec<String>,
+    /// Those of `groups` in which the user had put the contact already.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub own_groups: Vec<String>,
+    /// Whether the account saw the contact's presence, and the reverse, before. `None` if the contact was not in the roster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before: Option<(bool, bool)>,
 }
 
 /// The whole roster, hidden items included, in JID order.
@@ -110,6 +126,16 @@ pub trait Roster {
     /// Removes an item; `None` where there was none.
     async fn roster_remove(&self, account: AccountId, jid: &str) -> Result<Option<i64>, Error>;
 
+    /// Writes and removes many items in one transaction, without checking the roster's size. Each change gets its own version,
+    /// first those of `put` and then those of `remove`; returns the first. `Conflict` if the roster's version is not `version`.
+    async fn roster_write(
+        &self,
+        account: AccountId,
+        version: i64,
+        put: &[RosterItem],
+        remove: &[String],
+    ) -> Result<i64, Error>;
+
     /// Keeps a request, one per sender (a later one replaces). False: `pending_max` others wait already.
     async fn pending_put(
         &self,
@@ -130,6 +156,16 @@ pub trait Roster {
 
 /// Removals remembered per roster for [`Roster::roster_changes`].
 pub(crate) const REMOVALS_MAX: u32 = 256;
+
+pub(crate) fn encode_shared(item: &RosterItem) -> Option<String> {
+    let encode = |shared| serde_json::to_string(shared).expect("it has a JSON form");
+    item.shared.as_ref().map(encode)
+}
+
+pub(crate) fn decode_shared(json: Option<&str>) -> Result<Option<SharedContact>, Error> {
+    let decoded = json.map(serde_json::from_str).transpose();
+    decoded.map_err(|_| crate::codec::corrupt("invalid shared groups of a contact"))
+}
 
 /// The conflict where `expect` does not hold for what is there.
 pub(crate) fn check_expectation(expect: Expect, current: Option<&RosterItem>) -> Result<(), Error> {

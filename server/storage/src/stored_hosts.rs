@@ -70,7 +70,7 @@ pub trait StoredHosts {
 }
 
 /// The statements of [`StoredHosts::host_erase_step`], for an engine's parameters and its function that finds a substring.
-pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> [String; 8] {
+pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> [String; 10] {
     let parent = |domain: &str| format!("substr({domain}, {find}({domain}, '.') + 1)");
     let (of_service, of_key) = (
         parent("service"),
@@ -79,6 +79,13 @@ pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> [String; 
     [
         format!(
             "DELETE FROM invitation WHERE id IN (SELECT id FROM invitation WHERE host = {host} LIMIT {limit})"
+        ),
+        format!(
+            "DELETE FROM shared_group WHERE (host, name) IN (SELECT host, name FROM shared_group WHERE host = {host} LIMIT {limit})"
+        ),
+        format!(
+            "DELETE FROM group_member WHERE (host, name, localpart) IN
+             (SELECT host, name, localpart FROM group_member WHERE host = {host} LIMIT {limit})"
         ),
         format!(
             "DELETE FROM abuse_report WHERE id IN (SELECT id FROM abuse_report WHERE host = {host} LIMIT {limit})"

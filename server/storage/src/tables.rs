@@ -75,6 +75,7 @@ const ADDED: &[(&str, &str, &str)] = &[
     ("account", "limited_at", "NULL"),
     ("pubsub_subscription", "since", "0"),
     ("pubsub_subscription", "ends_at", "NULL"),
+    ("roster", "shared", "NULL"),
 ];
 
 /// A table's columns, as in a SELECT from what may be an older version's table with these alone.

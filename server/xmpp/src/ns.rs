@@ -35,6 +35,8 @@ namespaces! {
     SESSION = "urn:ietf:params:xml:ns:xmpp-session";
     /// RFC 6121 §2.1.1
     ROSTER = "jabber:iq:roster";
+    /// XEP-0055 §7.1
+    SEARCH = "jabber:iq:search";
     /// RFC 6121 §2.6.1
     ROSTER_VERSIONING = "urn:xmpp:features:rosterver";
     /// RFC 6121 §3.4.1

@@ -27,6 +27,8 @@ pub trait PresenceWatcher: Send + Sync {
         contact: &'a BareJid,
         sees_presence: bool,
     ) -> BoxFuture<'a, ()>;
+    /// Through a shared group, `contact` now sees the presence of `account`. Must not wait.
+    fn subscribed(&self, _account: &BareJid, _contact: &BareJid) {}
     /// The roster of an account is another one: `<query/>` of the push. Under the roster's lock, so it must not wait.
     fn roster_changed(&self, _account: &BareJid, _query: &Element) {}
 }

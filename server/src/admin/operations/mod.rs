@@ -44,6 +44,7 @@ pub mod custom;
 mod declaration;
 pub mod devices;
 pub mod federation;
+pub mod groups;
 pub mod hooks;
 pub mod hosts;
 pub mod invitations;
@@ -93,6 +94,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         custom::OPERATIONS,
         devices::OPERATIONS,
         federation::OPERATIONS,
+        groups::OPERATIONS,
         hosts::OPERATIONS,
         hooks::OPERATIONS,
         invitations::OPERATIONS,

@@ -34,6 +34,12 @@ disabled-users {"request":"disabled-users","host":"one.example","limit":5}
 online-users {"request":"online-users","host":"one.example","active":true,"limit":5}
 archive-conversations {"request":"archive-conversations","account":"a@one.example","reason":"case 7","limit":5}
 archive-messages {"request":"archive-messages","account":"a@one.example","reason":"case 7","with":"b@x","after":3,"limit":5}
+group-list {"request":"group-list","host":"one.example","after":"A","limit":5}
+group-show {"request":"group-show","group":"A b@one.example"}
+group-add {"request":"group-add","group":"A b@one.example","members":["a@one.example"],"room":"r@conference.one.example"}
+group-set {"request":"group-set","group":"A b@one.example","add":["a@one.example"],"remove":[],"room":null,"no_room":true}
+group-remove {"request":"group-remove","group":"A b@one.example"}
+group-sync {"request":"group-sync","host":"one.example"}
 roster-show {"request":"roster-show","account":"a@one.example"}
 announce {"request":"announce","host":"one.example","text":"hunter2"}
 notice-show {"request":"notice-show","host":"one.example"}

@@ -14,6 +14,7 @@ use crate::account::changes::AccountChanges;
 use crate::account::federation::RemoteDomains;
 use crate::account::notices::Notices;
 use crate::account::roster::Rosters;
+use crate::admin::groups::SharedGroups;
 use crate::admin::reload::Reloader;
 use crate::admin::socket::Starting;
 use crate::c2s::anonymous::Anonymous;
@@ -44,6 +45,7 @@ pub(crate) struct Dispatcher {
     pub changes: AccountChanges,
     pub notices: Arc<Notices>,
     pub file_proxy: Arc<FileProxy>,
+    pub groups: Arc<SharedGroups>,
     pub answers: Starting,
     pub mirrors: Arc<Mirrors>,
     pub anonymous: Anonymous,

@@ -325,6 +325,9 @@ protocol::messages! {
 
     /// Starts a transfer through the SOCKS5 proxy, if the run has its connections.
     56 => ActivateBytestream { #[serde(with = "payload::json")] stream: payload::Bytestream } -> Json<payload::Activation>;
+
+    /// Brings an account in line with its shared groups. The database records whether that has succeeded.
+    57 => ApplyGroups { account: BareJid } -> ();
 }
 
 /// Encodes a message or a reply with postcard.

@@ -370,6 +370,8 @@ fn federation(lines: &mut Lines) {
         last_error: Some((2, "e".into())),
     };
     lines.add(messages::HookStates { reload: true }, [vec![state]]);
+    let account = bare("a@h");
+    lines.add(messages::ApplyGroups { account }, [()]);
     lines.add(messages::HostsChanged { host: "h".into() }, [true]);
     let (host, text) = ("h".to_owned(), "t".to_owned());
     lines.add(messages::Announce { host, text }, [7]);

@@ -11,7 +11,7 @@ use super::html::{Html, html};
 use super::language::Texts;
 use super::layout::{self, Problem, page, section};
 use super::request::{Form, Visitor};
-use super::{Pages, devices, invite};
+use super::{Pages, devices, invite, user_search};
 use crate::account::changes::{self, Account, Change};
 use crate::account::clients::Clients;
 use crate::clock;
@@ -49,6 +49,10 @@ pub async fn submit(
     };
     let done = match action {
         "invite" => session.invite().await,
+        "search" => {
+            let set = user_search::set(&pages, &session.account, form.get("listed")).await;
+            set.map_err(|error| Problem::unavailable(texts, &error))
+        }
         "revoke" => session.revoke(form.get("client")).await,
         "password" => match session.change_password(&form).await {
             Ok(()) => return password_changed(texts, &session.account),
@@ -273,6 +277,11 @@ impl<'a> Session<'a> {
         match self.devices().await {
             Ok(devices) => parts.push(devices),
             Err(failure) => problem = problem.or(Some(failure)),
+        }
+        let form = |fields: Html, button: &str| self.form("search", fields, button);
+        match user_search::show(self.pages, texts, &self.account, form).await {
+            Ok(setting) => parts.push(setting),
+            Err(error) => problem = problem.or(Some(Problem::unavailable(texts, &error))),
         }
         if self.may_change_password() {
             // The hidden address tells password managers which entry to update.

@@ -96,6 +96,11 @@ pub struct Texts {
     pub device_revoked: Text,
     pub device_has_password: Text,
     pub device_gone: Text,
+    pub search: Text,
+    pub search_listed: Text,
+    pub search_unlisted: Text,
+    pub search_join: Text,
+    pub search_leave: Text,
 
     pub bad_name: Text,
     pub name_taken: Text,

@@ -33,6 +33,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0024_device_passwords.sql"),
     include_str!("../../migrations/postgres/0025_privacy_lists.sql"),
     include_str!("../../migrations/postgres/0026_transfers.sql"),
+    include_str!("../../migrations/postgres/0027_groups.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.
@@ -57,6 +58,11 @@ const LOCKS: &[(i64, &str)] = &[
     (23, "LOCK TABLE account IN ACCESS EXCLUSIVE MODE;"),
     (24, "LOCK TABLE account IN ACCESS EXCLUSIVE MODE;"),
     (25, "LOCK TABLE account IN ACCESS EXCLUSIVE MODE;"),
+    (
+        27,
+        "LOCK TABLE account IN SHARE ROW EXCLUSIVE MODE;
+         LOCK TABLE roster IN ACCESS EXCLUSIVE MODE;",
+    ),
 ];
 
 /// The newest migration known.

@@ -10,6 +10,7 @@ mod clients;
 pub(crate) mod connection;
 mod describe;
 mod fence;
+mod groups;
 mod hooks;
 mod hosts;
 mod idempotency;
@@ -40,6 +41,7 @@ mod stored_hosts;
 pub(crate) mod tables;
 mod transfers;
 mod uploads;
+mod user_search;
 mod writer;
 mod writer_lock;
 

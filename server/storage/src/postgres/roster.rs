@@ -7,7 +7,7 @@ use sqlx::postgres::PgRow;
 use super::pool::Lease;
 use super::{NOW_US, Postgres, flag, get, scalar};
 use crate::codec::{decode_strings, decode_subscription, encode_strings, encode_subscription};
-use crate::roster::{REMOVALS_MAX, changes_after, check_expectation};
+use crate::roster::{REMOVALS_MAX, changes_after, check_expectation, decode_shared, encode_shared};
 use crate::{
     AccountId, Error, Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot,
     Timestamp,
@@ -16,7 +16,7 @@ use crate::{
 macro_rules! items {
     ($condition:literal) => {
         concat!(
-            "SELECT jid, name, contact_groups, subscription, ask, approved, hidden, version FROM roster WHERE ",
+            "SELECT jid, name, contact_groups, subscription, ask, approved, hidden, version, shared FROM roster WHERE ",
             $condition
         )
     };
@@ -32,6 +32,7 @@ fn item(row: &PgRow) -> Result<RosterItem, Error> {
         approved: flag(row, 5)?,
         hidden: flag(row, 6)?,
         version: get(row, 7)?,
+        shared: decode_shared(get(row, 8)?)?,
     })
 }
 
@@ -70,11 +71,11 @@ impl Roster for Postgres {
     async fn roster_items(&self, account: AccountId) -> Result<RosterSnapshot, Error> {
         // The version comes with the items: a roster and its version must be of one moment.
         let sql = "SELECT r.jid, r.name, r.contact_groups, r.subscription, r.ask, r.approved, r.hidden, r.version,
-                   a.roster_version FROM account a LEFT JOIN roster r ON r.account = a.id WHERE a.id = $1 ORDER BY r.jid";
+                   r.shared, a.roster_version FROM account a LEFT JOIN roster r ON r.account = a.id WHERE a.id = $1 ORDER BY r.jid";
         let rows = self.all(sqlx::query(sql).bind(account.0)).await?;
         let mut snapshot = RosterSnapshot::default();
         for row in &rows {
-            snapshot.version = get(row, 8)?;
+            snapshot.version = get(row, 9)?;
             if get::<Option<&str>>(row, 0)?.is_some() {
                 snapshot.items.push(item(row)?);
             }
@@ -116,6 +117,18 @@ impl Roster for Postgres {
     async fn roster_remove(&self, account: AccountId, jid: &str) -> Result<Option<i64>, Error> {
         let mut lease = self.begin().await?;
         let result = remove(&mut lease, account, jid).await;
+        lease.end(result).await
+    }
+
+    async fn roster_write(
+        &self,
+        account: AccountId,
+        version: i64,
+        put: &[RosterItem],
+        remove: &[String],
+    ) -> Result<i64, Error> {
+        let mut lease = self.begin().await?;
+        let result = write_all(&mut lease, account, version, put, remove).await;
         lease.end(result).await
     }
 
@@ -203,11 +216,11 @@ async fn put(
             return Err(Error::Conflict("the roster is full"));
         }
     }
-    let sql = "INSERT INTO roster (account, jid, name, contact_groups, subscription, ask, approved, hidden, version)
-               VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9)
+    let sql = "INSERT INTO roster (account, jid, name, contact_groups, subscription, ask, approved, hidden, version, shared)
+               VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
                ON CONFLICT (account, jid) DO UPDATE SET name = excluded.name, contact_groups = excluded.contact_groups,
                subscription = excluded.subscription, ask = excluded.ask, approved = excluded.approved,
-               hidden = excluded.hidden, version = excluded.version";
+               hidden = excluded.hidden, version = excluded.version, shared = excluded.shared";
     let statement = sqlx::query(sql)
         .bind(account.0)
         .bind(&item.jid)
@@ -217,7 +230,8 @@ async fn put(
         .bind(i16::from(item.ask))
         .bind(i16::from(item.approved))
         .bind(i16::from(item.hidden))
-        .bind(version);
+        .bind(version)
+        .bind(encode_shared(item));
     lease.execute(statement).await?;
     let sql = "DELETE FROM roster_removed WHERE account = $1 AND jid = $2";
     lease
@@ -246,6 +260,65 @@ async fn remove(lease: &mut Lease, account: AccountId, jid: &str) -> Result<Opti
         .await?;
     forget_removals(lease, account).await?;
     Ok(Some(version))
+}
+
+async fn write_all(
+    lease: &mut Lease,
+    account: AccountId,
+    version: i64,
+    put: &[RosterItem],
+    remove: &[String],
+) -> Result<i64, Error> {
+    let sql = format!(
+        "UPDATE account SET roster_version = greatest(roster_version + 1, {NOW_US}) + $3
+         WHERE id = $1 AND roster_version = $2 RETURNING roster_version - $3"
+    );
+    let more = (put.len() + remove.len()).saturating_sub(1) as i64;
+    let statement = sqlx::query(AssertSqlSafe(sql))
+        .bind(account.0)
+        .bind(version)
+        .bind(more);
+    let first: Option<i64> = scalar(lease.optional(statement).await?)?;
+    let first = first.ok_or(Error::Conflict("the roster has changed"))?;
+    let flags = |flag: fn(&RosterItem) -> bool| {
+        Vec::from_iter(put.iter().map(|item| i16::from(flag(item))))
+    };
+    let sql = "WITH back AS (DELETE FROM roster_removed WHERE account = $1 AND jid = ANY($3))
+               INSERT INTO roster (account, jid, name, contact_groups, subscription, ask, approved, hidden, shared, version)
+               SELECT $1, j, n, g, s, a, p, h, d, $2 + at - 1
+               FROM unnest($3, $4, $5, $6, $7, $8, $9, $10) WITH ORDINALITY u (j, n, g, s, a, p, h, d, at)
+               ON CONFLICT (account, jid) DO UPDATE SET name = excluded.name, contact_groups = excluded.contact_groups,
+               subscription = excluded.subscription, ask = excluded.ask, approved = excluded.approved,
+               hidden = excluded.hidden, version = excluded.version, shared = excluded.shared";
+    let statement = sqlx::query(sql)
+        .bind(account.0)
+        .bind(first)
+        .bind(Vec::from_iter(put.iter().map(|item| item.jid.as_str())))
+        .bind(Vec::from_iter(put.iter().map(|item| item.name.as_deref())))
+        .bind(Vec::from_iter(
+            put.iter().map(|item| encode_strings(&item.groups)),
+        ))
+        .bind(Vec::from_iter(
+            put.iter()
+                .map(|item| encode_subscription(item.subscription)),
+        ))
+        .bind(flags(|item| item.ask))
+        .bind(flags(|item| item.approved))
+        .bind(flags(|item| item.hidden))
+        .bind(Vec::from_iter(put.iter().map(encode_shared)));
+    lease.execute(statement).await?;
+    if !remove.is_empty() {
+        let sql = "WITH gone AS (DELETE FROM roster WHERE account = $1 AND jid = ANY($3))
+                   INSERT INTO roster_removed (account, jid, version)
+                   SELECT $1, j, $2 + at - 1 FROM unnest($3) WITH ORDINALITY u (j, at)
+                   ON CONFLICT (account, jid) DO UPDATE SET version = excluded.version";
+        let statement = sqlx::query(sql)
+            .bind(account.0)
+            .bind(first + put.len() as i64);
+        lease.execute(statement.bind(remove)).await?;
+        forget_removals(lease, account).await?;
+    }
+    Ok(first)
 }
 
 /// Keeps the newest removals; versions older than a forgotten one cannot be told what changed.

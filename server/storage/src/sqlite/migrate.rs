@@ -32,6 +32,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0024_device_passwords.sql"),
     include_str!("../../migrations/sqlite/0025_privacy_lists.sql"),
     include_str!("../../migrations/sqlite/0026_transfers.sql"),
+    include_str!("../../migrations/sqlite/0027_groups.sql"),
 ];
 
 /// The newest migration known.

@@ -7,6 +7,7 @@ mod archive_commit;
 mod archive_query;
 mod audit;
 mod clients;
+mod groups;
 mod hooks;
 mod idempotency;
 mod invitations;
@@ -28,6 +29,7 @@ mod stored_hosts;
 pub(crate) mod tables;
 mod transfers;
 mod uploads;
+mod user_search;
 mod worker;
 
 use std::sync::Arc;

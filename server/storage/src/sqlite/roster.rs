@@ -5,13 +5,16 @@ use rusqlite::{Connection, Row, params};
 
 use super::{Sqlite, all, blob, execute, optional};
 use crate::codec::{decode_strings, decode_subscription, encode_strings, encode_subscription};
-use crate::roster::{REMOVALS_MAX, changes_after, check_expectation};
+use crate::roster::{REMOVALS_MAX, changes_after, check_expectation, decode_shared, encode_shared};
 use crate::{
     AccountId, Error, Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot,
     Timestamp,
 };
 
-const COLUMNS: &str = "jid, name, contact_groups, subscription, ask, approved, hidden, version";
+const COLUMNS: &str =
+    "jid, name, contact_groups, subscription, ask, approved, hidden, version, shared";
+const NOTE_REMOVAL: &str = "INSERT INTO roster_removed (account, jid, version) VALUES (?1, ?2, ?3)
+    ON CONFLICT (account, jid) DO UPDATE SET version = excluded.version";
 
 fn item(row: &Row<'_>) -> rusqlite::Result<Result<RosterItem, Error>> {
     let (groups, subscription) = (
@@ -20,6 +23,7 @@ fn item(row: &Row<'_>) -> rusqlite::Result<Result<RosterItem, Error>> {
     );
     let (jid, name) = (row.get(0)?, row.get(1)?);
     let (ask, approved, hidden, version) = (row.get(4)?, row.get(5)?, row.get(6)?, row.get(7)?);
+    let shared = decode_shared(row.get::<_, Option<String>>(8)?.as_deref());
     Ok((|| {
         Ok(RosterItem {
             jid,
@@ -30,6 +34,7 @@ fn item(row: &Row<'_>) -> rusqlite::Result<Result<RosterItem, Error>> {
             approved,
             hidden,
             version,
+            shared: shared?,
         })
     })())
 }
@@ -142,14 +147,39 @@ impl Roster for Sqlite {
                 return Ok(None);
             }
             let version = next_version(connection, account)?;
-            execute(
-                connection,
-                "INSERT INTO roster_removed (account, jid, version) VALUES (?1, ?2, ?3)
-                 ON CONFLICT (account, jid) DO UPDATE SET version = excluded.version",
-                params![account.0, jid, version],
-            )?;
+            execute(connection, NOTE_REMOVAL, params![account.0, jid, version])?;
             forget_removals(connection, account)?;
             Ok(Some(version))
+        })
+        .await
+    }
+
+    async fn roster_write(
+        &self,
+        account: AccountId,
+        version: i64,
+        items: &[RosterItem],
+        remove: &[String],
+    ) -> Result<i64, Error> {
+        let (items, remove) = (items.to_vec(), remove.to_vec());
+        self.write(move |connection| {
+            if versions(connection, account)?.0 != version {
+                return Err(Error::Conflict("the roster has changed"));
+            }
+            let first = next_version(connection, account)?;
+            for (item, version) in items.iter().zip(first..) {
+                put(connection, account, item, version)?;
+            }
+            for (jid, version) in remove.iter().zip(first + items.len() as i64..) {
+                let sql = "DELETE FROM roster WHERE account = ?1 AND jid = ?2";
+                execute(connection, sql, params![account.0, jid])?;
+                execute(connection, NOTE_REMOVAL, params![account.0, jid, version])?;
+            }
+            let last = first + (items.len() + remove.len()).saturating_sub(1) as i64;
+            let sql = "UPDATE account SET roster_version = ?2 WHERE id = ?1";
+            execute(connection, sql, [account.0, last])?;
+            forget_removals(connection, account)?;
+            Ok(first)
         })
         .await
     }
@@ -219,11 +249,11 @@ fn put(
 ) -> Result<(), Error> {
     execute(
         connection,
-        "INSERT INTO roster (account, jid, name, contact_groups, subscription, ask, approved, hidden, version)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)
+        "INSERT INTO roster (account, jid, name, contact_groups, subscription, ask, approved, hidden, version, shared)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)
          ON CONFLICT (account, jid) DO UPDATE SET name = excluded.name, contact_groups = excluded.contact_groups,
          subscription = excluded.subscription, ask = excluded.ask, approved = excluded.approved,
-         hidden = excluded.hidden, version = excluded.version",
+         hidden = excluded.hidden, version = excluded.version, shared = excluded.shared",
         params![
             account.0,
             item.jid,
@@ -234,6 +264,7 @@ fn put(
             item.approved,
             item.hidden,
             version,
+            encode_shared(item),
         ],
     )?;
     execute(

@@ -63,6 +63,48 @@ pub(crate) const TABLES: &[Table] = &[
             ("approved", Integer),
             ("hidden", Integer),
             ("version", Integer),
+            ("shared", Text),
+        ],
+    },
+    Table {
+        name: "shared_group",
+        key: 2,
+        columns: &[
+            ("host", Text),
+            ("name", Text),
+            ("from_directory", Integer),
+            ("room", Text),
+            ("room_id", Integer),
+        ],
+    },
+    Table {
+        name: "group_member",
+        key: 3,
+        columns: &[
+            ("host", Text),
+            ("name", Text),
+            ("localpart", Text),
+            ("account", Integer),
+        ],
+    },
+    Table {
+        name: "group_account",
+        key: 1,
+        columns: &[
+            ("account", Integer),
+            ("changed", Integer),
+            ("applied", Integer),
+            ("rooms", Text),
+        ],
+    },
+    Table {
+        name: "search_entry",
+        key: 1,
+        columns: &[
+            ("account", Integer),
+            ("is_listed", Integer),
+            ("card", Text),
+            ("words", Text),
         ],
     },
     Table {

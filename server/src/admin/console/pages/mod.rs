@@ -4,6 +4,7 @@ mod accounts;
 mod archive;
 mod audit;
 mod federation;
+mod groups;
 mod hooks;
 mod hosts;
 mod members;
@@ -39,6 +40,7 @@ pub const MENU: &[(&str, &[MenuItem])] = &[
     ]),
     ("Users", &[
         ("/console/accounts", "Accounts", "user-list"),
+        ("/console/groups", "Shared groups", "group-list"),
         ("/console/sessions", "Sessions", "session-list"),
         ("/console/invitations", "Invitations", "invitation-list"),
         ("/console/reports", "Abuse reports", "report-list"),
@@ -80,6 +82,8 @@ pub fn routes() -> Router {
         .route("/console/check", page(monitoring::check))
         .route("/console/components", page(federation::components))
         .route("/console/federation", page(federation::domains))
+        .route("/console/groups", page(groups::list))
+        .route("/console/groups/show", page(groups::show))
         .route("/console/hooks", page(hooks::list))
         .route("/console/hosts", page(hosts::list))
         .route("/console/hosts/show", page(hosts::show))

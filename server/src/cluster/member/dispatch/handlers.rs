@@ -529,3 +529,12 @@ impl Handle<Dispatcher> for messages::ActivateBytestream {
         spawn_handler(receipt, work);
     }
 }
+
+impl Handle<Dispatcher> for messages::ApplyGroups {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        spawn_handler(receipt, async move {
+            home.groups.apply(&self.account).await;
+            Some(())
+        });
+    }
+}

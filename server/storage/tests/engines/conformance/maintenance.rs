@@ -66,6 +66,10 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
     )
     .await
     .unwrap();
+    groups::put(s, "Team", &["alice", "bob"]).await;
+    s.search_put(alice, &groups::entry(" 0alice"), Some(true))
+        .await
+        .unwrap();
     s.token_add(&access::token("t", &[]), 9).await.unwrap();
     s.audit_put(&access::entry(1, None)).await.unwrap();
     let client = clients::client("phone", 1);

@@ -5,6 +5,7 @@ pub mod accounts;
 pub mod archive;
 pub mod clients;
 pub mod debts;
+pub mod groups;
 pub mod hooks;
 pub mod idempotency;
 pub mod invitations;
@@ -206,6 +207,8 @@ macro_rules! conformance {
             access::audit_entries_keep_their_first_outcome,
             stored_hosts::hosts_change_only_from_their_version, stored_hosts::limits_of_a_host_hold_in_a_race,
             stored_hosts::erasing_spares_other_hosts,
+            groups::members_stay_due_until_the_last_change_is_applied, groups::a_batch_gives_each_roster_change_its_version,
+            groups::a_search_finds_the_listed_and_fellow_members,
             reports::the_newest_reports_stay,
             transfers::reservations_never_exceed_a_quota,
             transfers::records_are_listed_and_swept,

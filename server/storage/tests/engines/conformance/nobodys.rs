@@ -4,6 +4,10 @@
 pub const NOBODYS: &[(&str, &str)] = &[
     ("account_create", "makes one"),
     ("account_create_within", "makes one"),
+    ("group_list", "an administrator's"),
+    ("group_put", "an administrator's"),
+    ("group_due", "the server's own"),
+    ("groups_with_removed", "the server's own"),
     ("host_list", "the server's own"),
     ("host_put", "an administrator's"),
     ("host_services", "an administrator's"),

@@ -14,6 +14,7 @@ fn item(jid: &str) -> RosterItem {
         approved: true,
         hidden: false,
         version: 0,
+        shared: None,
     }
 }
 

@@ -24,6 +24,8 @@ const TRAITS: &[&str] = &[
     include_str!("../../../src/audit.rs"),
     include_str!("../../../src/archive.rs"),
     include_str!("../../../src/clients.rs"),
+    include_str!("../../../src/groups.rs"),
+    include_str!("../../../src/user_search.rs"),
     include_str!("../../../src/hooks.rs"),
     include_str!("../../../src/idempotency.rs"),
     include_str!("../../../src/invitations.rs"),
@@ -187,6 +189,8 @@ async fn furnished(s: &Arc<dyn Storage>) -> AccountId {
     let passwords = [clients::device_password(1)];
     let added = s.device_passwords_swap(alice, &[], &passwords).await;
     assert!(added.unwrap() && s.oidc_grant_swap(alice, b"", b"grant").await.unwrap());
+    groups::put(s, "Team", &["alice"]).await;
+    s.search_put(alice, &groups::entry(""), None).await.unwrap();
     let bob = "bob@example.org";
     s.roster_put(alice, &item(bob), Expect::Any, 9)
         .await
@@ -367,6 +371,37 @@ async fn roster_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) {
     );
 }
 
+async fn group_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) {
+    table.cell("groups_of", s.groups_of(eve).await.unwrap().is_empty());
+    s.group_progress_put(eve, 9, "[]").await.unwrap();
+    let due = s.group_due(AccountId(0), 9).await.unwrap();
+    table.cell("group_progress_put", !due.is_empty());
+    table.cell(
+        "group_progress",
+        s.group_progress(eve).await.unwrap().is_none(),
+    );
+    table.cell(
+        "search_is_listed",
+        s.search_is_listed(eve).await.unwrap().is_none(),
+    );
+    s.search_put(eve, &groups::entry(""), Some(false))
+        .await
+        .unwrap();
+    table.cell("search_put", true);
+    table.cell(
+        "search_find",
+        s.search_find(eve, &[], 9).await.unwrap().is_empty(),
+    );
+    let (version, bob) = (
+        s.roster_items(eve).await.unwrap().version,
+        ["bob@example.org".to_owned()],
+    );
+    table.cell(
+        "roster_write",
+        s.roster_write(eve, version, &[], &bob).await.is_ok(),
+    );
+}
+
 async fn preference_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) {
     table.cell(
         "blocking_list",
@@ -492,6 +527,7 @@ pub async fn every_call(bench: &mut Bench) {
     account_calls(s, eve, &mut table).await;
     archive_reads(s, eve, &mut table).await;
     roster_calls(s, eve, &mut table).await;
+    group_calls(s, eve, &mut table).await;
     preference_calls(s, eve, &mut table).await;
     archive_writes(s, eve, &mut table).await;
     for (call, is_harmless) in invitations::calls_of_a_stranger(s, alice, eve).await {

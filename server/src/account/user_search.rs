@@ -1,0 +1,88 @@
+//! XEP-0055: keeps the index of the user search in step with vCards, and turns a search into terms for it.
+//!
+//! The index has each word after a space and the number of its field, so that a term matches the start of a word in one field.
+
+use eider_storage::{AccountId, Error, SearchEntry, Storage};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+
+/// The names and labels of the fields (§7.2), in the order in which the index has them.
+pub const FIELDS: [(&str, &str); 4] = [
+    ("first", "Given name"),
+    ("last", "Family name"),
+    ("nick", "Nickname or user name"),
+    ("email", "Email address"),
+];
+
+/// Longer values are cut, in the index and in searches.
+const VALUE_CHARACTERS: usize = 100;
+
+/// The terms for a value of the field with this number. `*`, which users of other servers append, is ignored.
+pub fn terms(field: usize, value: &str) -> Vec<String> {
+    let value = cut(value).to_lowercase();
+    let words = value.split(|c: char| c.is_whitespace() || c == '*');
+    words
+        .filter(|word| !word.is_empty())
+        .map(|word| format!(" {field}{word}"))
+        .collect()
+}
+
+fn cut(value: &str) -> String {
+    value.trim().chars().take(VALUE_CHARACTERS).collect()
+}
+
+fn entry(account: &BareJid, vcard: Option<&Element>) -> SearchEntry {
+    let text = |path: &[&str]| {
+        let found = vcard.and_then(|vcard| {
+            path.iter()
+                .try_fold(vcard, |at, name| at.child(name, ns::VCARD))
+        });
+        cut(&found.map(Element::text).unwrap_or_default())
+    };
+    let (mut first, mut last) = (text(&["N", "GIVEN"]), text(&["N", "FAMILY"]));
+    // Many clients set only the full name.
+    if first.is_empty() && last.is_empty() {
+        let full = text(&["FN"]);
+        let (given, family) = full.rsplit_once(' ').unwrap_or((&full, ""));
+        (first, last) = (given.to_owned(), family.to_owned());
+    }
+    let card = vec![first, last, text(&["NICKNAME"]), text(&["EMAIL", "USERID"])];
+    let values = card.iter().map(String::as_str).enumerate();
+    let values = values.chain([(2, account.localpart().unwrap_or_default())]);
+    let words = values
+        .flat_map(|(field, value)| terms(field, value))
+        .collect();
+    SearchEntry { card, words }
+}
+
+/// Writes an account's entry from its vCard. `is_listed` is whether everybody on the host may find it; `None` keeps that.
+///
+/// # Errors
+/// If the database fails.
+pub async fn index(
+    storage: &dyn Storage,
+    account: &BareJid,
+    id: AccountId,
+    is_listed: Option<bool>,
+) -> Result<(), Error> {
+    let stored = storage.vcard_get(id).await?;
+    let vcard = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
+    let entry = entry(account, vcard.as_ref());
+    storage.search_put(id, &entry, is_listed).await
+}
+
+/// Updates an account's entry after a change of its vCard. Only accounts that were listed or in a group have one.
+///
+/// # Errors
+/// If the database fails.
+pub async fn vcard_changed(
+    storage: &dyn Storage,
+    account: &BareJid,
+    id: AccountId,
+) -> Result<(), Error> {
+    match storage.search_is_listed(id).await? {
+        Some(_) => index(storage, account, id, None).await,
+        None => Ok(()),
+    }
+}

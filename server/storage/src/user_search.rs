@@ -1,0 +1,57 @@
+//! XEP-0055: the index of the accounts that a user search can find.
+
+use async_trait::async_trait;
+
+use crate::{AccountId, Error};
+
+/// What the index has about an account.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SearchEntry {
+    /// The values that a result shows.
+    pub card: Vec<String>,
+    /// The text in which terms are looked for.
+    pub words: String,
+}
+
+/// Storage of the user search.
+#[async_trait]
+pub trait UserSearch {
+    /// Writes an account's entry. `is_listed` is whether the user agrees to be found; `None` keeps that, and is false at first.
+    async fn search_put(
+        &self,
+        account: AccountId,
+        entry: &SearchEntry,
+        is_listed: Option<bool>,
+    ) -> Result<(), Error>;
+
+    /// Whether the user agrees to be found. `None` if the account has no entry.
+    async fn search_is_listed(&self, account: AccountId) -> Result<Option<bool>, Error>;
+
+    /// The localparts and cards of the enabled accounts whose words contain all `terms`. Only accounts of the searcher's host
+    /// are found, and only if they are listed or share a group with the searcher.
+    async fn search_find(
+        &self,
+        searcher: AccountId,
+        terms: &[String],
+        limit: u32,
+    ) -> Result<Vec<(String, Vec<String>)>, Error>;
+}
+
+// The statements of both engines. SQLite needs `?` in place of `$`.
+
+pub(crate) const PUT: &str = "INSERT INTO search_entry (account, is_listed, card, words)
+    SELECT id, coalesce(CAST($2 AS smallint), 0), $3, $4 FROM account WHERE id = $1
+    ON CONFLICT (account) DO UPDATE SET is_listed = coalesce(CAST($2 AS smallint), search_entry.is_listed),
+    card = excluded.card, words = excluded.words";
+pub(crate) const IS_LISTED: &str = "SELECT is_listed FROM search_entry WHERE account = $1";
+
+/// The query of [`UserSearch::search_find`]. `missing` selects the terms of `$2` that are not in `e.words`.
+pub(crate) fn find_query(missing: &str) -> String {
+    format!(
+        "SELECT a.localpart, e.card FROM search_entry e CROSS JOIN account a
+         WHERE a.id = e.account AND a.disabled = 0 AND a.host = (SELECT host FROM account WHERE id = $1) AND NOT EXISTS ({missing})
+         AND (e.is_listed = 1 OR e.account IN (SELECT m.account FROM group_member o
+         JOIN group_member m ON m.host = o.host AND m.name = o.name WHERE o.account = $1))
+         ORDER BY a.localpart LIMIT $3"
+    )
+}
