@@ -253,6 +253,8 @@ metrics! {
     pub source_queries: Sampled = sampled_total(&["host", "outcome"]),
     /// Messages detected as duplicates of an earlier transmission.
     pub resends_recognised: Counter = counter,
+    /// Strangers that new and ordinary accounts have written to. Each counts once a day for each account.
+    pub strangers_reached: Counter = counter,
     /// Panics caught. Each one closed a session or discarded the in-memory state of a room.
     pub panics: Counter = counter,
     /// Login attempts, by SASL mechanism (or `web`) and outcome: success, refused, throttled, forbidden, aborted or unavailable.

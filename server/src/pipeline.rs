@@ -273,8 +273,11 @@ impl Pipeline {
         }
         let known = recipient;
         let recipient = known.as_deref();
-        if recipient.is_some_and(|facts| self.refuses(host, out, facts)) {
-            return refuse(&stanza, StanzaCondition::ServiceUnavailable);
+        if let Some(facts) = recipient {
+            if facts.excludes(out.from) || self.refuses(host, out, facts) {
+                return refuse(&stanza, StanzaCondition::ServiceUnavailable);
+            }
+            self.facts.correspondents.note(facts, out.from, &stanza);
         }
         let kept = recipient.is_some() && host.offline_messages && offline::storable(&stanza, kind);
         let (verdict, reachable) = self.verdict(out.to, kind, kept);

@@ -10,6 +10,7 @@ mod iq;
 mod new_recipients;
 mod pending_requests;
 mod privileged;
+mod restrictions;
 mod write_order;
 
 use std::sync::Arc;

@@ -1,9 +1,11 @@
-//! Decides whether two addresses may communicate, by the `isolated`, `blocklist` and `allowlist` options of their hosts.
+//! Decides whether two addresses may communicate, by the `isolated`, `blocklist` and `allowlist` options of their hosts
+//! and by the contact policies of accounts.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use eider_storage::ContactPolicy;
 use eider_xmpp::jid::Jid;
 use parking_lot::RwLock;
 
@@ -15,6 +17,8 @@ pub struct Barriers {
     is_used: AtomicBool,
     /// The domains of all hosts and of their services.
     domains: RwLock<HashMap<String, Arc<HostRules>>>,
+    /// The host or component that each domain of this server belongs to.
+    owners: RwLock<HashMap<String, String>>,
 }
 
 #[derive(Debug)]
@@ -64,6 +68,7 @@ impl Barriers {
             // A host takes precedence over a service with the same domain, as in routing.
             domains.insert(host.name.clone(), rules);
         }
+        *self.owners.write() = config.domain_owners();
         *self.domains.write() = domains;
         self.is_used.store(is_used, Ordering::Release);
     }
@@ -71,6 +76,26 @@ impl Barriers {
     /// Whether any host has a barrier.
     pub fn is_used(&self) -> bool {
         self.is_used.load(Ordering::Acquire)
+    }
+
+    /// Whether the contact policy of an account on `host` excludes a domain. A listed domain includes its subdomains.
+    pub fn excludes(&self, policy: &ContactPolicy, host: &str, domain: &str) -> bool {
+        if domain == host {
+            return false;
+        }
+        let owners = self.owners.read();
+        let owner = owners.get(domain);
+        let covers = |listed: &String| {
+            let prefix = domain.strip_suffix(listed.as_str());
+            prefix.is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.'))
+        };
+        match policy {
+            ContactPolicy::Everyone => false,
+            _ if owner.is_some_and(|owner| owner == host) => false,
+            ContactPolicy::Host => true,
+            ContactPolicy::Server => owner.is_none(),
+            ContactPolicy::Domains(listed) => !listed.iter().any(covers),
+        }
     }
 
     /// Whether stanzas between two addresses are refused, in either direction.

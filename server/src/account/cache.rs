@@ -11,7 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use eider_storage::{
-    AccountId, AccountStatus, ArchiveDefault, ArchivePreferences, DebtTotals, LoginRecord, Storage,
+    AccountId, AccountStatus, ArchiveDefault, ArchivePreferences, ContactPolicy, DebtTotals,
+    LoginRecord, Storage, Trust,
 };
 use eider_xmpp::jid::{BareJid, Jid};
 use parking_lot::Mutex;
@@ -21,6 +22,7 @@ use tokio::time::Instant;
 use crate::access::Barriers;
 use crate::account::privacy::CachedLists;
 use crate::account::push::{Devices, Registered};
+use crate::account::spam::Correspondents;
 use crate::cluster::peers::{Peers, messages};
 use crate::config::ConfigWatch;
 use crate::metrics::Metrics;
@@ -213,16 +215,33 @@ impl CachedAccount {
         Some(preferences.default)
     }
 
-    /// Whether the block list has any entries.
+    fn has_policy(&self) -> bool {
+        !matches!(self.status.contact_policy, ContactPolicy::Everyone)
+    }
+
+    /// Whether the account lacks trust or has a contact policy.
+    pub fn is_restricted(&self) -> bool {
+        self.status.trust != Trust::Trusted || self.has_policy()
+    }
+
+    /// Whether the account's contact policy stops stanzas from and to `jid`.
+    pub fn excludes(&self, jid: &Jid) -> bool {
+        let (policy, barriers) = (&self.status.contact_policy, &self.barriers);
+        self.has_policy() && barriers.excludes(policy, self.bare.domain(), jid.domain())
+    }
+
+    /// Whether the block list has any entries, or the contact policy excludes anybody.
     pub fn blocks_anybody(&self) -> bool {
-        !self.blocked.is_empty()
+        self.has_policy() || !self.blocked.is_empty()
     }
 
     /// Whether stanzas from or to `jid` are blocked (XEP-0191 §2.1, the four forms of a JID). An account never blocks itself,
-    /// even if it blocks its own domain. An address beyond a barrier of its host counts as blocked, so that existing subscriptions
-    /// carry nothing across.
+    /// even if it blocks its own domain. An address beyond a barrier of its host or outside its contact policy counts as
+    /// blocked, so that existing subscriptions carry nothing across.
     pub fn blocks(&self, jid: &Jid) -> bool {
-        if self.barriers.is_used() && self.barriers.separates(&self.bare.to_jid(), jid) {
+        if self.excludes(jid)
+            || (self.barriers.is_used() && self.barriers.separates(&self.bare.to_jid(), jid))
+        {
             return true;
         }
         if self.blocked.is_empty() || jid.bare_str() == self.bare.as_str() {
@@ -251,6 +270,8 @@ pub struct AccountCache {
     pub registered: Registered,
     /// Which addresses the hosts keep apart.
     pub barriers: Arc<Barriers>,
+    /// Who has written to accounts without full trust.
+    pub correspondents: Correspondents,
 }
 
 impl AccountCache {
@@ -263,6 +284,7 @@ impl AccountCache {
             cache: Cache::new(entries),
             peers,
             registered: Registered::default(),
+            correspondents: Correspondents::new(entries),
             barriers: Arc::default(),
         }
     }
@@ -270,6 +292,11 @@ impl AccountCache {
     /// Makes accounts respect these barriers.
     pub fn with_barriers(self, barriers: Arc<Barriers>) -> AccountCache {
         AccountCache { barriers, ..self }
+    }
+
+    /// The database that accounts are loaded from.
+    pub fn storage(&self) -> &dyn Storage {
+        &*self.storage
     }
 
     /// Looks an account up in memory only. `None` if it is not cached.

@@ -4,6 +4,7 @@
 
 mod create;
 mod invited;
+mod restrict;
 mod rooms;
 
 use std::num::NonZeroU32;
@@ -387,6 +388,7 @@ impl AccountChanges {
             }
             self.leaving(&jid).await;
         }
+        let before = self.before_new_policy(&jid, change).await?;
         let done = match invitation {
             Some(id) => invited::change_stored(storage, config, account, change, id, &events).await,
             None => change_stored(storage, config, account, change, &events).await,
@@ -396,6 +398,7 @@ impl AccountChanges {
         if change.ends().is_some() {
             self.sessions.revocations.note();
         }
+        self.recheck_sessions(&jid, before).await;
         if let Err(error) = done {
             if !self.is_usable(account).await {
                 end(&self.sessions.of(&jid), Kick::AccountGone).await;

@@ -254,6 +254,9 @@ impl Binding {
     fn new(parts: Arc<SessionParts>, mut authenticated: Authenticated) -> Binding {
         let identity = authenticated.identity.clone();
         let account = authenticated.login.as_ref().map(|login| login.id);
+        if let Some(login) = &authenticated.login {
+            crate::account::last_login::note(&parts.storage, login);
+        }
         let stored = authenticated
             .login
             .as_ref()

@@ -40,6 +40,7 @@ pub mod schema;
 pub mod secret;
 pub mod shutdown;
 pub mod sources;
+pub mod spam;
 mod spelling;
 pub mod storage;
 mod stored_hosts;
@@ -99,6 +100,7 @@ pub use registration::Registration;
 pub use reload::Changes;
 pub use secret::Secret;
 pub use shutdown::Shutdown;
+pub use spam::Spam;
 pub use storage::{Engine, Standby, Storage};
 pub use stored_hosts::{HostOptions, HostProblems};
 pub use stream_management::StreamManagement;
@@ -183,6 +185,9 @@ section! {
         /// In-band registration (XEP-0077), with which users create accounts from a client. Each host enables it with its
         /// `registration` option.
         pub registration: Registration = Registration::default(),
+        /// Limits on the messages and subscription requests that self-registered accounts send to strangers. Accounts that an
+        /// administrator or a directory has created are trusted, and have none.
+        pub spam: Spam = Spam::default(),
         /// Invitation links (XEP-0401) and password reset links. Each host's `invitations` option says who may invite.
         pub invitations: Invitations = Invitations::default(),
         /// Alerts about conditions such as a database outage or a full disk. They go to the log, to hooks for the event `alert`,

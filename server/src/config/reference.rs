@@ -159,6 +159,12 @@ const SCOPES: &[(&str, &str, &str)] = &[
         "file_proxy",
         "monthly_transfers_per_account monthly_bytes_per_account monthly_bytes",
     ),
+    (
+        "cluster",
+        "spam",
+        "new_strangers_per_day new_messages_per_stranger all_new_strangers_per_day strangers_per_day \
+         messages_per_stranger",
+    ),
     ("cluster", "invitations", "per_account"),
     ("cluster", "push", "registrations refusals"),
 ];

@@ -203,6 +203,11 @@ fn login<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
             "leaves no way to log in: list a mechanism, or set login.plain = true",
         );
     }
+    found.range(
+        "spam.new_account_days",
+        config.spam.new_account_days,
+        0..=3_650,
+    );
     let registration = &config.registration;
     let key = "registration.password_min_characters";
     found.range(key, registration.password_min_characters, 1..=128);

@@ -84,8 +84,9 @@ impl Router {
         let has_blocking = config
             .host(to.domain())
             .is_none_or(|host| host.has(Feature::Blocking));
-        let is_refused =
-            |facts: &CachedAccount| facts.refuses(&self.sessions, to, &from.full, Traffic::Iq);
+        let is_refused = |facts: &CachedAccount| {
+            facts.excludes(&from.full) || facts.refuses(&self.sessions, to, &from.full, Traffic::Iq)
+        };
         let error = if has_blocking && blocks(sender, to) {
             blocked_error()
         } else if (has_blocking && blocks(recipient, &from.full))

@@ -28,8 +28,38 @@ fn refusal(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
 }
 
 impl Router {
-    /// The future that asks about a session's stanza, if a hook filters it. An allowed stanza must then be routed.
+    /// The future that decides on a session's stanza, if its account's restrictions or a hook must. An allowed stanza must then
+    /// be routed.
     pub fn filter(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+    ) -> Option<BoxFuture<'static, After>> {
+        let check = from
+            .may_be_restricted()
+            .then(|| self.restrictions(from, stanza));
+        let Some(check) = check.flatten() else {
+            return self.ask_hooks(from, stanza);
+        };
+        if self.refuse_separated(from, stanza) {
+            return Some(Box::pin(std::future::ready(After::Done)));
+        }
+        let (hooks, metrics) = (self.ask_hooks(from, stanza), self.metrics.clone());
+        let (from, stanza) = (from.clone(), stanza.clone());
+        Some(Box::pin(async move {
+            if let Err(error) = check.await {
+                metrics.stanza_error(&error);
+                answer(&from, refusal(&stanza, &error));
+                return After::Done;
+            }
+            match hooks {
+                Some(hooks) => hooks.await,
+                None => After::Reroute,
+            }
+        }))
+    }
+
+    fn ask_hooks(
         &self,
         from: &Arc<SessionHandle>,
         stanza: &Stanza,

@@ -7,7 +7,7 @@ use eider_xmpp::jid::{FullJid, Jid};
 use eider_xmpp::stanza::{IqType, Stanza, error_reply, iq_result};
 
 use super::{After, Router, Step, answer, refuse};
-use crate::config::{Config, Feature, Host};
+use crate::config::{Config, Host};
 use crate::destination::Destination;
 use crate::sessions::SessionHandle;
 use crate::sessions::federation::Outbound;
@@ -60,9 +60,7 @@ impl Router {
             }
             Destination::Account(host) => host,
         };
-        if (host.has(Feature::Blocking) || host.has(Feature::PrivacyLists))
-            && let Some(step) = self.blocked(config, from, to, stanza)
-        {
+        if let Some(step) = self.blocked(config, from, to, stanza) {
             return step;
         }
         match to.to_full() {

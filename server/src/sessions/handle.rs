@@ -79,6 +79,7 @@ pub struct SessionHandle {
     interested: AtomicBool,
     blocking_interest: AtomicBool,
     may_block: AtomicBool,
+    may_be_restricted: AtomicBool,
     is_recorded: AtomicBool,
     is_arriving: AtomicBool,
     hides_avatar: AtomicBool,
@@ -142,6 +143,7 @@ impl SessionHandle {
             interested: AtomicBool::new(false),
             blocking_interest: AtomicBool::new(false),
             may_block: AtomicBool::new(true),
+            may_be_restricted: AtomicBool::new(true),
             is_recorded: AtomicBool::new(false),
             is_arriving: AtomicBool::new(false),
             hides_avatar: AtomicBool::new(false),
@@ -351,6 +353,16 @@ impl SessionHandle {
     /// Records whether the account's block list may have entries.
     pub fn set_may_block(&self, may_block: bool) {
         self.may_block.store(may_block, Ordering::Release);
+    }
+
+    /// False only if the account is known to be trusted and to have no contact policy.
+    pub fn may_be_restricted(&self) -> bool {
+        self.may_be_restricted.load(Ordering::Acquire)
+    }
+
+    /// Records whether the account may lack trust or have a contact policy.
+    pub fn set_may_be_restricted(&self, may_be: bool) {
+        self.may_be_restricted.store(may_be, Ordering::Release);
     }
 
     /// Whether storage may have a record of this session, because its presence was sent outside this server.

@@ -41,6 +41,7 @@ mod roster;
 mod sessions;
 mod sqlite;
 mod stored_hosts;
+mod strangers;
 mod tables;
 mod transfers;
 mod uploads;
@@ -107,6 +108,7 @@ pub use sessions::{SavedSession, SavedSessions, SessionRecord};
 pub use stored_hosts::{
     HOSTS_VERSION_KEY, StoredHost, StoredHostList, StoredHostState, StoredHosts,
 };
+pub use strangers::{Approach, Approached, Strangers};
 pub use transfers::{
     Allowance, Reservation, Transfer, TransferFilter, TransferQuota, TransferQuotas, Transfers,
 };
@@ -140,6 +142,7 @@ pub trait Storage:
     + SavedSessions
     + StoredHosts
     + Transfers
+    + Strangers
     + Uploads
     + Clients
     + Maintenance
@@ -172,6 +175,7 @@ impl<T> Storage for T where
         + SavedSessions
         + StoredHosts
         + Transfers
+        + Strangers
         + Uploads
         + Clients
         + Maintenance

@@ -38,6 +38,7 @@ mod sessions;
 mod statement;
 mod stored;
 mod stored_hosts;
+mod strangers;
 pub(crate) mod tables;
 mod transfers;
 mod uploads;

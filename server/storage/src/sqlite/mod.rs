@@ -26,6 +26,7 @@ mod rooms;
 mod roster;
 mod sessions;
 mod stored_hosts;
+mod strangers;
 pub(crate) mod tables;
 mod transfers;
 mod uploads;

@@ -46,6 +46,18 @@ pub(crate) const TABLES: &[Table] = &[
         ],
     },
     Table {
+        name: "stranger",
+        key: 2,
+        columns: &[
+            ("account", Integer),
+            ("jid", Text),
+            ("host", Text),
+            ("at", Integer),
+            ("state", Integer),
+            ("messages", Integer),
+        ],
+    },
+    Table {
         name: "removed_account",
         key: 1,
         columns: &[("id", Integer)],

@@ -17,6 +17,8 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("account_id", "by name: whom to deliver to"),
     ("account_list", "an administrator's"),
     ("account_select", "an administrator's"),
+    ("stranger_approach", "the server's own"),
+    ("stranger_list", "an administrator's"),
     ("account_show", "an administrator's"),
     ("account_count", "an administrator's"),
     ("idempotency_begin", "an administrator's"),

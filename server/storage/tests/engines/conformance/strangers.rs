@@ -43,6 +43,7 @@ const TRAITS: &[&str] = &[
     include_str!("../../../src/sessions.rs"),
     include_str!("../../../src/stored_hosts.rs"),
     include_str!("../../../src/transfers.rs"),
+    include_str!("../../../src/strangers.rs"),
     include_str!("../../../src/uploads.rs"),
 ];
 

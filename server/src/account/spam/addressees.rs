@@ -1,0 +1,127 @@
+//! Finds the people that a stanza puts text in front of, directly or through a room or a pubsub node.
+
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::offline;
+use eider_xmpp::stanza::{Child, IqType, Kind, MessageType, PresenceType, Stanza};
+use smallvec::SmallVec;
+
+use crate::destination::Destination;
+use crate::sessions::SessionHandle;
+use crate::spec::Component;
+
+/// A person that a stanza reaches.
+#[derive(Debug, Clone)]
+pub struct Addressee {
+    /// A bare JID, or the full JID of a room's occupant.
+    pub jid: Jid,
+    /// False for chat states and directed presence, which count the person but not as a message.
+    pub is_message: bool,
+}
+
+/// The people that a session's stanza reaches. Joining a room and talking to all of it reaches nobody in this sense: its
+/// occupants have chosen to be there, and its moderators decide.
+pub fn addressees(
+    from: &SessionHandle,
+    stanza: &Stanza,
+    (to, destination): (&Jid, Destination<'_>),
+) -> SmallVec<[Addressee; 1]> {
+    let is_room = matches!(destination, Destination::Component(Component::Rooms, _));
+    let is_account = matches!(destination, Destination::Account(_));
+    let mut all = SmallVec::<[Addressee; 1]>::new();
+    let mut add = |jid: Jid, is_message: bool| {
+        if jid.localpart().is_some() && jid.bare_str() != from.bare.as_str() {
+            all.push(Addressee { jid, is_message });
+        }
+    };
+    let named = named(stanza);
+    let is_forwarded = !named.is_empty() && !is_account && to.is_bare();
+    for jid in named {
+        add(jid, true);
+    }
+    match stanza.kind() {
+        Kind::Message => {
+            let has_body = || stanza.has("body", ns::CLIENT);
+            let is_for_room = to.is_bare()
+                && match stanza.message_type() {
+                    MessageType::Groupchat => !is_account,
+                    _ => is_room || (is_forwarded && !has_body()),
+                };
+            if !is_for_room && (!stanza.is_error() || has_body()) {
+                let is_occupant = is_room || (!is_account && is_in_room(from, to));
+                let jid = if is_occupant {
+                    to.clone()
+                } else {
+                    to.bare().to_jid()
+                };
+                let is_shown = !stanza.children().all(|child| is_silent(&child));
+                add(
+                    jid,
+                    is_shown || offline::storable(stanza, stanza.message_type()),
+                );
+            }
+        }
+        Kind::Presence if !is_room => {
+            // A remote address with a resource may be an occupant's. If it is a person's, the resource must be guessed.
+            let is_join = || {
+                !is_account
+                    && !to.is_bare()
+                    && (stanza.has("x", ns::MUC) || from.has_directed(to.bare_str()))
+            };
+            match stanza.presence_type() {
+                Ok(PresenceType::Subscribe) => add(to.bare().to_jid(), true),
+                Ok(PresenceType::Available) if !is_join() => add(to.bare().to_jid(), false),
+                Ok(PresenceType::Unavailable) if stanza.has("status", ns::CLIENT) && !is_join() => {
+                    add(to.bare().to_jid(), false);
+                }
+                _ => {}
+            }
+        }
+        Kind::Presence | Kind::Iq => {}
+    }
+    all
+}
+
+/// Whether the session has joined the remote room that `to` is an occupant of.
+fn is_in_room(from: &SessionHandle, to: &Jid) -> bool {
+    let is_own_nick = |own: &Jid| own.bare_str() == to.bare_str() && !own.is_bare() && own != to;
+    !to.is_bare() && from.has_directed(to.bare_str()) && from.directed().iter().any(is_own_nick)
+}
+
+/// Whether a message with only such elements shows nothing.
+fn is_silent(child: &Child<'_>) -> bool {
+    matches!(child.ns.as_ref(), ns::CHAT_STATES | ns::STANZA_ID)
+        || child.is("thread", ns::CLIENT)
+        || child.is("no-store", ns::HINTS)
+}
+
+/// The bare JIDs that a stanza asks a room or a pubsub service to write to: invitations (XEP-0045 §7.8.2), new affiliations
+/// (§9.3), and subscriptions made by a node's owner (XEP-0060 §8.8.2).
+fn named(stanza: &Stanza) -> Vec<Jid> {
+    let address = |element: &Element, attribute: &str| {
+        let jid = Jid::parse(element.attr(attribute)?).ok()?;
+        Some(jid.bare().to_jid())
+    };
+    if stanza.kind() == Kind::Message {
+        let x = stanza.child("x", ns::MUC_USER);
+        let letters = x.iter().flat_map(Element::children);
+        return letters.filter_map(|one| address(one, "to")).collect();
+    }
+    if stanza.kind() != Kind::Iq || stanza.iq_type() != Ok(IqType::Set) {
+        return Vec::new();
+    }
+    let (query, pubsub) = (
+        stanza.child("query", ns::MUC_ADMIN),
+        stanza.child("pubsub", ns::PUBSUB_OWNER),
+    );
+    let lists = query
+        .iter()
+        .chain(pubsub.iter().flat_map(Element::children));
+    let grants = |item: &&Element| {
+        let granted = item.attr("affiliation").or(item.attr("subscription"));
+        granted.is_some_and(|granted| !matches!(granted, "none" | "outcast"))
+    };
+    let items = lists.flat_map(Element::children).filter(grants);
+    items.filter_map(|item| address(item, "jid")).collect()
+}

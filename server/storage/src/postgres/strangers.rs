@@ -1,0 +1,86 @@
+//! The strangers of accounts on PostgreSQL.
+
+use async_trait::async_trait;
+use sqlx::postgres::PgRow;
+
+use super::pool::{Lease, Statement};
+use super::{Postgres, get};
+use crate::strangers::{ADD_MESSAGE, COUNTS, Counts, LIST, MARK, PUT, SWEEP, Write};
+use crate::tables::check_key;
+use crate::{AccountId, Approach, Approached, Error, Strangers};
+
+/// Starts a statement whose first parameters are the account and the stranger.
+fn about<'a>(sql: &'static str, approach: &'a Approach) -> Statement<'a> {
+    let statement = sqlx::query(sql).bind(approach.account.0);
+    statement.bind(&approach.stranger)
+}
+
+fn counts(approach: &Approach) -> Statement<'_> {
+    let statement = about(COUNTS, approach).bind(&approach.host);
+    statement.bind(approach.since())
+}
+
+fn decide(approach: &Approach, row: Option<&PgRow>) -> Result<(Approached, Write), Error> {
+    let Some(row) = row else {
+        return Ok(approach.decide(None));
+    };
+    Ok(approach.decide(Some(Counts {
+        state: get(row, 0)?,
+        messages: get(row, 1)?,
+        of_account: get(row, 2)?,
+        of_host: get(row, 3)?,
+        pending_requests: get(row, 4)?,
+        limited_at: get(row, 5)?,
+    })))
+}
+
+/// Holds a lock for the host, so that accounts on different members cannot exceed their shared limit together.
+async fn count(lease: &mut Lease, approach: &Approach) -> Result<Approached, Error> {
+    let lock = sqlx::query("SELECT pg_advisory_xact_lock(hashtextextended($1, 23))");
+    lease.execute(lock.bind(&approach.host)).await?;
+    let row = lease.optional(counts(approach)).await?;
+    let (answer, write) = decide(approach, row.as_ref())?;
+    let now = approach.now.0;
+    match write {
+        Write::Nothing => {}
+        Write::Put { state, messages } => {
+            let put = about(PUT, approach).bind(&approach.host).bind(now);
+            lease.execute(put.bind(state).bind(messages)).await?;
+            let sweep = sqlx::query(SWEEP).bind(approach.expired());
+            lease.execute(sweep).await?;
+        }
+        Write::AddMessage => {
+            lease.execute(about(ADD_MESSAGE, approach)).await?;
+        }
+        Write::Mark => {
+            let mark = sqlx::query(MARK).bind(approach.account.0).bind(now);
+            lease.execute(mark).await?;
+        }
+    }
+    Ok(answer)
+}
+
+#[async_trait]
+impl Strangers for Postgres {
+    async fn stranger_approach(&self, approach: &Approach) -> Result<Approached, Error> {
+        check_key("address", &[&approach.stranger])?;
+        let row = self.optional(counts(approach)).await?;
+        if let (answer, Write::Nothing) = decide(approach, row.as_ref())? {
+            return Ok(answer);
+        }
+        let mut lease = self.begin().await?;
+        let result = count(&mut lease, approach).await;
+        lease.end(result).await
+    }
+
+    async fn stranger_list(
+        &self,
+        account: AccountId,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<String>, Error> {
+        let statement = sqlx::query(LIST).bind(account.0).bind(after);
+        let rows = self.all(statement.bind(i64::from(limit))).await?;
+        rows.iter().map(|row| get(row, 0)).collect()
+    }
+}

@@ -1,0 +1,74 @@
+//! The strangers of accounts on SQLite.
+
+use async_trait::async_trait;
+use rusqlite::{Connection, params};
+
+use super::{Sqlite, all, execute, optional};
+use crate::strangers::{ADD_MESSAGE, COUNTS, Counts, LIST, MARK, PUT, SWEEP, Write};
+use crate::tables::check_key;
+use crate::{AccountId, Approach, Approached, Error, Strangers};
+
+/// A statement with SQLite's numbered parameters.
+fn numbered(sql: &str) -> String {
+    sql.replace('$', "?")
+}
+
+fn decide(c: &Connection, approach: &Approach) -> Result<(Approached, Write), Error> {
+    let (account, since) = (approach.account.0, approach.since());
+    let params = params![account, approach.stranger, approach.host, since];
+    let counts = optional(c, &numbered(COUNTS), params, |row| {
+        Ok(Counts {
+            state: row.get(0)?,
+            messages: row.get(1)?,
+            of_account: row.get(2)?,
+            of_host: row.get(3)?,
+            pending_requests: row.get(4)?,
+            limited_at: row.get(5)?,
+        })
+    })?;
+    Ok(approach.decide(counts))
+}
+
+fn count(c: &Connection, approach: &Approach) -> Result<Approached, Error> {
+    let (answer, write) = decide(c, approach)?;
+    let (account, jid, now) = (approach.account.0, &approach.stranger, approach.now.0);
+    match write {
+        Write::Nothing => {}
+        Write::Put { state, messages } => {
+            let params = params![account, jid, approach.host, now, state, messages];
+            execute(c, &numbered(PUT), params)?;
+            execute(c, &numbered(SWEEP), [approach.expired()])?;
+        }
+        Write::AddMessage => {
+            execute(c, &numbered(ADD_MESSAGE), params![account, jid])?;
+        }
+        Write::Mark => {
+            execute(c, &numbered(MARK), [account, now])?;
+        }
+    }
+    Ok(answer)
+}
+
+#[async_trait]
+impl Strangers for Sqlite {
+    async fn stranger_approach(&self, approach: &Approach) -> Result<Approached, Error> {
+        check_key("address", &[&approach.stranger])?;
+        let asked = approach.clone();
+        if let (answer, Write::Nothing) = self.read(move |c| decide(c, &asked)).await? {
+            return Ok(answer);
+        }
+        let asked = approach.clone();
+        self.write(move |c| count(c, &asked)).await
+    }
+
+    async fn stranger_list(
+        &self,
+        account: AccountId,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<String>, Error> {
+        let (sql, after) = (numbered(LIST), after.to_owned());
+        self.read(move |c| all(c, &sql, params![account.0, after, limit], |row| row.get(0)))
+            .await
+    }
+}

@@ -1,0 +1,175 @@
+//! Counts the strangers that accounts without full trust write to. The counts are in the database, so that they hold for a whole
+//! cluster and across restarts, and so that an administrator can find the people whom a spammer has reached.
+
+use async_trait::async_trait;
+
+use crate::{AccountId, Error, Timestamp};
+
+/// The time for which a stranger counts.
+const WINDOW_SECONDS: u64 = 86_400;
+/// The time for which a stranger is remembered.
+const KEPT_SECONDS: u64 = 7 * 86_400;
+/// The precision of an account's `limited_at`.
+const MARK_SECONDS: u64 = 60;
+
+/// The values of the column `state`.
+const REFUSED: i64 = 0;
+const REACHED: i64 = 1;
+const REACHED_AS_NEW: i64 = 2;
+
+/// An account's attempt to send something to a stranger, with the limits that apply. A limit of 0 is no limit.
+#[derive(Debug, Clone)]
+pub struct Approach {
+    pub account: AccountId,
+    pub host: String,
+    /// The stranger's bare JID, or the full JID of a room's occupant.
+    pub stranger: String,
+    /// Whether it counts towards `messages_max`. A chat state, for example, does not.
+    pub is_message: bool,
+    pub now: Timestamp,
+    /// The strangers that this account may write to in a day.
+    pub strangers_max: u32,
+    /// The messages that it may send to each of them.
+    pub messages_max: u32,
+    /// For a new account: the strangers that all new accounts of the host may write to in a day.
+    pub shared_max: Option<u32>,
+}
+
+/// The answer to an [`Approach`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Approached {
+    /// Allowed, and counted as one more stranger.
+    First,
+    /// Allowed.
+    Again,
+    /// Refused by `strangers_max`.
+    TooManyStrangers,
+    /// Refused by `messages_max`.
+    TooManyMessages,
+    /// Refused by `shared_max`. The attempt still counts for the account, so that each account of a wave reaches its own limit.
+    SharedLimit,
+}
+
+/// The strangers of accounts.
+#[async_trait]
+pub trait Strangers {
+    /// Decides on an approach and counts it. An account that exceeds one of its own two limits gets its `limited_at` set.
+    /// Strangers who have become contacts no longer count, and one whose subscription request is pending is no stranger.
+    async fn stranger_approach(&self, approach: &Approach) -> Result<Approached, Error>;
+
+    /// The strangers that an account has written to in the last week, in order, after `after`.
+    async fn stranger_list(
+        &self,
+        account: AccountId,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<String>, Error>;
+}
+
+macro_rules! count {
+    ($condition:literal) => {
+        concat!(
+            "(SELECT count(*) FROM stranger s WHERE s.at >= $4 AND ",
+            $condition,
+            " AND NOT EXISTS (SELECT 1 FROM roster r WHERE r.account = s.account AND r.jid = s.jid AND r.subscription <> 0))"
+        )
+    };
+}
+
+/// Reads [`Counts`]; no row if the account is gone. Parameters: account, stranger, host, [`Approach::since`].
+pub(crate) const COUNTS: &str = concat!(
+    "SELECT k.state, k.messages, ",
+    count!("s.account = $1"),
+    ", ",
+    count!("s.host = $3 AND s.state = 2"),
+    ", (SELECT count(*) FROM pending_request p WHERE p.account = $1 AND p.sender = $2), a.limited_at
+     FROM account a LEFT JOIN stranger k ON k.account = a.id AND k.jid = $2 AND k.at >= $4 WHERE a.id = $1"
+);
+/// Parameters: account, stranger, host, now, state, messages.
+pub(crate) const PUT: &str =
+    "INSERT INTO stranger (account, jid, host, at, state, messages) VALUES ($1, $2, $3, $4, $5, $6)
+     ON CONFLICT (account, jid) DO UPDATE SET at = excluded.at, state = excluded.state, messages = excluded.messages";
+/// Parameters: account, stranger.
+pub(crate) const ADD_MESSAGE: &str =
+    "UPDATE stranger SET messages = messages + 1 WHERE account = $1 AND jid = $2";
+/// Parameters: account, now.
+pub(crate) const MARK: &str = "UPDATE account SET limited_at = $2 WHERE id = $1";
+/// Parameter: [`Approach::expired`].
+pub(crate) const SWEEP: &str = "DELETE FROM stranger WHERE (account, jid) IN (SELECT account, jid FROM stranger WHERE at < $1 LIMIT 100)";
+/// Parameters: account, after, limit.
+pub(crate) const LIST: &str =
+    "SELECT jid FROM stranger WHERE account = $1 AND jid > $2 ORDER BY jid LIMIT $3";
+
+/// What the database knows about an approach.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Counts {
+    /// The `state` and `messages` of this stranger's row, if it is from the last day.
+    pub state: Option<i64>,
+    pub messages: Option<i64>,
+    pub of_account: i64,
+    pub of_host: i64,
+    pub pending_requests: i64,
+    pub limited_at: Option<i64>,
+}
+
+/// What a decision writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Write {
+    Nothing,
+    /// [`PUT`] with these values, and [`SWEEP`].
+    Put {
+        state: i64,
+        messages: i64,
+    },
+    AddMessage,
+    Mark,
+}
+
+impl Approach {
+    pub(crate) fn since(&self) -> i64 {
+        self.now.minus_seconds(WINDOW_SECONDS).0
+    }
+
+    pub(crate) fn expired(&self) -> i64 {
+        self.now.minus_seconds(KEPT_SECONDS).0
+    }
+
+    /// Engines call this twice: first without a lock, which is enough if there is nothing to write.
+    pub(crate) fn decide(&self, counts: Option<Counts>) -> (Approached, Write) {
+        let Some(counts) = counts else {
+            return (Approached::TooManyStrangers, Write::Nothing);
+        };
+        let is_full = |count: i64, max: u32| max > 0 && count >= i64::from(max);
+        let mark = match counts.limited_at > Some(self.now.minus_seconds(MARK_SECONDS).0) {
+            true => Write::Nothing,
+            false => Write::Mark,
+        };
+        if counts.pending_requests > 0 {
+            return (Approached::Again, Write::Nothing);
+        }
+        if counts.state > Some(REFUSED) {
+            return match self.is_message {
+                false => (Approached::Again, Write::Nothing),
+                true if is_full(counts.messages.unwrap_or(0), self.messages_max) => {
+                    (Approached::TooManyMessages, mark)
+                }
+                true => (Approached::Again, Write::AddMessage),
+            };
+        }
+        if counts.state.is_none() && is_full(counts.of_account, self.strangers_max) {
+            return (Approached::TooManyStrangers, mark);
+        }
+        let put = |state: i64, is_message: bool| Write::Put {
+            state,
+            messages: i64::from(is_message),
+        };
+        match self.shared_max {
+            Some(max) if is_full(counts.of_host, max) => {
+                let write = counts.state.map_or(put(REFUSED, false), |_| Write::Nothing);
+                (Approached::SharedLimit, write)
+            }
+            Some(_) => (Approached::First, put(REACHED_AS_NEW, self.is_message)),
+            None => (Approached::First, put(REACHED, self.is_message)),
+        }
+    }
+}
