@@ -1,9 +1,10 @@
 //! Parses the account addresses given to commands, and reads accounts for `eider user list` and `eider user show`.
 
-use eider_storage::{AccountSummary, Storage, Timestamp};
+use eider_storage::{AccountFilter, AccountSummary, Storage, Timestamp};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::account_status::{disabled_name, policy_text, trust_name};
 use super::operations::host_of;
 use super::paging::Page;
 use super::protocol::{AccountInfo, Failure, FailureKind};
@@ -55,17 +56,27 @@ fn parse_any(text: &str) -> Option<Account> {
     })
 }
 
-/// Shows one account, without its sessions.
+/// Reads an account that must exist.
 ///
 /// # Errors
 /// `NotFound`; what the database says.
-pub async fn show(storage: &dyn Storage, account: &Account) -> Result<AccountInfo, Failure> {
+pub async fn show(storage: &dyn Storage, account: &Account) -> Result<AccountSummary, Failure> {
     let found = storage
         .account_show(&account.host, &account.localpart)
         .await?;
-    found
-        .map(info)
-        .ok_or_else(|| changes::Error::Missing(account.jid()).into())
+    found.ok_or_else(|| changes::Error::Missing(account.jid()).into())
+}
+
+/// The same for output, without its sessions.
+///
+/// # Errors
+/// As for [`show`].
+pub async fn describe(
+    storage: &dyn Storage,
+    config: &Config,
+    account: &Account,
+) -> Result<AccountInfo, Failure> {
+    Ok(info(show(storage, account).await?, config))
 }
 
 /// Lists accounts of one host or of all, one page of each, without their sessions.
@@ -76,7 +87,7 @@ pub async fn list(
     storage: &dyn Storage,
     config: &Config,
     host: Option<&str>,
-    search: Option<&str>,
+    filter: &AccountFilter,
     page: &Page,
 ) -> Result<Vec<AccountInfo>, Failure> {
     let mut all = Vec::new();
@@ -88,7 +99,7 @@ pub async fn list(
         let mut page = page.clone();
         while let Some(rows) = page.rows() {
             let found = storage
-                .account_list(&served.name, page.after.as_deref(), search, rows)
+                .account_select(&served.name, page.after.as_deref(), filter, rows)
                 .await?;
             page.advance(
                 found.len(),
@@ -97,18 +108,25 @@ pub async fn list(
             let found = found
                 .into_iter()
                 .filter(|one| page.includes(&one.localpart));
-            all.extend(found.map(info));
+            all.extend(found.map(|one| info(one, config)));
         }
     }
     Ok(all)
 }
 
-fn info(summary: AccountSummary) -> AccountInfo {
+fn info(summary: AccountSummary, config: &Config) -> AccountInfo {
+    let status = summary.status;
     AccountInfo {
         account: format!("{}@{}", summary.localpart, summary.host),
         enabled: !summary.disabled,
         created: date(summary.created_at),
         last_seen: summary.last_activity.map(|last| date(last.at)),
+        last_login: status.last_login.map(date),
+        disabled_by: status.disabled_by.map(|by| disabled_name(by).to_owned()),
+        source: status.source.name().to_owned(),
+        trust: trust_name(status.trust, config).to_owned(),
+        talks_to: policy_text(&status.contact_policy),
+        limited: status.limited_at.map(date),
         sessions: Vec::new(),
     }
 }

@@ -59,8 +59,8 @@ pub async fn account(context: &Context, text: &str) -> Result<BareJid, Failure> 
 /// If there is no such account, or the query fails.
 pub async fn any_account(context: &Context, text: &str) -> Result<BareJid, Failure> {
     let account = context.account(text)?;
-    let info = accounts::show(context.storage(), &account).await?;
-    Ok(address(&info.account)?.bare())
+    accounts::show(context.storage(), &account).await?;
+    Ok(address(&account.jid())?.bare())
 }
 
 /// Sends a stanza, and waits until it is stored or answered.

@@ -56,7 +56,8 @@ impl Commands {
         text: &str,
         config: &Config,
     ) -> Result<BareJid, Failure> {
-        let info = accounts::show(&*self.storage, &accounts::named(text, config)?).await?;
+        let info =
+            accounts::describe(&*self.storage, config, &accounts::named(text, config)?).await?;
         if !info.enabled {
             let what = format!("{} is disabled", info.account);
             let hint = format!("to enable it, run: eider user enable {}", info.account);

@@ -2,6 +2,7 @@
 //! configuration reloads, and background maintenance.
 
 pub mod about;
+pub mod account_status;
 pub mod accounts;
 mod acting;
 pub mod ad_hoc;

@@ -260,6 +260,21 @@ pub struct AccountInfo {
     pub created: String,
     /// When its last session ended; `None` where none did.
     pub last_seen: Option<String>,
+    /// When it last logged in, to within an hour; `None` if no login is recorded.
+    pub last_login: Option<String>,
+    /// Why it is disabled: `administrator`, `source` or `approval`.
+    pub disabled_by: Option<String>,
+    /// Who checks its password: `local`, `ldap`, `sql`, `command`, `http` or `oidc`.
+    #[serde(default)]
+    pub source: String,
+    /// `trusted`, `ordinary` or `new`.
+    #[serde(default)]
+    pub trust: String,
+    /// Whom it may talk to: `everyone`, `host`, `server`, or domains separated by commas.
+    #[serde(default)]
+    pub talks_to: String,
+    /// When it last exceeded a limit for strangers.
+    pub limited: Option<String>,
     /// Its sessions; empty where no server runs.
     pub sessions: Vec<SessionInfo>,
 }

@@ -1,16 +1,20 @@
 //! `eider user`: creates, changes, lists and removes accounts.
 
-use std::collections::HashMap;
+mod list;
+mod many;
+
 use std::time::Duration;
 
 use clap::Subcommand;
 
+use self::many::Accounts;
 use super::password::PasswordSource;
 use super::request::ask;
 use super::{Global, invite, output, session};
+use crate::admin::account_status::TrustLevel;
 use crate::admin::operations::invitations::InvitationReset;
 use crate::admin::operations::users::{
-    UserAdd, UserEnable, UserList, UserPasswd, UserRemove, UserShow,
+    UserAdd, UserEnable, UserPasswd, UserRemove, UserSet, UserShow,
 };
 use crate::admin::protocol::{AccountInfo, Count, Failure};
 
@@ -46,26 +50,26 @@ pub enum User {
     /// Members-only rooms without another member, and nodes without another owner or publisher, are deleted. Other users'
     /// archives, other rooms and nodes, and abuse reports keep what the account sent to them.
     Remove {
-        /// The account, for example anna@example.org
-        account: String,
+        #[command(flatten)]
+        accounts: Accounts,
+        /// Clean up after a spammer: empty the messages that still wait for strangers on this server
+        #[arg(long)]
+        retract: bool,
     },
     /// List accounts
-    List {
-        /// List only the accounts of this host
-        #[arg(long)]
-        host: Option<String>,
-        /// List only accounts whose user name contains this text
-        #[arg(long)]
-        search: Option<String>,
-        /// List only accounts whose user name begins with this text; this is fast with any number of accounts
-        #[arg(long)]
-        prefix: Option<String>,
-        /// Continue after this user name, without @ and the host
-        #[arg(long, value_name = "NAME", requires = "host")]
-        after: Option<String>,
-        /// The maximum number of accounts to list per host
-        #[arg(long, default_value_t = 10_000)]
-        limit: u32,
+    ///
+    /// A TIME is an age such as 2h or 30d, or a time in UTC such as 2026-03-01 or 2026-03-01T12:00:00Z.
+    List(Box<list::List>),
+    /// Change an account's trust, or whom it may talk to
+    Set {
+        /// The account, for example anna@example.org
+        account: String,
+        /// Which limits apply to what it sends to strangers; a trusted account has none
+        #[arg(long, required_unless_present = "talks_to")]
+        trust: Option<TrustLevel>,
+        /// everyone, host (its own), server (all hosts), or domains separated by commas (and its own host)
+        #[arg(long, value_name = "POLICY")]
+        talks_to: Option<String>,
     },
     /// Show an account and its sessions
     Show {
@@ -85,15 +89,9 @@ pub enum User {
         password: PasswordSource,
     },
     /// Block logins to an account and close its sessions; its data is kept
-    Disable {
-        /// The account, for example anna@example.org
-        account: String,
-    },
+    Disable(Accounts),
     /// Allow logins to a disabled account again
-    Enable {
-        /// The account, for example anna@example.org
-        account: String,
-    },
+    Enable(Accounts),
 }
 
 /// Runs the subcommand.
@@ -134,24 +132,22 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
             )
             .await
         }
-        User::Remove { account } => remove(global, account).await,
-        User::List {
-            host,
-            search,
-            prefix,
-            after,
-            limit,
+        User::Remove { accounts, retract } => remove(global, accounts, retract).await,
+        User::List(list) => list::run(global, *list).await,
+        User::Set {
+            account,
+            trust,
+            talks_to,
         } => {
-            let request = UserList {
-                host,
-                search,
-                prefix,
-                after,
-                // One more shows whether the list is complete.
-                limit: limit.saturating_add(1),
-            };
-            list(global, &limited(ask(global, request).await?, limit));
-            Ok(())
+            set(
+                global,
+                UserSet {
+                    account,
+                    trust,
+                    talks_to,
+                },
+            )
+            .await
         }
         User::Test {
             account,
@@ -163,31 +159,38 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
             show(global, &info);
             Ok(())
         }
-        User::Disable { account } => enable(global, account, false).await,
-        User::Enable { account } => enable(global, account, true).await,
+        User::Disable(accounts) => enable(global, accounts, false).await,
+        User::Enable(accounts) => enable(global, accounts, true).await,
     }
 }
 
-async fn remove(global: &Global, account: String) -> Result<(), Failure> {
-    let request = UserRemove {
-        account: account.clone(),
-    };
-    let ended: Count = ask(global, request).await?;
-    report(global, &ended, || {
-        format!("{account} was removed; sessions closed: {}", ended.count)
+async fn set(global: &Global, request: UserSet) -> Result<(), Failure> {
+    let info = ask(global, request).await?;
+    let (account, trust, talks_to) = (&info.account, &info.trust, &info.talks_to);
+    report(global, &info, || {
+        format!("{account} is {trust}, and talks to: {talks_to}")
     })
 }
 
-async fn enable(global: &Global, account: String, enabled: bool) -> Result<(), Failure> {
-    let request = UserEnable {
-        account: account.clone(),
-        enabled,
+async fn remove(global: &Global, accounts: Accounts, retract: bool) -> Result<(), Failure> {
+    let done = |count: u64| format!("was removed; sessions closed: {count}");
+    let change = async |account: String| {
+        let request = UserRemove {
+            account,
+            withdraw_messages: retract.then_some(true),
+        };
+        ask(global, request).await
     };
-    let ended: Count = ask(global, request).await?;
-    report(global, &ended, || match enabled {
-        true => format!("{account} is enabled and can log in"),
-        false => format!("{account} is disabled; sessions closed: {}", ended.count),
-    })
+    accounts.each(global, done, change).await
+}
+
+async fn enable(global: &Global, accounts: Accounts, enabled: bool) -> Result<(), Failure> {
+    let done = |count: u64| match enabled {
+        true => "is enabled and can log in".to_owned(),
+        false => format!("is disabled; sessions closed: {count}"),
+    };
+    let change = async |account: String| ask(global, UserEnable { account, enabled }).await;
+    accounts.each(global, done, change).await
 }
 
 fn report(
@@ -203,43 +206,13 @@ fn report(
     Ok(())
 }
 
-/// Keeps the first `limit` accounts of each host, and warns about each host that has more.
-fn limited(mut accounts: Vec<AccountInfo>, limit: u32) -> Vec<AccountInfo> {
-    let mut counts = HashMap::<String, u32>::new();
-    accounts.retain(|info| {
-        let host = info.account.rsplit('@').next().unwrap_or_default();
-        let count = counts.entry(host.to_owned()).or_default();
-        *count += 1;
-        if *count > limit {
-            output::warn(format_args!(
-                "{host} has more accounts than the {limit} shown; raise --limit"
-            ));
-        }
-        *count <= limit
-    });
-    accounts
-}
-
-fn list(global: &Global, accounts: &[AccountInfo]) {
-    if global.json {
-        for account in accounts {
-            output::json(account);
-        }
-        return;
+fn login_state(info: &AccountInfo) -> &'static str {
+    match info.disabled_by.as_deref() {
+        _ if info.enabled => "allowed",
+        Some("approval") => "awaiting approval",
+        Some("source") => "disabled by its source",
+        _ => "disabled",
     }
-    let rows: Vec<_> = accounts
-        .iter()
-        .map(|a| {
-            let state = if a.enabled { "" } else { "disabled" };
-            let last = a.last_seen.clone().unwrap_or_default();
-            vec![a.account.clone(), a.created.clone(), last, state.to_owned()]
-        })
-        .collect();
-    let none = format!(
-        "no accounts; create one with: {} user add anna@HOST",
-        global.program()
-    );
-    output::table(&["account", "created", "last seen", ""], &rows, &none);
 }
 
 fn show(global: &Global, info: &AccountInfo) {
@@ -247,11 +220,16 @@ fn show(global: &Global, info: &AccountInfo) {
         return output::json(info);
     }
     output::line(format_args!("account    {}", info.account));
-    output::line(format_args!(
-        "login      {}",
-        if info.enabled { "allowed" } else { "disabled" }
-    ));
+    output::line(format_args!("login      {}", login_state(info)));
+    output::line(format_args!("source     {}", info.source));
+    output::line(format_args!("trust      {}", info.trust));
+    if let Some(limited) = &info.limited {
+        output::line(format_args!("limited    {limited}"));
+    }
+    output::line(format_args!("talks to   {}", info.talks_to));
     output::line(format_args!("created    {}", info.created));
+    let last_login = info.last_login.as_deref().unwrap_or("not recorded");
+    output::line(format_args!("last login {last_login}"));
     output::line(format_args!(
         "last seen  {}",
         info.last_seen.as_deref().unwrap_or("never")

@@ -81,7 +81,14 @@ impl Submission<'_> {
             let account = jid.as_str().to_owned();
             match enabled {
                 Some(enabled) => self.client.ask(UserEnable { account, enabled }).await?,
-                None => self.client.ask(UserRemove { account }).await?,
+                None => {
+                    self.client
+                        .ask(UserRemove {
+                            account,
+                            withdraw_messages: None,
+                        })
+                        .await?
+                }
             };
             // The operation has left the caller's own session open for the answer.
             if enabled != Some(true)

@@ -146,13 +146,7 @@ impl Submission<'_> {
         let active = match group {
             Group::Registered => {
                 let total = client.ask(UserCount { host: host.clone() }).await?.count;
-                let list = UserList {
-                    host: Some(host),
-                    search: None,
-                    prefix: None,
-                    after: None,
-                    limit,
-                };
+                let list = UserList::first(Some(host), limit);
                 let accounts = client.ask(list).await?;
                 let names = accounts.into_iter().map(|info| info.account).collect();
                 return Ok(Names { total, names });

@@ -174,14 +174,8 @@ async fn database_findings(server: &impl Server, config: &Config) -> Vec<Finding
         Err(failure) => return vec![database::unreachable(&failure)],
     };
     let mut findings = database::check(&info, config.storage.standby);
-    let request = UserList {
-        host: None,
-        search: None,
-        prefix: None,
-        after: None,
-        // One more shows whether the list is complete.
-        limit: database::ACCOUNTS_MAX + 1,
-    };
+    // One more shows whether the list is complete.
+    let request = UserList::first(None, database::ACCOUNTS_MAX + 1);
     let accounts: Vec<AccountInfo> = match server.ask(request).await {
         Ok(accounts) => accounts,
         Err(failure) => return vec![database::unreachable(&failure)],

@@ -54,6 +54,7 @@ const TEXTS: &[(&str, &str, &str)] = &[
     ("user-passwd", "Set password", "The password was changed."),
     ("user-remove", "Remove account", "The account was removed."),
     ("user-test", "Test account source", ""),
+    ("user-set", "Change trust and contact policy", "The account was changed."),
     ("welcome-set", "Set welcome message", "The welcome message was changed."),
 ];
 

@@ -183,7 +183,7 @@ async fn open(context: &Context, account: &str, reason: &str) -> Result<AccountI
     context.account_id(&context.account(account)?).await
 }
 
-fn time(text: &str) -> Result<Timestamp, Failure> {
+pub(super) fn time(text: &str) -> Result<Timestamp, Failure> {
     datetime::parse(text).map(Timestamp).map_err(|_| {
         let what = format!("\"{text}\" is not a time such as 2026-03-01T12:00:00Z");
         Failure::new(FailureKind::Usage, what)

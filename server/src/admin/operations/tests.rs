@@ -28,6 +28,7 @@ user-list {"request":"user-list","host":"one.example","search":"a","limit":5}
 user-enable {"request":"user-enable","account":"a@one.example","enabled":false}
 user-test {"request":"user-test","account":"a@localhost","password":"hunter2"}
 source-test {"request":"source-test","host":"one.example"}
+user-set {"request":"user-set","account":"a@one.example","trust":"new","talks_to":"host"}
 user-find {"request":"user-find","account":"a@one.example"}
 user-count {"request":"user-count","host":"one.example"}
 disabled-users {"request":"disabled-users","host":"one.example","limit":5}

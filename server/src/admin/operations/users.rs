@@ -1,9 +1,13 @@
 //! Operations on accounts.
 
+use eider_storage::{AccountFilter, StatusUpdate};
 use serde_json::{Value, json};
 
+use super::archive::time;
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
 use crate::account::changes::{Account, Change};
+use crate::account::spam::withdraw::withdraw;
+use crate::admin::account_status::{TrustLevel, parse_disabled, parse_policy, parse_source};
 use crate::admin::paging::Page;
 use crate::admin::protocol::{AccountInfo, Count, Failure, Names, Password};
 use crate::admin::{accounts, sessions};
@@ -13,6 +17,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<UserPasswd>(),
     Entry::of::<UserRemove>(),
     Entry::of::<UserEnable>(),
+    Entry::of::<UserSet>(),
     Entry::of::<UserShow>(),
     Entry::of::<UserList>(),
     Entry::of::<UserFind>(),
@@ -41,6 +46,8 @@ inputs! {
     pub struct UserRemove {
         /// The account's bare JID.
         pub account: String,
+        /// Whether to empty its messages that still wait for strangers on this server. A trusted account has none.
+        pub withdraw_messages: Option<bool>,
     }
 
     /// Allows or blocks logins to an account, and returns the number of sessions closed.
@@ -49,6 +56,16 @@ inputs! {
         pub account: String,
         /// Whether it may log in.
         pub enabled: bool,
+    }
+
+    /// Changes an account's trust, or whom it may talk to.
+    pub struct UserSet {
+        /// The account's bare JID.
+        pub account: String,
+        /// Which limits apply to what it sends to strangers. By default, this stays as it is.
+        pub trust: Option<TrustLevel>,
+        /// `everyone`, `host`, `server`, or domains separated by commas. By default, this stays as it is.
+        pub talks_to: Option<String>,
     }
 
     /// Shows an account with its sessions.
@@ -65,6 +82,20 @@ inputs! {
         pub search: Option<String>,
         /// Only accounts whose user name begins with this text.
         pub prefix: Option<String>,
+        /// Only accounts created at or after this time, such as `2026-03-01T12:00:00Z`.
+        pub created_after: Option<String>,
+        /// Only accounts created before this time.
+        pub created_before: Option<String>,
+        /// Only accounts that have logged in or out since this time.
+        pub login_after: Option<String>,
+        /// Only accounts created before this time that have neither logged in nor out since.
+        pub login_before: Option<String>,
+        /// Only accounts that have exceeded a limit for strangers since this time, and are not trusted now.
+        pub limited_after: Option<String>,
+        /// Only accounts from this source: `local`, `ldap`, `sql`, `command`, `http` or `oidc`.
+        pub source: Option<String>,
+        /// Only accounts that are disabled for this reason: `administrator`, `source` or `approval`.
+        pub disabled_by: Option<String>,
         /// Continues after this user name, the last of the previous page. Requires `host`.
         pub after: Option<String>,
         /// The maximum number per host.
@@ -110,7 +141,7 @@ impl Operation for UserAdd {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
         apply(context, &account, Change::Add(self.password.0)).await?;
-        accounts::show(context.storage(), &account).await
+        accounts::describe(context.storage(), &context.config, &account).await
     }
 }
 
@@ -147,12 +178,56 @@ impl Operation for UserRemove {
     }
 
     fn audit(&self) -> Value {
-        json!({ "account": self.account })
+        match self.withdraw_messages {
+            Some(true) => json!({ "account": self.account, "withdraw_messages": true }),
+            _ => json!({ "account": self.account }),
+        }
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
-        apply(context, &account, Change::Remove).await
+        let mut count = 0;
+        if self.withdraw_messages == Some(true) {
+            count = apply(context, &account, Change::Enable(false)).await?.count;
+            let (id, jid) = (context.account_id(&account).await?, account.jid());
+            let messages = withdraw(context.storage(), id, &jid).await?;
+            tracing::info!(
+                account = jid,
+                messages,
+                "waiting messages withdrawn by command"
+            );
+        }
+        count += apply(context, &account, Change::Remove).await?.count;
+        Ok(Count { count })
+    }
+}
+
+impl Operation for UserSet {
+    type Output = AccountInfo;
+    const DECLARATION: Declaration =
+        Declaration::changes("accounts", "user-set").needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account, "trust": self.trust, "talks_to": self.talks_to })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        let policy = self
+            .talks_to
+            .map(|text| parse_policy(&text, &context.config));
+        let policy = policy.transpose()?.map(StatusUpdate::ContactPolicy);
+        let trust = self
+            .trust
+            .map(|level| StatusUpdate::Trust(level.stored(crate::clock::timestamp())));
+        for update in trust.into_iter().chain(policy) {
+            apply(context, &account, Change::Update(update)).await?;
+        }
+        accounts::describe(context.storage(), &context.config, &account).await
     }
 }
 
@@ -193,12 +268,61 @@ impl Operation for UserShow {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
-        let mut info = accounts::show(context.storage(), &account).await?;
+        let mut info = accounts::describe(context.storage(), &context.config, &account).await?;
         if let Some(live) = &context.commands.live {
             let all = &live.accounts.sessions;
             info.sessions = sessions::of_account(context, all, &account.jid()).await;
         }
         Ok(info)
+    }
+}
+
+impl UserList {
+    /// Lists the first accounts of one host or of each, without a filter.
+    pub fn first(host: Option<String>, limit: u32) -> UserList {
+        UserList {
+            host,
+            search: None,
+            prefix: None,
+            created_after: None,
+            created_before: None,
+            login_after: None,
+            login_before: None,
+            limited_after: None,
+            source: None,
+            disabled_by: None,
+            after: None,
+            limit,
+        }
+    }
+
+    /// Whether it selects accounts by more than their names.
+    pub fn has_status_filter(&self) -> bool {
+        !self.filter().is_ok_and(|filter| {
+            filter
+                == AccountFilter {
+                    search: self.search.clone(),
+                    ..AccountFilter::default()
+                }
+        })
+    }
+
+    fn filter(&self) -> Result<AccountFilter, Failure> {
+        let at = |text: &Option<String>| text.as_deref().map(time).transpose();
+        Ok(AccountFilter {
+            search: self.search.clone(),
+            created_after: at(&self.created_after)?,
+            created_before: at(&self.created_before)?,
+            login_after: at(&self.login_after)?,
+            login_before: at(&self.login_before)?,
+            limited_after: at(&self.limited_after)?,
+            source: self.source.as_deref().map(parse_source).transpose()?,
+            disabled_by: self
+                .disabled_by
+                .as_deref()
+                .map(parse_disabled)
+                .transpose()?,
+        })
     }
 }
 
@@ -218,10 +342,10 @@ impl Operation for UserList {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let (host, search) = (self.host.as_deref(), self.search.as_deref());
+        let (host, filter) = (self.host.as_deref(), self.filter()?);
         let page =
             Page::new(host, self.after, Some(self.limit))?.with_prefix(self.prefix.as_deref())?;
-        accounts::list(context.storage(), &context.config, host, search, &page).await
+        accounts::list(context.storage(), &context.config, host, &filter, &page).await
     }
 }
 
@@ -241,7 +365,7 @@ impl Operation for UserFind {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
-        accounts::show(context.storage(), &account).await
+        accounts::describe(context.storage(), &context.config, &account).await
     }
 }
 

@@ -1,8 +1,10 @@
 //! The list of accounts, and one account with its sessions, devices, contacts and files.
 
+use eider_storage::AccountSource;
 use serde_json::json;
 
 use super::sessions;
+use crate::admin::accounts::date;
 use crate::admin::console::cell::{self, Action, Cell, Tone, text};
 use crate::admin::console::format::url;
 use crate::admin::console::view::{Details, Page, Section, Table};
@@ -22,13 +24,33 @@ const TABS: [(&str, &str, &str); 4] = [
     ("uploads", "Uploads", "upload-list"),
 ];
 
+/// The choices of the filter "Only": the argument of `user-list`, an age in days, and the label.
+const SELECTIONS: [(&str, u64, &str); 7] = [
+    ("created_after", 1, "Created in the last day"),
+    ("created_after", 7, "Created in the last week"),
+    ("login_after", 7, "Logged in in the last week"),
+    ("login_before", 90, "No login for 90 days"),
+    ("login_before", 365, "No login for a year"),
+    ("limited_after", 1, "Over a spam limit in the last day"),
+    ("limited_after", 7, "Over a spam limit in the last week"),
+];
+/// The choice that selects the accounts that await approval.
+const APPROVAL: &str = "approval";
+
 /// One page of the selected host's accounts, with the links to other pages.
 async fn read(visit: &Visit) -> Result<(Vec<AccountInfo>, Vec<Action>), Failure> {
     let prefix = visit.query.get("prefix");
     let prefix = prefix.map(|text| super::localpart(text).to_lowercase());
     let after = visit.query.get("after");
-    let arguments =
-        json!({ "host": visit.host(), "prefix": prefix, "after": after, "limit": LIMIT });
+    let (source, only) = (visit.query.get("source"), visit.query.get("only"));
+    let mut arguments = json!({ "host": visit.host(), "prefix": prefix, "source": source, "after": after, "limit": LIMIT });
+    for (argument, days, _) in SELECTIONS {
+        if only == Some(format!("{argument}-{days}").as_str()) {
+            let then = crate::clock::timestamp().minus_seconds(days * 86_400);
+            arguments[argument] = json!(date(then));
+        }
+    }
+    arguments["disabled_by"] = json!(only.filter(|only| *only == APPROVAL));
     let mut accounts = visit.ask::<UserList>(arguments).await?;
     // Checked after the operation has authorized the caller, so that it does not reveal which hosts exist.
     if let Some(host) = visit.query.get("host")
@@ -43,21 +65,39 @@ async fn read(visit: &Visit) -> Result<(Vec<AccountInfo>, Vec<Action>), Failure>
 
 fn with_filters(visit: &Visit, page: Page) -> Page {
     let prefix = visit.filter("prefix", "User name starts with");
+    let choice = |value: &str, label: &str| (value.to_owned(), label.to_owned());
+    let mut only = vec![
+        choice("", "All accounts"),
+        choice(APPROVAL, "Awaiting approval"),
+    ];
+    only.extend(SELECTIONS.map(|(name, days, label)| choice(&format!("{name}-{days}"), label)));
+    let mut sources = vec![choice("", "All sources")];
+    sources.extend(AccountSource::ALL.map(|one| choice(one.name(), one.name())));
     page.filter(visit.host_filter(false))
         .filter(Some(prefix.control("search")))
+        .filter(Some(visit.filter("only", "Only").select(only)))
+        .filter(Some(visit.filter("source", "Source").select(sources)))
 }
 
 fn empty(visit: &Visit) -> &'static str {
+    let is_filtered = visit
+        .query
+        .get("only")
+        .or(visit.query.get("source"))
+        .is_some();
     match visit.query.get("prefix") {
+        _ if is_filtered => "No account matches these filters.",
         Some(_) => "No user name starts with this text.",
         None => "This host has no accounts yet. Add one, or create an invitation.",
     }
 }
 
 fn state(account: &AccountInfo) -> Cell {
-    match account.enabled {
-        true => cell::badge(Tone::Good, "Enabled"),
-        false => cell::badge(Tone::Warn, "Disabled"),
+    match account.disabled_by.as_deref() {
+        None => cell::badge(Tone::Good, "Enabled"),
+        Some("approval") => cell::badge(Tone::Warn, "Awaiting approval"),
+        Some("source") => cell::badge(Tone::Warn, "Disabled by its source"),
+        Some(_) => cell::badge(Tone::Warn, "Disabled"),
     }
 }
 
@@ -114,11 +154,23 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let details = Details::new([
         ("State", state(&account)),
         ("Created", cell::time(&account.created)),
+        (
+            "Last login",
+            cell::time(account.last_login.as_deref().unwrap_or_default()),
+        ),
         ("Last logout", last_seen(&account)),
+        ("Source", text(&account.source)),
+        ("Trust", text(&account.trust)),
+        (
+            "Last over a spam limit",
+            cell::time(account.limited.as_deref().unwrap_or_default()),
+        ),
+        ("Talks to", text(&account.talks_to)),
     ]);
     let about = Section::new("Account", details)
         .action(visit.action("Set password", "user-passwd", &own))
         .action(visit.action("Reset link", "invitation-reset", &own))
+        .action(visit.action("Change trust or policy", "user-set", &own))
         .action(toggle(&visit, &account))
         .action(visit.action("Remove", "user-remove", &[own[0], ("back", &list)]));
     let tabs = TABS.iter().filter(|tab| visit.may(tab.2));
