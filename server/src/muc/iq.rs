@@ -86,7 +86,7 @@ impl Room {
             (ns::REGISTER, set) => self.register(ask, &query, set, out),
             (ns::MAM, _) => self.read(ask, out),
             (ns::COMMANDS, true) => self.command(ask, &query, out),
-            (ns::MODERATION, true) => self.moderate(ask, &query, now, out),
+            (ns::MODERATION | ns::FASTENING, true) => self.moderate(ask, &query, now, out),
             (ns::VCARD, set) => self.card(ask, &query, set, out),
             _ => Err(refuse(StanzaCondition::ServiceUnavailable)),
         }
@@ -253,6 +253,7 @@ impl Room {
             ns::COMMANDS,
             ns::HATS,
             ns::MODERATION,
+            ns::MODERATION_0,
             ns::RETRACTION,
             ns::RETRACTION_TOMBSTONE,
             ns::VCARD,

@@ -8,7 +8,7 @@ use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::{Affiliation, Role, user};
-use eider_xmpp::payload::{hints, stanza_id};
+use eider_xmpp::payload::{hints, retraction, stanza_id};
 use eider_xmpp::stanza::{Child, MessageType, Stanza};
 use foldhash::fast::FixedState;
 use smallvec::SmallVec;
@@ -89,7 +89,7 @@ impl Room {
         let is_forged = |child: &Child<'_>| {
             is_the_rooms(child)
                 || stanza_id::is_by(child, room)
-                || child.is("retracted", ns::RETRACTION)
+                || retraction::is_the_rooms(child)
                 || (child.is("delay", ns::DELAY) && !is_owner)
         };
         let said = stanza.rewrite().from(speaker.jid.clone()).no_to();

@@ -32,7 +32,7 @@ pub struct Retraction {
     /// What everybody is told.
     said: Stanza,
     /// What the other one becomes.
-    retracted: Fragment,
+    retracted: Vec<Fragment>,
     /// Whether a moderator does it, and not who has said it.
     is_moderated: bool,
     /// Whether it goes into the archive.
@@ -44,14 +44,18 @@ fn refuse(condition: StanzaCondition, text: &str) -> StanzaError {
 }
 
 /// XEP-0424 §4: of a message only who has said it, and when, is left; and its origin-id, by which its client may send it again.
-fn tombstone(said: &Stanza, room: &str, retracted: &Fragment) -> Stanza {
+fn tombstone(said: &Stanza, room: &str, retracted: &[Fragment]) -> Stanza {
     let goes = |child: &Child<'_>| {
         let is_left = child.is("occupant-id", ns::OCCUPANT_ID)
             || child.is("delay", ns::DELAY)
             || child.is("origin-id", ns::STANZA_ID);
         !is_left && !stanza_id::is_by(child, room)
     };
-    said.rewrite().strip(&goes).append(retracted).build()
+    let mut left = said.rewrite().strip(&goes);
+    for fragment in retracted {
+        left = left.append(fragment);
+    }
+    left.build()
 }
 
 /// Messages that are taken back.
@@ -62,11 +66,11 @@ pub struct Burial {
     /// Their ids, as the room gave them.
     ids: Vec<String>,
     /// What they become.
-    retracted: Option<Fragment>,
+    retracted: Vec<Fragment>,
 }
 
 impl Room {
-    fn burial(&self, gone: &[(Position, Stanza)], retracted: &Fragment) -> Burial {
+    pub(super) fn burial(&self, gone: &[(Position, Stanza)], retracted: &[Fragment]) -> Burial {
         let tombstones = gone.iter().map(|(pos, said)| Tombstone {
             owner: self.id,
             pos: *pos,
@@ -78,18 +82,15 @@ impl Room {
         Burial {
             tombstones: tombstones.collect(),
             ids: gone.iter().map(|(pos, _)| id(pos)).collect(),
-            retracted: Some(retracted.clone()),
+            retracted: retracted.to_vec(),
         }
     }
 
     /// What is taken back in the archive goes from what is shown to who enters too.
     pub(super) fn bury(&mut self, burial: &Burial) {
-        let Some(retracted) = &burial.retracted else {
-            return;
-        };
         for id in &burial.ids {
             let room = &self.jid;
-            let bury = |said: &Stanza| tombstone(said, room.as_str(), retracted);
+            let bury = |said: &Stanza| tombstone(said, room.as_str(), &burial.retracted);
             self.history.replace(room, id, bury);
         }
     }
@@ -106,10 +107,35 @@ impl Room {
             ask: ask.clone(),
             id: retraction::target(said)?,
             said: said.clone(),
-            retracted: retracted.into(),
+            retracted: vec![retracted.into()],
             is_moderated: false,
             is_kept: self.may_keep(),
         })
+    }
+
+    /// The announcement that the message with the stanza-id `target` is moderated, and the elements of its tombstone.
+    pub(super) fn moderation(
+        &self,
+        moderated: &Moderated<'_>,
+        target: &str,
+        now: Timestamp,
+    ) -> (Stanza, Vec<Fragment>) {
+        // The same each time: whoever has to ask again says nothing new.
+        let id = format!("retracts-{target}");
+        let retract = Fragment::new(&moderated.retract(target));
+        let older = Fragment::new(&moderated.older_retract(target));
+        let empty = Stanza::empty(Kind::Message);
+        let said = empty.rewrite().type_attr("groupchat").id(&id);
+        let said = said
+            .from(self.jid.clone())
+            .append(&retract)
+            .append(&older)
+            .build();
+        let retracted = vec![
+            Fragment::new(&retraction::retracted(Some(&id), now.0, Some(moderated))),
+            Fragment::new(&moderated.older_retracted(now.0)),
+        ];
+        (said, retracted)
     }
 
     /// XEP-0425 §3.
@@ -136,15 +162,11 @@ impl Room {
             occupant_id: &moderator.id,
             reason: asked.reason.as_deref(),
         };
-        // The same each time: whoever has to ask again says nothing new.
-        let id = format!("retracts-{}", asked.id);
-        let retract = moderated.retract(&asked.id).into();
-        let said = Stanza::empty(Kind::Message);
-        let said = said.rewrite().type_attr("groupchat").id(&id);
+        let (said, retracted) = self.moderation(&moderated, &asked.id, now);
         let retraction = Retraction {
             ask: ask.clone(),
-            said: said.from(self.jid.clone()).append(&retract).build(),
-            retracted: retraction::retracted(Some(&id), now.0, Some(&moderated)).into(),
+            said,
+            retracted,
             id: asked.id,
             is_moderated: true,
             is_kept: self.may_keep(),

@@ -84,7 +84,9 @@ impl Room {
             Kind::Iq => {
                 let registers =
                     stanza.has("query", ns::REGISTER) && stanza.iq_type() == Ok(IqType::Set);
-                u32::from(registers || stanza.has("moderate", ns::MODERATION))
+                let moderates =
+                    stanza.has("moderate", ns::MODERATION) || stanza.has("apply-to", ns::FASTENING);
+                u32::from(registers || moderates)
             }
             Kind::Presence => 0,
         }

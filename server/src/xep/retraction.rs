@@ -20,7 +20,7 @@ pub const MODERATION_SPEC: Spec = Spec {
     name: "Moderated Message Retraction",
     version: "0.3.0",
     status: Status::Complete,
-    note: "",
+    note: "rooms also support version 0.2 (urn:xmpp:message-moderate:0)",
     features: &[],
     switch: Some(Feature::Rooms),
 };

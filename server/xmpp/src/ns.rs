@@ -282,6 +282,10 @@ namespaces! {
     RETRACTION_TOMBSTONE = "urn:xmpp:message-retract:1#tombstone";
     /// XEP-0425
     MODERATION = "urn:xmpp:message-moderate:1";
+    /// XEP-0425 version 0.2
+    MODERATION_0 = "urn:xmpp:message-moderate:0";
+    /// XEP-0424 version 0.3
+    RETRACTION_0 = "urn:xmpp:message-retract:0";
     /// XEP-0428
     FALLBACK = "urn:xmpp:fallback:0";
     /// XEP-0431

@@ -72,6 +72,21 @@ def talk(romeo, juliet):
     check("the subject", juliet.take("subject", juliet.messages, lambda p: p.is_muc_subject)[1].subject == "names")
 
 
+def moderation(romeo, juliet):
+    """Debian 12's nbxmpp knows only urn:xmpp:message-moderate:0."""
+    check("the room offers moderation", romeo.ask("MUC", "request_info", ADDRESS).info.has_message_moderation)
+    say(juliet, "a curse")
+    curse = romeo.body("a curse")[1].stanza_ids[0].id
+    romeo.ask("Moderation", "send_retract_request", ADDRESS, curse, "rude")
+    told = juliet.take("moderation", juliet.messages, lambda p: p.moderation)[1].moderation
+    check("a message is moderated", told[:3] == (curse, f"{ROOM}/romeo", "rude"), told)
+    juliet.ask("MAM", "make_query", ADDRESS, queryid="moderated")
+    archived = [p for _, p in juliet.messages if p.mam and p.mam.query_id == "moderated"]
+    moderated = [p.moderation.stanza_id for p in archived if p.moderation]
+    check("the archive has only the moderation", moderated == [curse] and "a curse" not in [p.body for p in archived])
+    juliet.messages.clear()
+
+
 def removal(romeo, juliet):
     """What is said meanwhile juliet reads in the archive."""
     say(romeo, "the last she hears")
@@ -115,4 +130,5 @@ def end(romeo, juliet):
 
 
 parts = [("a room", made), ("invitation", invitation), ("voice", voice), ("talk in a room", talk),
-         ("removal", removal), ("resumption in a room", resumption), ("end of a room", end)]
+         ("moderation", moderation), ("removal", removal), ("resumption in a room", resumption),
+         ("end of a room", end)]

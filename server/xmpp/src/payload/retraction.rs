@@ -1,11 +1,13 @@
 //! XEP-0424: Message Retraction, and XEP-0425: Moderated Message Retraction
+//!
+//! Clients such as Debian 12's Gajim know only version 0.2 of XEP-0425, so a moderation is written in both versions.
 
 use std::borrow::Cow;
 
 use crate::datetime;
 use crate::element::Element;
 use crate::ns;
-use crate::stanza::{Fragment, Stanza};
+use crate::stanza::{Child, Fragment, Stanza};
 
 /// The id of the message that this one takes back.
 pub fn target(stanza: &Stanza) -> Option<String> {
@@ -23,12 +25,16 @@ pub struct Request {
 }
 
 impl Request {
-    /// Reads `<moderate/>`; `None` where it asks for something else than a retraction.
-    pub fn parse(moderate: &Element) -> Option<Request> {
-        moderate.child("retract", ns::RETRACTION)?;
+    /// Reads `<moderate/>`, or version 0.2's `<apply-to/>`. `None` if it asks for something other than a retraction.
+    pub fn parse(payload: &Element) -> Option<Request> {
+        let (moderate, retraction) = match payload.child("moderate", ns::MODERATION_0) {
+            Some(moderate) => (moderate, ns::RETRACTION_0),
+            None => (payload, ns::RETRACTION),
+        };
+        moderate.child("retract", retraction)?;
         Some(Request {
-            id: moderate.attr("id")?.to_owned(),
-            reason: moderate.child_text("reason", ns::MODERATION),
+            id: payload.attr("id")?.to_owned(),
+            reason: moderate.child_text("reason", moderate.ns()),
         })
     }
 }
@@ -61,6 +67,37 @@ impl Moderated<'_> {
             .with_attr("id", id)
             .with_children(self.elements())
     }
+
+    /// Version 0.2's `<moderated/>` around `action`.
+    fn older(&self, action: Element) -> Element {
+        let reason = self.reason;
+        let reason = reason.map(|text| Element::new("reason", ns::MODERATION_0).with_text(text));
+        Element::new("moderated", ns::MODERATION_0)
+            .with_attr("by", self.by)
+            .with_child(action)
+            .with_children(reason)
+    }
+
+    /// Version 0.2's form of [`Moderated::retract`].
+    pub fn older_retract(&self, id: &str) -> Element {
+        Element::new("apply-to", ns::FASTENING)
+            .with_attr("id", id)
+            .with_child(self.older(Element::new("retract", ns::RETRACTION_0)))
+    }
+
+    /// Version 0.2's form of [`retracted`].
+    pub fn older_retracted(&self, unix_micros: i64) -> Element {
+        let retracted = Element::new("retracted", ns::RETRACTION_0);
+        self.older(retracted.with_attr("stamp", datetime::format(unix_micros)))
+    }
+}
+
+/// Whether an element of a message is a tombstone, or announces a moderation in version 0.2. Only a room may send these.
+pub fn is_the_rooms(child: &Child<'_>) -> bool {
+    child.is("retracted", ns::RETRACTION)
+        || child.is("moderated", ns::MODERATION_0)
+        || (child.is("apply-to", ns::FASTENING)
+            && child.element().has("moderated", ns::MODERATION_0))
 }
 
 /// XEP-0424 §4: `<retracted/>`, which stands in the place of what was said. `id`: of the message that took it back.
