@@ -1,6 +1,9 @@
 //! XEP-0433: searches the public rooms of a service.
 
+use std::cmp::Reverse;
+use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use eider_storage::{RoomRecord, RoomsListed};
@@ -14,6 +17,8 @@ use tokio::sync::Semaphore;
 
 use super::config::RoomConfig;
 use super::service::Rooms;
+use super::task::{Known, Task};
+use crate::cluster::peers::messages;
 use crate::errors::storage_error;
 use crate::spec::{Component, Target};
 use crate::xep::{Access, Answer, Request, Route, handler};
@@ -55,18 +60,18 @@ impl Rooms {
         let set = set.map_err(|_| bad())?.unwrap_or_default();
         let after = match &set.position {
             rsm::Position::First => None,
-            rsm::Position::After(id) => Some(BareJid::parse(id).map_err(|_| bad())?),
+            rsm::Position::After(id) => Some(Place::parse(id, &query).ok_or_else(bad)?),
             _ => return Err(StanzaError::new(StanzaCondition::FeatureNotImplemented)),
         };
-        let after = after.and_then(|jid| jid.localpart().map(str::to_owned));
         let limit = set.max.unwrap_or(PAGE_ROOMS).min(PAGE_ROOMS) as usize;
         let busy = || Error::Busy(QUEUE_TIMEOUT.as_secs() as u32).to_error();
         let turn = tokio::time::timeout(QUEUE_TIMEOUT, turn.acquire()).await;
         let _turn = turn.map_err(|_| busy())?;
-        let found = self.find(request.to.as_str(), &query, after, limit).await;
+        let service = request.to.as_str();
+        let found = self.find(service, &query, after, limit).await;
         let found = found.map_err(|error| storage_error(&error))?;
-        let address = |item: &'_ Element| item.attr("address").unwrap_or_default().to_owned();
-        let ends = found.first().map(address).zip(found.last().map(address));
+        let id = |(place, _): &(Place, Element)| place.id(service, &query);
+        let ends = found.first().map(id).zip(found.last().map(id));
         let set = rsm::Page {
             ends: ends
                 .as_ref()
@@ -75,36 +80,143 @@ impl Rooms {
             count: None,
         };
         let set = set.to_element();
-        let result = Element::new("result", ns::CHANNEL_SEARCH).with_children(found);
+        let items = found.into_iter().map(|(_, item)| item);
+        let result = Element::new("result", ns::CHANNEL_SEARCH).with_children(items);
         Ok(Some(result.with_child(set)))
     }
 
-    /// The first `limit` rooms behind a name that are meant, in the order of names.
+    /// The first `limit` matching rooms after a place, in the query's order.
     async fn find(
         &self,
         service: &str,
         query: &Query,
-        mut after: Option<String>,
+        after: Option<Place>,
         limit: usize,
-    ) -> Result<Vec<Element>, eider_storage::Error> {
-        let (mut found, mut looked_at) = (Vec::new(), 0);
-        while found.len() < limit && looked_at < LOOKED_AT_MAX {
-            let listed = RoomsListed::Public;
+    ) -> Result<Vec<(Place, Element)>, eider_storage::Error> {
+        let counts = self.counts(service).await;
+        let mut read = match &after {
+            Some(place) if !query.by_occupants => place.name.clone(),
+            _ => String::new(),
+        };
+        let (mut found, mut looked_at) = (Vec::<(Place, Element)>::new(), 0);
+        // The rooms are read by name, so the fullest can be the last.
+        while (query.by_occupants || found.len() < limit) && looked_at < LOOKED_AT_MAX {
             let storage = &self.0.storage;
-            let page = storage.room_list(service, listed, after.as_deref(), PAGE_ROOMS);
+            let page = storage.room_list(service, RoomsListed::Public, Some(&read), PAGE_ROOMS);
             let page = page.await?;
             let Some(last) = page.last() else { break };
-            after = Some(last.name.clone());
+            read = last.name.clone();
             looked_at += page.len();
-            let rooms = page.iter().filter_map(|room| item(room, service, query));
-            found.extend(rooms.take(limit - found.len()));
+            for room in &page {
+                let occupants = counts.of(&room.name);
+                let place = Place {
+                    occupants: Reverse(occupants.filter(|_| query.by_occupants).unwrap_or(0)),
+                    name: room.name.clone(),
+                };
+                if after.as_ref().is_none_or(|after| *after < place) {
+                    found.extend(item(room, service, query, occupants).map(|item| (place, item)));
+                }
+            }
+            found.sort_by(|a, b| a.0.cmp(&b.0));
+            found.truncate(limit);
         }
         Ok(found)
+    }
+
+    /// The names of a service's occupied public rooms on this member, with their numbers of occupants, the fullest first.
+    pub fn occupant_counts(&self, service: &str) -> Vec<(String, u32)> {
+        let mut rooms = self.0.occupied(service);
+        rooms.sort_by_key(|(_, count)| Reverse(*count));
+        rooms.truncate(LOOKED_AT_MAX);
+        let name = |room: &BareJid| room.localpart().unwrap_or_default().to_owned();
+        rooms
+            .iter()
+            .map(|(room, count)| (name(room), *count))
+            .collect()
+    }
+
+    /// Collects these numbers from all members.
+    async fn counts(&self, service: &str) -> Counts {
+        let message = messages::OccupantCounts {
+            service: service.to_owned(),
+        };
+        let answers = self.0.sessions.peers.ask_all_once_upgraded(&message).await;
+        let is_complete = answers.iter().all(|(_, answer)| answer.is_some());
+        let others = answers
+            .into_iter()
+            .filter_map(|(_, answer)| answer)
+            .flatten();
+        Counts {
+            occupied: others.chain(self.occupant_counts(service)).collect(),
+            is_complete,
+        }
+    }
+}
+
+impl Task {
+    /// Updates the number of occupants that searches show.
+    pub(super) fn list_occupants(&self) {
+        if let Known::Room(room) = &self.known {
+            let count = if room.config.public {
+                room.occupants.len()
+            } else {
+                0
+            };
+            self.listed_occupants.store(count as u32, Ordering::Relaxed);
+        }
+    }
+}
+
+/// The numbers of occupants of a service's rooms.
+struct Counts {
+    occupied: HashMap<String, u32>,
+    /// Whether all members have answered, so that every other room is empty.
+    is_complete: bool,
+}
+
+impl Counts {
+    fn of(&self, name: &str) -> Option<u32> {
+        let count = self.occupied.get(name).copied();
+        count.or(self.is_complete.then_some(0))
+    }
+}
+
+/// A room's place in the results. If they are ordered by address, all rooms count as empty.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    occupants: Reverse<u32>,
+    name: String,
+}
+
+impl Place {
+    /// The id by which a client asks for the next page (XEP-0059).
+    fn id(&self, service: &str, query: &Query) -> String {
+        match query.by_occupants {
+            true => format!("{} {}@{service}", self.occupants.0, self.name),
+            false => format!("{}@{service}", self.name),
+        }
+    }
+
+    fn parse(id: &str, query: &Query) -> Option<Place> {
+        let (occupants, address) = match query.by_occupants {
+            true => id.split_once(' ')?,
+            false => ("0", id),
+        };
+        let address = BareJid::parse(address).ok()?;
+        Some(Place {
+            occupants: Reverse(occupants.parse().ok()?),
+            name: address.localpart().unwrap_or_default().to_owned(),
+        })
     }
 }
 
 /// A room as it is shown, where it is meant.
-fn item(room: &RoomRecord, service: &str, query: &Query) -> Option<Element> {
+fn item(
+    room: &RoomRecord,
+    service: &str,
+    query: &Query,
+    occupants: Option<u32>,
+) -> Option<Element> {
     let jid = BareJid::new(Some(&room.name), service).ok()?;
     let config: RoomConfig = serde_json::from_slice(&room.settings.config).ok()?;
     let name = match config.name.as_str() {
@@ -118,6 +230,7 @@ fn item(room: &RoomRecord, service: &str, query: &Query) -> Option<Element> {
         language: &config.language,
         is_open: !config.members_only && config.password.is_none(),
         shows_jids: config.shows_jids,
+        occupants,
     };
     query.finds(&channel).then(|| channel.to_element())
 }

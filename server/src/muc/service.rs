@@ -2,6 +2,7 @@
 //! tasks. A room is loaded on demand, when the first job for it arrives.
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use aws_lc_rs::hmac;
@@ -77,6 +78,13 @@ pub struct RoomsParts {
     pub metrics: Arc<Metrics>,
 }
 
+/// A room whose task is running.
+struct Running {
+    queue: mpsc::Sender<Job>,
+    /// Its number of occupants if it is public, and otherwise 0.
+    occupants: Arc<AtomicU32>,
+}
+
 /// State and dependencies shared by the tasks of all rooms.
 pub struct Shared {
     pub(super) config: ConfigWatch,
@@ -94,7 +102,7 @@ pub struct Shared {
     archives: Archives,
     /// The IQ handlers. The reference is weak because some of the handlers hold this service.
     routes: OnceLock<Weak<Routes>>,
-    rooms: Mutex<HashMap<BareJid, mpsc::Sender<Job>, RandomState>>,
+    rooms: Mutex<HashMap<BareJid, Running, RandomState>>,
     /// Limits how fast each account creates rooms.
     pub(super) pace: Mutex<Pace>,
     pub(super) recent: Mutex<Recent>,
@@ -321,20 +329,20 @@ impl Shared {
     ) -> Vec<mpsc::Sender<Job>> {
         let mut rooms = self.rooms.lock();
         let taken = rooms.extract_if(|room, _| is_taken(room));
-        taken.map(|(_, queue)| queue).collect()
+        taken.map(|(_, running)| running.queue).collect()
     }
 
     /// Returns a room's job queue, and starts its task if necessary. The queue is closed if this member does not serve the room.
     fn queue(self: &Arc<Self>, room: &BareJid) -> mpsc::Sender<Job> {
         let mut rooms = self.rooms.lock();
-        if let Some(queue) = rooms.get(room).filter(|queue| !queue.is_closed()) {
-            return queue.clone();
+        if let Some(running) = rooms.get(room).filter(|one| !one.queue.is_closed()) {
+            return running.queue.clone();
         }
         let (queue, jobs) = mpsc::channel(JOBS_MAX);
         if self.is_served(room) {
-            rooms.insert(room.clone(), queue.clone());
-            let (shared, jid) = (self.clone(), room.clone());
-            let task = Task::new(shared.clone(), jid.clone(), jobs);
+            let task = Task::new(self.clone(), room.clone(), jobs);
+            let (queue, occupants) = (queue.clone(), task.listed_occupants.clone());
+            rooms.insert(room.clone(), Running { queue, occupants });
             let counted = Counted::new(&self.metrics.rooms);
             self.tasks.spawn(async move {
                 task.run().await;
@@ -389,6 +397,18 @@ impl Shared {
         let rooms = self.rooms.lock();
         let rooms = rooms.keys().filter(|room| is_wanted(room));
         rooms.cloned().collect()
+    }
+
+    /// The occupied public rooms of a service on this member, each with its number of occupants.
+    pub(super) fn occupied(&self, service: &str) -> Vec<(BareJid, u32)> {
+        let rooms = self.rooms.lock();
+        let counts = rooms
+            .iter()
+            .map(|(room, one)| (room, one.occupants.load(Ordering::Relaxed)));
+        let occupied = counts.filter(|(room, count)| *count > 0 && room.domain() == service);
+        occupied
+            .map(|(room, count)| (room.clone(), count))
+            .collect()
     }
 
     /// §17.4: answers a request to an occupant from its account (for example for the vCard) instead of from its client.

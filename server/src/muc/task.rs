@@ -7,6 +7,7 @@ use std::collections::{HashMap, VecDeque};
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use eider_storage::{RoomGone, RoomOccupant};
@@ -143,6 +144,8 @@ pub struct Task {
     pub(super) awaits_absent: Option<Instant>,
     /// When the room was loaded.
     pub(super) loaded_at: Instant,
+    /// The number of occupants that searches show.
+    pub(super) listed_occupants: Arc<AtomicU32>,
 }
 
 impl Task {
@@ -168,6 +171,7 @@ impl Task {
             given_up: HashMap::new(),
             awaits_absent: None,
             loaded_at: Instant::now(),
+            listed_occupants: Arc::default(),
         }
     }
 
@@ -431,8 +435,10 @@ impl Task {
     /// Carries out effects, and those that they produce. An effect that completes later takes `done` and notifies it then.
     async fn carry_all(&mut self, out: Effects, done: &mut Option<oneshot::Sender<Stored>>) {
         let mut queue = VecDeque::from(out.0);
+        self.list_occupants();
         while let Some(effect) = queue.pop_front() {
             let more = self.carry(effect, &mut queue, done).await;
+            self.list_occupants();
             queue.extend(more.0);
         }
         if matches!(&self.known, Known::Room(room) if room.is_over()) {

@@ -10,8 +10,8 @@ pub const SPEC: Spec = Spec {
     number: 433,
     name: "Extended Channel Search",
     version: "0.1.0",
-    status: Status::Partial,
-    note: "results are sorted by address and have no occupant counts",
+    status: Status::Complete,
+    note: "one request searches up to 10,000 public rooms",
     features: &[(Target::Component(Component::Rooms), ns::CHANNEL_SEARCH)],
     switch: Some(Feature::Rooms),
 };

@@ -328,6 +328,9 @@ protocol::messages! {
 
     /// Brings an account in line with its shared groups. The database records whether that has succeeded.
     57 => ApplyGroups { account: BareJid } -> ();
+
+    /// Lists the names of a service's occupied public rooms on a run, with their numbers of occupants.
+    58 => OccupantCounts { service: String } -> Json<Vec<(String, u32)>>;
 }
 
 /// Encodes a message or a reply with postcard.

@@ -372,6 +372,11 @@ fn federation(lines: &mut Lines) {
     lines.add(messages::HookStates { reload: true }, [vec![state]]);
     let account = bare("a@h");
     lines.add(messages::ApplyGroups { account }, [()]);
+    let service = "c".to_owned();
+    lines.add(
+        messages::OccupantCounts { service },
+        [vec![("r".to_owned(), 2)]],
+    );
     lines.add(messages::HostsChanged { host: "h".into() }, [true]);
     let (host, text) = ("h".to_owned(), "t".to_owned());
     lines.add(messages::Announce { host, text }, [7]);

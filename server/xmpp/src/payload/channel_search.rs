@@ -1,12 +1,14 @@
-//! XEP-0433: Extended Channel Search, by address
+//! XEP-0433: Extended Channel Search
 
 use crate::element::Element;
 use crate::error::{ErrorType, StanzaCondition, StanzaError};
 use crate::ns;
 use crate::payload::data_forms::{Field, FieldKind, Form, FormKind};
 
-/// §6.1: the order that a search has.
+/// §6.1: the default order.
 const BY_ADDRESS: &str = "{urn:xmpp:channel-search:0:order}address";
+/// §6.1: the rooms with the most occupants come first.
+const BY_OCCUPANTS: &str = "{urn:xmpp:channel-search:0:order}nusers";
 /// §6.2: what kind of channels there are.
 const ROOMS: &str = "xep-0045";
 /// §6.1: where words are looked for.
@@ -25,6 +27,8 @@ pub struct Query {
     pub places: [bool; 3],
     /// Whether rooms are wanted (XEP-0045).
     pub rooms: bool,
+    /// Whether the results are ordered by their number of occupants instead of their address.
+    pub by_occupants: bool,
 }
 
 /// §4.2.2: why there is no answer.
@@ -102,7 +106,11 @@ pub fn form() -> Element {
     let key = field("key", FieldKind::ListSingle, "Sort results by");
     let form = places.fold(form, Form::with);
     let form = form.with(types.value(ROOMS).option(ROOMS));
-    let form = form.with(key.value(BY_ADDRESS).option(BY_ADDRESS));
+    let form = form.with(
+        key.value(BY_ADDRESS)
+            .option(BY_ADDRESS)
+            .option(BY_OCCUPANTS),
+    );
     Element::new("search", ns::CHANNEL_SEARCH).with_child(form.to_element())
 }
 
@@ -117,9 +125,11 @@ impl Query {
         if !is_typed || form.kind != FormKind::Submit {
             return Err(Error::Form);
         }
-        if form.value("key").is_some_and(|key| key != BY_ADDRESS) {
-            return Err(Error::SortKey);
-        }
+        let by_occupants = match form.value("key") {
+            None | Some(BY_ADDRESS) => false,
+            Some(BY_OCCUPANTS) => true,
+            Some(_) => return Err(Error::SortKey),
+        };
         let text = form.value("q").filter(|text| !text.is_empty());
         let wants_all = form.boolean("all").unwrap_or(false);
         let words = match (text, wants_all) {
@@ -140,6 +150,7 @@ impl Query {
         let types = form.field("types").map(|field| &field.values);
         Ok(Query {
             words,
+            by_occupants,
             places: PLACES.map(|(var, _)| form.boolean(var).unwrap_or(true)),
             rooms: types.is_none_or(|types| types.iter().any(|one| one == ROOMS)),
         })
@@ -173,6 +184,8 @@ pub struct Channel<'a> {
     pub is_open: bool,
     /// Whether occupants see each other's real JIDs.
     pub shows_jids: bool,
+    /// Its number of occupants, if that is known.
+    pub occupants: Option<u32>,
 }
 
 impl Channel<'_> {
@@ -182,10 +195,15 @@ impl Channel<'_> {
             true => "{urn:xmpp:channel-search:0:anonymity}none",
             false => "muc_semianonymous",
         };
+        let occupants = self
+            .occupants
+            .map(|count| count.to_string())
+            .unwrap_or_default();
         let texts = [
             ("name", self.name),
             ("description", self.description),
             ("language", self.language),
+            ("nusers", occupants.as_str()),
             ("service-type", ROOMS),
             ("is-open", if self.is_open { "true" } else { "" }),
             ("anonymity-mode", anonymity),
@@ -216,8 +234,7 @@ mod tests {
         assert_eq!(parse(&[("q", " - ")]), Err(Error::Words));
         let both = [("q", "witch"), ("all", "1")];
         assert_eq!(parse(&both), Err(Error::Conflict));
-        let by_users = "{urn:xmpp:channel-search:0:order}nusers";
-        assert_eq!(parse(&[("key", by_users)]), Err(Error::SortKey));
+        assert_eq!(parse(&[("key", "age")]), Err(Error::SortKey));
         // An unchanged template has an empty field.
         assert!(parse(&[("q", ""), ("all", "true")]).is_ok_and(|query| query.words.is_empty()));
         assert_eq!(Query::parse(&form()), Err(Error::Form));
@@ -232,6 +249,7 @@ mod tests {
             language: "",
             is_open: true,
             shows_jids: false,
+            occupants: None,
         };
         let finds = |fields: &[(&str, &str)]| parse(fields).expect("valid").finds(&cave);
         assert!(finds(&[("q", "DARK witches coven")]));

@@ -189,6 +189,12 @@ impl Handle<Dispatcher> for messages::RoomOrder {
     }
 }
 
+impl Handle<Dispatcher> for messages::OccupantCounts {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.parts.router.rooms().occupant_counts(&self.service));
+    }
+}
+
 impl Handle<Dispatcher> for messages::Change {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let (changes, config) = (home.changes.clone(), home.parts.config.borrow().clone());
