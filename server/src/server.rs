@@ -300,6 +300,7 @@ impl Begun {
             alerts: self.alerts.clone(),
             hooks: core.parts.sessions.hooks.clone(),
             actor: core.parts.router.clone(),
+            rooms: core.parts.router.rooms().clone(),
             attempts: attempts.clone(),
             audit: self.internal.audit.clone(),
             console_links: self.internal.links.clone(),

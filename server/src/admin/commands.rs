@@ -28,6 +28,7 @@ use crate::gateways::Components;
 use crate::hooks::Hooks;
 use crate::lifecycle::Lifecycle;
 use crate::metrics::Metrics;
+use crate::muc::Rooms;
 use crate::s2s::Federation;
 use crate::services::acting::Actor;
 use crate::tls::TlsContext;
@@ -48,6 +49,8 @@ pub struct Live {
     pub hooks: Hooks,
     /// Sends stanzas in the name of its accounts and hosts.
     pub actor: Arc<dyn Actor>,
+    /// Its group chats.
+    pub rooms: Rooms,
     /// Tries to log in to it.
     pub attempts: Arc<Attempts>,
     /// Its audit entries that wait for the database.

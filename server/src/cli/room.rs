@@ -1,10 +1,11 @@
 //! `eider room`: lists, creates, changes and destroys group chat rooms (XEP-0045).
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 
 use super::page::Page;
 use super::request::ask;
 use super::{Global, output};
+use crate::admin::operations::retraction::RoomRetract;
 use crate::admin::operations::rooms::{
     RoomAffiliations, RoomCreate, RoomDestroy, RoomList, RoomSet, RoomShow,
 };
@@ -71,6 +72,8 @@ pub enum Room {
         #[arg(long, value_name = "JID")]
         outcast: Vec<String>,
     },
+    /// Retract all messages that a user has sent in rooms; if it is interrupted, run it again
+    Retract(Retract),
     /// Delete a room and its archive; the name of a persistent room is reserved for 30 days
     Destroy {
         /// The room, for example team@conference.example.org
@@ -82,6 +85,19 @@ pub enum Room {
         #[arg(long)]
         reason: Option<String>,
     },
+}
+
+/// The arguments of `eider room retract`.
+#[derive(Debug, Args)]
+pub struct Retract {
+    /// The user's real address, on any server; the account need not exist any more
+    sender: String,
+    /// Retract only in the rooms of this host
+    #[arg(long)]
+    host: Option<String>,
+    /// The reason to show to occupants
+    #[arg(long)]
+    reason: Option<String>,
 }
 
 /// Runs the subcommand.
@@ -144,6 +160,7 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
             let info: RoomInfo = ask(global, request).await?;
             show(global, &info);
         }
+        Room::Retract(arguments) => retract(global, arguments).await?,
         Room::Destroy { room, to, reason } => {
             let request = RoomDestroy { room, to, reason };
             let info: RoomInfo = ask(global, request).await?;
@@ -152,6 +169,23 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
                 false => output::line(format_args!("{} was destroyed", info.room)),
             }
         }
+    }
+    Ok(())
+}
+
+async fn retract(global: &Global, arguments: Retract) -> Result<(), Failure> {
+    let request = RoomRetract {
+        sender: arguments.sender,
+        host: arguments.host,
+        reason: arguments.reason,
+    };
+    let done = ask(global, request).await?;
+    match global.json {
+        true => output::json(&done),
+        false => output::line(format_args!(
+            "{}: messages retracted: {}; rooms: {}",
+            done.sender, done.messages, done.rooms
+        )),
     }
     Ok(())
 }

@@ -10,6 +10,7 @@ mod affiliation;
 mod anonymity;
 mod avatar;
 mod ban_lists;
+mod bulk_retraction;
 mod catch_up;
 mod change;
 mod closing;

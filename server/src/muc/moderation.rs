@@ -295,7 +295,7 @@ impl Task {
         Ok(())
     }
 
-    async fn rows(
+    pub(super) async fn rows(
         &self,
         room: AccountId,
         filter: &ArchiveFilter,

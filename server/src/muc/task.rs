@@ -19,6 +19,7 @@ use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
+use super::bulk_retraction::Order;
 use super::catch_up::MissedPage;
 use super::closing::Inside;
 use super::delivery;
@@ -64,6 +65,8 @@ pub enum What {
     Absent,
     /// Stanzas for these federated users may have been lost.
     Missed(Visitors),
+    /// An administrator retracts one sender's messages.
+    RetractPage(Box<Order>),
     /// The room's slot moves to another member, so the task must stop.
     Close,
 }
@@ -323,6 +326,10 @@ impl Task {
                 Ok(None) => Event::Received(ask, own),
                 known => return self.carry_out(self.repeat(&ask, known), done).await,
             },
+            What::RetractPage(order) => {
+                Box::pin(self.retract_page(*order)).await;
+                return self.carry_out(Effects::default(), done).await;
+            }
             of_clients => {
                 let out = self.tell_client(of_clients).await;
                 return self.carry_out(out, done).await;
@@ -391,7 +398,11 @@ impl Task {
                 What::MaybeResent(ask, ..) => out.refuse(&ask, &unconfirmed()),
                 // The client may have missed something that no other job would make the room send, so this is retried.
                 what @ (What::Awake(_) | What::Back(..) | What::Missed(_)) => self.later(what),
-                What::Event(_) | What::Read(..) | What::Absent | What::Close => {}
+                What::Event(_)
+                | What::Read(..)
+                | What::Absent
+                | What::RetractPage(_)
+                | What::Close => {}
             }
             self.carry_out(out, done).await;
         }

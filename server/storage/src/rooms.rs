@@ -180,6 +180,15 @@ pub trait Rooms {
         limit: u32,
     ) -> Result<Vec<RoomRecord>, Error>;
 
+    /// Like [`Rooms::room_list`], for the rooms whose archive has a message from the bare JID `sender`.
+    async fn room_list_with_sender(
+        &self,
+        service: &str,
+        sender: &str,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<RoomRecord>, Error>;
+
     /// Rooms of a service in which `jid` is an owner, admin or member, and nobody else is.
     async fn room_list_sole(&self, service: &str, jid: &str) -> Result<Vec<RoomRecord>, Error>;
 }

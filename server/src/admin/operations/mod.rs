@@ -54,6 +54,7 @@ pub mod notices;
 pub mod pubsub;
 pub mod reports;
 mod request;
+pub mod retraction;
 pub mod rooms;
 pub mod rosters;
 pub mod server;
@@ -103,6 +104,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         notices::OPERATIONS,
         pubsub::OPERATIONS,
         reports::OPERATIONS,
+        retraction::OPERATIONS,
         rooms::OPERATIONS,
         rosters::OPERATIONS,
         server::OPERATIONS,

@@ -225,6 +225,15 @@ fn presence(lines: &mut Lines) {
 }
 
 fn rooms(lines: &mut Lines) {
+    let (service, counts) = ("c".to_owned(), vec![("r".to_owned(), 2)]);
+    lines.add(messages::OccupantCounts { service }, [counts]);
+    let page = messages::RetractPage {
+        room: bare("r@c"),
+        sender: bare("a@h"),
+        reason: None,
+        after: 1,
+    };
+    lines.add(page, [(2, Some(3))]);
     lines.acked(messages::Back {
         who: who(),
         address: jid("r@m/n"),
@@ -372,11 +381,6 @@ fn federation(lines: &mut Lines) {
     lines.add(messages::HookStates { reload: true }, [vec![state]]);
     let account = bare("a@h");
     lines.add(messages::ApplyGroups { account }, [()]);
-    let service = "c".to_owned();
-    lines.add(
-        messages::OccupantCounts { service },
-        [vec![("r".to_owned(), 2)]],
-    );
     lines.add(messages::HostsChanged { host: "h".into() }, [true]);
     let (host, text) = ("h".to_owned(), "t".to_owned());
     lines.add(messages::Announce { host, text }, [7]);

@@ -348,6 +348,23 @@ impl Rooms for Postgres {
         rows.iter().map(record).collect()
     }
 
+    async fn room_list_with_sender(
+        &self,
+        service: &str,
+        sender: &str,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<RoomRecord>, Error> {
+        // `OFFSET 0` keeps the planner from turning this into a join that scans the whole archive.
+        let sql = room!(
+            "service = $1 AND name > $2
+             AND EXISTS (SELECT 1 FROM archive WHERE owner = room.id AND peer = $3 OFFSET 0) ORDER BY name LIMIT $4"
+        );
+        let statement = sqlx::query(sql).bind(service).bind(after).bind(sender);
+        let rows = self.all(statement.bind(i64::from(limit))).await?;
+        rows.iter().map(record).collect()
+    }
+
     async fn room_list_sole(&self, service: &str, jid: &str) -> Result<Vec<RoomRecord>, Error> {
         let sql = room!(
             "service = $1 AND id IN

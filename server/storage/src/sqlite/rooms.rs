@@ -302,6 +302,22 @@ impl Rooms for Sqlite {
             .await
     }
 
+    async fn room_list_with_sender(
+        &self,
+        service: &str,
+        sender: &str,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<RoomRecord>, Error> {
+        let (service, sender, after) = (service.to_owned(), sender.to_owned(), after.to_owned());
+        let sql = format!(
+            "{ROOM} WHERE service = ?1 AND name > ?2
+             AND EXISTS (SELECT 1 FROM archive WHERE owner = room.id AND peer = ?3) ORDER BY name LIMIT ?4"
+        );
+        self.read(move |c| all(c, &sql, params![service, after, sender, limit], record))
+            .await
+    }
+
     async fn room_list_sole(&self, service: &str, jid: &str) -> Result<Vec<RoomRecord>, Error> {
         let (service, jid) = (service.to_owned(), jid.to_owned());
         let sql = format!(

@@ -43,6 +43,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let table = Table::new(&columns, rows, empty).pages(pages);
     let search = visit.filter("prefix", "Address starts with");
     Ok(Page::new("Rooms", &format!("The group chats of {host}."))
+        .action(visit.action("Retract messages", "room-retract", &[("host", &host)]))
         .action(visit.primary("Create room", "room-create", &[]))
         .filter(visit.host_filter(false))
         .filter(Some(search.control("search")))
