@@ -24,10 +24,11 @@ pub enum Upload {
     },
     /// Delete a file
     Delete {
-        /// The account, for example anna@example.org
-        account: String,
-        /// The id from `eider upload list`
-        id: String,
+        /// The file's URL, or its id from `eider upload list`
+        file: String,
+        /// Delete it only if an account of this host has uploaded it
+        #[arg(long)]
+        host: Option<String>,
     },
 }
 
@@ -59,8 +60,8 @@ pub async fn run(global: &Global, command: Upload) -> Result<(), Failure> {
             .await?;
             list(global, &page.cut(files, "files", |file| &file.id));
         }
-        Upload::Delete { account, id } => {
-            let deleted = ask(global, UploadDelete { account, id }).await?;
+        Upload::Delete { file, host } => {
+            let deleted = ask(global, UploadDelete { file, host }).await?;
             match global.json {
                 true => output::json(&deleted),
                 false => output::line("the file was deleted"),

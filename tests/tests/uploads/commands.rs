@@ -1,6 +1,6 @@
 //! `eider upload` lists and deletes the files of an account.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 
 use super::bench::{Bench, Place, slot};
 use crate::commands::{pages, refused, run};
@@ -17,19 +17,28 @@ async fn files_are_listed_and_deleted() -> Result<()> {
     let ids = pages(server, "upload list anna@localhost", "id", "id")?;
     ensure!(ids.len() == 3 && ids.is_sorted(), "{ids:?}");
 
-    run(server, "user add bert@localhost", "pencil\n").await?;
-    let (delete, id) = ("upload delete", &ids[0]);
+    let by_id = &ids[0];
+    let by_url = urls
+        .iter()
+        .find(|url| url.contains(&ids[1]))
+        .context("no URL")?;
+    let of_other_host = format!("upload delete {by_url} --host other.localhost");
+    refused(server, &of_other_host, "no such file").await?;
     refused(
         server,
-        &format!("{delete} bert@localhost -- {id}"),
-        "no such file",
+        "upload delete https://localhost/a.txt",
+        "neither the URL",
     )
     .await?;
-    run(server, &format!("{delete} anna@localhost -- {id}"), "").await?;
-    ensure!(pages(server, "upload list anna@localhost", "id", "id")? == ids[1..]);
+    run(server, &format!("upload delete {by_id}"), "").await?;
+    // This is how clients link to an encrypted file.
+    let encrypted = format!("{}#00ff", by_url.replace("https:", "aesgcm:"));
+    run(server, &format!("upload delete {encrypted}"), "").await?;
+    refused(server, &format!("upload delete {by_url}"), "no such file").await?;
+    ensure!(pages(server, "upload list anna@localhost", "id", "id")? == ids[2..]);
     for url in &urls {
-        let expected = if url.contains(id) { 404 } else { 200 };
+        let expected = if url.contains(&ids[2]) { 200 } else { 404 };
         ensure!(browser.get(url, "").await?.status == expected, "{url}");
     }
-    Ok(())
+    bench.until_files(1).await
 }

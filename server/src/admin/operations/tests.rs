@@ -105,7 +105,7 @@ audit-list {"request":"audit-list","host":"one.example","after":"1","limit":5}
 certificate-renew {"request":"certificate-renew","host":"one.example"}
 transfer-list {"request":"transfer-list","host":"one.example","account":"a@one.example","month":"2026-03","limit":5}
 upload-list {"request":"upload-list","account":"a@one.example","after":"1","limit":5}
-upload-delete {"request":"upload-delete","account":"a@one.example","id":"hunter2"}
+upload-delete {"request":"upload-delete","file":"hunter2","host":"one.example"}
 upload-slot {"request":"upload-slot","host":"one.example"}
 cluster-status {"request":"cluster","seen_here":true}
 cluster-remove {"request":"cluster-remove","member":"1"}

@@ -7,9 +7,10 @@ use serde_json::{Value, json};
 use super::{Context, Declaration, Entry, Needs, Operation, Paging};
 use crate::admin::accounts::date;
 use crate::admin::paging::Page;
-use crate::admin::protocol::{Count, Failure, FailureKind};
+use crate::admin::protocol::{Failure, FailureKind};
 use crate::admin::uploads::{self, Slot};
 use crate::clock;
+use crate::uploads::store;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<UploadSlot>(),
@@ -36,10 +37,10 @@ inputs! {
 
     /// Makes a file expire at once. Maintenance then removes its content.
     pub struct UploadDelete {
-        /// The account's bare JID.
-        pub account: String,
-        /// The file's id. Anyone who knows it can download the file, so it is not logged.
-        pub id: String,
+        /// The file's URL or id. Anyone who knows it can download the file, so it is not logged.
+        pub file: String,
+        /// Only if an account of this host has uploaded it.
+        pub host: Option<String>,
     }
 }
 
@@ -93,33 +94,57 @@ impl Operation for UploadList {
 }
 
 impl Operation for UploadDelete {
-    type Output = Count;
+    type Output = DeletedFile;
     const DECLARATION: Declaration =
         Declaration::changes("uploads", "upload-delete").needs(Needs::Database);
 
     fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
+        Vec::from_iter(self.host.as_deref())
     }
 
     fn audit(&self) -> Value {
-        json!({ "account": self.account })
+        json!({ "host": self.host })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let account = context.account(&self.account)?;
-        let owner = context.account_id(&account).await?;
-        let (jid, now) = (account.jid(), clock::timestamp());
-        if !context
-            .storage()
-            .upload_expire(owner, &self.id, now)
+        let id = file_id(&self.file).ok_or_else(|| {
+            let what = "this is neither the URL nor the id of an uploaded file";
+            Failure::new(FailureKind::Usage, what)
+                .hint(format!("a file's URL contains {}/ID/", store::PATH))
+        })?;
+        let missing = || Failure::new(FailureKind::NotFound, "there is no such file");
+        let storage = context.storage();
+        let found = storage.upload_get(id).await?;
+        let found = found.filter(|file| self.host.as_ref().is_none_or(|host| *host == file.host));
+        let file = found.ok_or_else(missing)?;
+        if !storage
+            .upload_expire(file.account, id, clock::timestamp())
             .await?
         {
-            let failure = Failure::new(FailureKind::NotFound, format!("{jid} has no such file"));
-            return Err(failure.hint(format!("eider upload list {jid}")));
+            return Err(missing());
         }
-        tracing::info!(account = jid, "uploaded file deleted by command");
-        Ok(Count { count: 1 })
+        tracing::info!(host = file.host, "uploaded file deleted by command");
+        Ok(DeletedFile {
+            host: file.host,
+            name: file.name,
+        })
     }
+}
+
+/// The id in a file's URL, whatever its scheme and host, or the text itself if that is an id.
+fn file_id(text: &str) -> Option<&str> {
+    let marker = format!("{}/", store::PATH);
+    let mut candidates = text.trim().split(marker.as_str());
+    candidates.find_map(|rest| rest.split('/').next().filter(|id| store::is_id(id)))
+}
+
+/// A file that has been deleted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct DeletedFile {
+    /// The host of the account that uploaded it.
+    pub host: String,
+    /// Its name, as the client sent it.
+    pub name: String,
 }
 
 /// One uploaded file.

@@ -263,7 +263,8 @@ async fn files(visit: &Visit, account: &str) -> Option<Section> {
     Section::of("Uploads", found, |mut found| {
         let pages = visit.pages(&mut found, |one| one.id.clone());
         let rows = found.iter().map(|one| {
-            let fixed = [("account", account), ("id", one.id.as_str())];
+            let host = account.rsplit('@').next().unwrap_or_default();
+            let fixed = [("host", host), ("file", one.id.as_str())];
             [
                 text(&one.name),
                 cell::size(one.bytes),
@@ -294,6 +295,7 @@ pub async fn uploads(visit: Visit) -> Result<Page, Failure> {
         ]
     });
     let table = Table::new(&["Account", "Last logout", ""], rows, empty(&visit)).pages(pages);
-    let page = Page::new("Uploads", "Choose an account to see or delete its files.");
+    let page = Page::new("Uploads", "Choose an account to see or delete its files.")
+        .action(visit.action("Delete by URL", "upload-delete", &[]));
     Ok(with_filters(&visit, page.section(Section::new("", table))))
 }
