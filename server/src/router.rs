@@ -16,6 +16,7 @@ mod write_order;
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_storage::Storage;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
@@ -48,6 +49,7 @@ use crate::sessions::resends::Resends;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::Component;
 use crate::xep::pep::{Pep, decides_on_subscription};
+use crate::xep::received_reports::ReceivedReports;
 use crate::xep::{Routes, request_kind};
 
 use pending_requests::PendingRequests;
@@ -123,6 +125,7 @@ pub struct Router {
     policy: Arc<Policy>,
     remote_domains: Arc<RemoteDomains>,
     asks: PendingRequests,
+    reports: ReceivedReports,
     write_order: Arc<write_order::WriteOrder>,
 }
 
@@ -130,6 +133,8 @@ pub struct Router {
 pub struct RouterParts {
     /// The current configuration.
     pub config: ConfigWatch,
+    /// The database.
+    pub storage: Arc<dyn Storage>,
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
     /// The account cache.
@@ -199,6 +204,7 @@ impl Router {
             policy: parts.policy,
             remote_domains: parts.remote_domains,
             asks: PendingRequests::default(),
+            reports: ReceivedReports::new(parts.storage),
         }
     }
 

@@ -301,6 +301,8 @@ impl Begun {
             hooks: core.parts.sessions.hooks.clone(),
             actor: core.parts.router.clone(),
             rooms: core.parts.router.rooms().clone(),
+            stanza_ids: core.parts.stanza_ids.clone(),
+            remote_domains: core.dispatcher.remote_domains.clone(),
             attempts: attempts.clone(),
             audit: self.internal.audit.clone(),
             console_links: self.internal.links.clone(),

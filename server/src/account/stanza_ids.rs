@@ -38,6 +38,12 @@ impl StanzaIds {
             .seal(owner.0.cast_unsigned(), position.cast_unsigned())
     }
 
+    /// The owner and the position of an id. An id that this server has not issued gives `None`, or a row that does not exist.
+    pub fn locate(&self, id: &str) -> Option<(AccountId, i64)> {
+        let (owner, position) = self.0.open(id)?;
+        Some((AccountId(owner.cast_signed()), position.cast_signed()))
+    }
+
     /// The position that an id stands for, or `None` if the id is not from this owner's archive.
     pub fn decode(&self, owner: AccountId, id: &str) -> Option<i64> {
         let (id_owner, position) = self.0.open(id)?;

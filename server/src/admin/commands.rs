@@ -21,7 +21,9 @@ use super::protocol::{ClusterStatus, Failure, FailureKind, NameHome, Reply, Talk
 use super::reload::Reloader;
 use crate::access::Attempts;
 use crate::account::changes::AccountChanges;
+use crate::account::federation::RemoteDomains;
 use crate::account::notices::Notices;
+use crate::account::stanza_ids::StanzaIds;
 use crate::calls::Calls;
 use crate::config::{Config, ConfigWatch};
 use crate::gateways::Components;
@@ -51,6 +53,10 @@ pub struct Live {
     pub actor: Arc<dyn Actor>,
     /// Its group chats.
     pub rooms: Rooms,
+    /// Decodes its stanza-ids.
+    pub stanza_ids: Arc<StanzaIds>,
+    /// Sends its requests to other servers.
+    pub remote_domains: Arc<RemoteDomains>,
     /// Tries to log in to it.
     pub attempts: Arc<Attempts>,
     /// Its audit entries that wait for the database.

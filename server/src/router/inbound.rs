@@ -23,6 +23,7 @@ use crate::config::Config;
 use crate::destination::Destination;
 use crate::sessions::SessionHandle;
 use crate::sessions::federation::{InboundRoute, Outbound, StreamNews};
+use crate::xep::received_reports::is_report;
 use crate::xep::request_kind;
 
 fn may_be_kept(stanza: &Stanza) -> bool {
@@ -215,7 +216,16 @@ impl Router {
         if self.refuse_separated(&visitor, &stanza) {
             return;
         }
-        if let Err(error) = self.strangers(&config, from, to, &stanza).await {
+        let checked = match destination {
+            Destination::Server(host) if is_report(&stanza, host) => {
+                match Box::pin(self.reports.take(&config, host, from, &stanza)).await {
+                    Ok(()) => return,
+                    refused => refused,
+                }
+            }
+            _ => self.strangers(&config, from, to, &stanza).await,
+        };
+        if let Err(error) = checked {
             self.metrics.stanza_error(&error);
             return refuse(&visitor, &stanza, &error);
         }

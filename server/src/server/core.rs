@@ -345,6 +345,7 @@ async fn parts(
         extend(&presence, base, &delivery, &writer, remote_domains).await?;
     let router = Arc::new(Router::new(RouterParts {
         config: config.clone(),
+        storage: storage.clone(),
         sessions: sessions.clone(),
         facts: facts.clone(),
         rosters: rosters.clone(),

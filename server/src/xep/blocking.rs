@@ -39,7 +39,7 @@ pub const REPORTS_SPEC: Spec = Spec {
     name: "Blocking Command Reports",
     version: "0.4.1",
     status: Status::Complete,
-    note: "reports are stored for administrators and are not forwarded",
+    note: "administrators can forward a report if the reporter has agreed",
     features: &[(Target::Server, ns::REPORTING)],
     switch: Some(Feature::Blocking),
 };
@@ -192,6 +192,9 @@ impl Blocking {
                 reason: said.reason,
                 text: said.text,
                 messages: said.messages,
+                to_origin: said.to_origin,
+                to_third_party: said.to_third_party,
+                ..Report::default()
             };
             let most = request.config.limits.abuse_reports;
             let added = async {

@@ -32,6 +32,7 @@ pub mod privacy;
 pub mod private;
 pub mod published;
 pub mod push;
+pub mod received_reports;
 pub mod register;
 pub mod result_sets;
 pub mod retraction;

@@ -95,7 +95,7 @@ pub use pubsub_collections::{
 };
 pub use pubsub_events::{PubsubEvent, PubsubEvents, PubsubSubscriber};
 pub use push::{Push, PushDue, PushRegistration};
-pub use reports::{Report, Reports};
+pub use reports::{Report, ReportMark, Reports};
 pub use rooms::{
     RoomAffiliation, RoomFound, RoomGone, RoomOccupant, RoomRecord, RoomSettings, Rooms,
     RoomsListed,

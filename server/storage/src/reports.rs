@@ -5,14 +5,14 @@ use async_trait::async_trait;
 use crate::{Error, HookEvent, Timestamp};
 
 /// One report.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Report {
     /// Given by who stores it: no other report has it.
     pub id: String,
-    /// The host of the account that reports.
+    /// The host whose administrators see it.
     pub host: String,
     pub at: Timestamp,
-    /// Bare JID.
+    /// A bare JID, or the domain of the server that has forwarded it.
     pub reporter: String,
     /// Whom it has blocked.
     pub reported: String,
@@ -22,12 +22,36 @@ pub struct Report {
     pub text: String,
     /// Stanza-ids of the messages that it is about, in the account's archive.
     pub messages: Vec<String>,
+    /// Whether the reporter allows forwarding it to the reported account's server.
+    pub to_origin: bool,
+    /// Whether the reporter allows forwarding it to third parties.
+    pub to_third_party: bool,
+    /// Whether another server has forwarded it.
+    pub is_received: bool,
+    /// The `<forwarded/>` messages that came with a received report.
+    pub evidence: String,
+    pub forwarded_at: Option<Timestamp>,
+    pub closed_at: Option<Timestamp>,
+}
+
+impl Report {
+    /// The column `consent`.
+    pub(crate) fn consent(&self) -> i64 {
+        i64::from(self.to_origin) + 2 * i64::from(self.to_third_party)
+    }
+}
+
+/// What an administrator has done with a report.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReportMark {
+    Forwarded,
+    Closed,
 }
 
 /// Storage of the spam and abuse reports that administrators can list.
 #[async_trait]
 pub trait Reports {
-    /// Keeps a report; of its host the newest `reports_max` stay.
+    /// Keeps a report; of its host the newest `reports_max` stay. Received reports are counted separately.
     async fn report_add(
         &self,
         report: &Report,
@@ -36,11 +60,18 @@ pub trait Reports {
     ) -> Result<(), Error>;
 
     /// The newest reports of a host, or of all, at most `limit`, the newest first. `after` is the time and the id of the last
-    /// report of the previous page.
+    /// report of the previous page. Closed reports are left out unless `with_closed` is set.
     async fn report_list(
         &self,
         host: Option<&str>,
         after: Option<(Timestamp, &str)>,
+        with_closed: bool,
         limit: u32,
     ) -> Result<Vec<Report>, Error>;
+
+    /// A report by its id.
+    async fn report_get(&self, id: &str) -> Result<Option<Report>, Error>;
+
+    /// Records when a report was forwarded or closed.
+    async fn report_mark(&self, id: &str, mark: ReportMark, at: Timestamp) -> Result<(), Error>;
 }

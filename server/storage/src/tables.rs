@@ -67,6 +67,11 @@ pub(crate) fn names(table: &Table) -> String {
 
 /// Columns that were added to a table, and what an older version's rows have in their place.
 const ADDED: &[(&str, &str, &str)] = &[
+    ("abuse_report", "consent", "0"),
+    ("abuse_report", "received", "0"),
+    ("abuse_report", "evidence", "''"),
+    ("abuse_report", "forwarded_at", "NULL"),
+    ("abuse_report", "closed_at", "NULL"),
     ("account", "source", "0"),
     ("account", "subject", "NULL"),
     ("account", "new_since", "NULL"),

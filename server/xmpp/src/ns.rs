@@ -168,6 +168,8 @@ namespaces! {
     BLOCKING_ERRORS = "urn:xmpp:blocking:errors";
     /// XEP-0377
     REPORTING = "urn:xmpp:reporting:1";
+    /// The reported address in a forwarded report
+    JID = "urn:xmpp:jid:0";
     /// XEP-0198
     SM = "urn:xmpp:sm:3";
     /// XEP-0199

@@ -39,6 +39,8 @@ const TEXTS: &[(&str, &str, &str)] = &[
     ("pubsub-publish", "Publish item", "The item was published."),
     ("push-test", "Test push notifications", ""),
     ("reload", "Reload configuration", ""),
+    ("report-close", "Close report", "The report was closed."),
+    ("report-forward", "Forward report", "The report was forwarded."),
     ("room-create", "Create room", "The room was created."),
     ("room-destroy", "Destroy room", "The room was destroyed."),
     ("room-retract", "Retract a user's messages", ""),

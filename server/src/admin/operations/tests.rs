@@ -77,6 +77,9 @@ pubsub-delete {"request":"pubsub","wanted":"delete","service":"pubsub.one.exampl
 metric-list {"request":"metric-list","names":["eider_sessions"]}
 metric-history {"request":"metric-history","charts":["sessions"],"seconds":600,"member":"1"}
 report-list {"request":"report-list","host":"one.example","limit":5}
+report-show {"request":"report-show","id":"1","host":"one.example"}
+report-close {"request":"report-close","id":"1","host":"one.example"}
+report-forward {"request":"report-forward","id":"1","host":"one.example","to":"a@x"}
 federation-list {"request":"federation","wanted":"list"}
 federation-test {"request":"federation","wanted":"test","domain":"far.example","from":"localhost"}
 federation-retry {"request":"federation","wanted":"retry","domain":"far.example"}

@@ -34,6 +34,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0025_privacy_lists.sql"),
     include_str!("../../migrations/postgres/0026_transfers.sql"),
     include_str!("../../migrations/postgres/0027_groups.sql"),
+    include_str!("../../migrations/postgres/0028_moderation.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.
@@ -63,6 +64,7 @@ const LOCKS: &[(i64, &str)] = &[
         "LOCK TABLE account IN SHARE ROW EXCLUSIVE MODE;
          LOCK TABLE roster IN ACCESS EXCLUSIVE MODE;",
     ),
+    (28, "LOCK TABLE abuse_report IN ACCESS EXCLUSIVE MODE;"),
 ];
 
 /// The newest migration known.

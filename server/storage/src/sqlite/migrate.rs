@@ -33,6 +33,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0025_privacy_lists.sql"),
     include_str!("../../migrations/sqlite/0026_transfers.sql"),
     include_str!("../../migrations/sqlite/0027_groups.sql"),
+    include_str!("../../migrations/sqlite/0028_moderation.sql"),
 ];
 
 /// The newest migration known.

@@ -422,6 +422,11 @@ pub(crate) const TABLES: &[Table] = &[
             ("reason", Text),
             ("content", Text),
             ("messages", Text),
+            ("consent", Integer),
+            ("received", Integer),
+            ("evidence", Text),
+            ("forwarded_at", Integer),
+            ("closed_at", Integer),
         ],
     },
     Table {
@@ -450,6 +455,11 @@ pub(crate) const TABLES: &[Table] = &[
             ("bytes", Integer),
             ("transfers", Integer),
         ],
+    },
+    Table {
+        name: "captcha_attempt",
+        key: 1,
+        columns: &[("id", Text), ("expires_at", Integer)],
     },
     Table {
         name: "push_registration",

@@ -21,6 +21,10 @@ pub struct Report {
     pub text: String,
     /// Stanza-ids of messages.
     pub messages: Vec<String>,
+    /// §5: whether it may be forwarded to the reported account's server.
+    pub to_origin: bool,
+    /// §5: whether it may be forwarded to third parties.
+    pub to_third_party: bool,
 }
 
 /// As much of a text as is kept.
@@ -29,30 +33,58 @@ fn cut(text: &str, most: usize) -> String {
     text[..text.floor_char_boundary(most)].to_owned()
 }
 
-/// The reports in `<block/>` (§6). One without a reason is none.
+/// Reads `<report/>`. One without a reason is none.
+fn parse(report: &Element, jid: &str) -> Option<Report> {
+    let ids = report
+        .children()
+        .filter(|child| child.is("stanza-id", ns::STANZA_ID));
+    let ids = ids.filter_map(|id| id.attr("id"));
+    // Each is a line where they are kept.
+    let ids = ids.filter(|id| id.len() <= ID_BYTES && !id.contains(char::is_whitespace));
+    Some(Report {
+        jid: Jid::parse(jid).ok()?,
+        reason: cut(report.attr("reason")?, ID_BYTES),
+        text: cut(
+            &report.child_text("text", ns::REPORTING).unwrap_or_default(),
+            TEXT_BYTES,
+        ),
+        messages: ids.take(MESSAGES_MAX).map(str::to_owned).collect(),
+        to_origin: report.has("report-origin", ns::REPORTING),
+        to_third_party: report.has("third-party", ns::REPORTING),
+    })
+}
+
+/// The reports in `<block/>` (§6).
 pub fn reports(block: &Element) -> Vec<Report> {
     let items = block
         .children()
         .filter(|item| item.is("item", ns::BLOCKING));
-    let reports = items.filter_map(|item| {
-        let report = item.child("report", ns::REPORTING)?;
-        let ids = report
-            .children()
-            .filter(|child| child.is("stanza-id", ns::STANZA_ID));
-        let ids = ids.filter_map(|id| id.attr("id"));
-        // Each is a line where they are kept.
-        let ids = ids.filter(|id| id.len() <= ID_BYTES && !id.contains(char::is_whitespace));
-        Some(Report {
-            jid: Jid::parse(item.attr("jid")?).ok()?,
-            reason: cut(report.attr("reason")?, ID_BYTES),
-            text: cut(
-                &report.child_text("text", ns::REPORTING).unwrap_or_default(),
-                TEXT_BYTES,
-            ),
-            messages: ids.take(MESSAGES_MAX).map(str::to_owned).collect(),
-        })
-    });
+    let reports =
+        items.filter_map(|item| parse(item.child("report", ns::REPORTING)?, item.attr("jid")?));
     reports.collect()
+}
+
+/// Reads a `<report/>` that another server has forwarded. §5 defines no format; this is that of Prosody's mod_report_forward.
+pub fn received(report: &Element) -> Option<Report> {
+    parse(report, report.child_text("jid", ns::JID)?.trim())
+}
+
+/// The `<report/>` to forward, in the format that [`received`] reads.
+pub fn to_forward(reported: &str, reason: &str, text: &str) -> Element {
+    let text = (!text.is_empty()).then(|| Element::new("text", ns::REPORTING).with_text(text));
+    Element::new("report", ns::REPORTING)
+        .with_attr("reason", reason)
+        .with_children(text)
+        .with_child(Element::new("jid", ns::JID).with_text(reported))
+}
+
+/// Keeps those of the `<forwarded/>` elements that fit into `bytes` together.
+pub fn fitting(forwarded: &mut Vec<Element>, mut bytes: usize) {
+    forwarded.retain(|one| {
+        let left = bytes.checked_sub(one.to_xml().len());
+        bytes = left.unwrap_or(bytes);
+        left.is_some()
+    });
 }
 
 #[cfg(test)]

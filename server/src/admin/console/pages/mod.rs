@@ -11,6 +11,7 @@ mod members;
 mod monitoring;
 mod operations;
 mod overview;
+mod reports;
 mod rooms;
 mod sessions;
 mod tokens;
@@ -92,7 +93,8 @@ pub fn routes() -> Router {
         .route("/console/operations", page(operations::list))
         .route("/console/pubsub", page(rooms::nodes))
         .route("/console/pubsub/show", page(rooms::node))
-        .route("/console/reports", page(users::reports))
+        .route("/console/reports", page(reports::list))
+        .route("/console/reports/show", page(reports::show))
         .route("/console/rooms", page(rooms::list))
         .route("/console/rooms/show", page(rooms::show))
         .route("/console/run/{operation}", get(form::show).post(form::submit))

@@ -1,14 +1,13 @@
-//! Invitations, abuse reports and announcements.
+//! Invitations and announcements.
 
 use serde_json::json;
 
-use crate::admin::console::cell::{self, Tone, text};
+use crate::admin::console::cell::{self, text};
 use crate::admin::console::format;
 use crate::admin::console::view::{Details, Page, Section, Table};
 use crate::admin::console::visit::{LIMIT, Visit};
 use crate::admin::operations::invitations::InvitationList;
 use crate::admin::operations::notices::NoticeShow;
-use crate::admin::operations::reports::ReportList;
 use crate::admin::protocol::Failure;
 
 pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
@@ -39,33 +38,6 @@ pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
     let table = Table::new(&columns, rows, empty).pages(pages);
     Ok(Page::new("Invitations", summary)
         .action(visit.primary("Create invitation", "invitation-create", &[]))
-        .filter(visit.host_filter(true))
-        .section(Section::new("", table)))
-}
-
-pub async fn reports(visit: Visit) -> Result<Page, Failure> {
-    let after = visit.query.get("after");
-    let arguments = json!({ "host": visit.host_or_all(), "after": after, "limit": LIMIT });
-    let mut found = visit.ask::<ReportList>(arguments).await?;
-    let pages = visit.pages(&mut found, |one| one.cursor.clone());
-    let rows = found.iter().map(|one| {
-        let reason = match one.reason.as_str() {
-            "spam" => cell::badge(Tone::Warn, "Spam"),
-            "abuse" => cell::badge(Tone::Bad, "Abuse"),
-            other => text(other),
-        };
-        [
-            text(&one.reported).link(visit.account_link(&one.reported)),
-            reason,
-            text(&one.text),
-            text(&one.reporter).link(visit.account_link(&one.reporter)),
-            cell::time(&one.at),
-        ]
-    });
-    let columns = ["Reported", "Reason", "Comment", "Reported by", "When"];
-    let table = Table::new(&columns, rows, "Nobody has been reported.").pages(pages);
-    let summary = "Spam and abuse that your users reported when they blocked somebody.";
-    Ok(Page::new("Abuse reports", summary)
         .filter(visit.host_filter(true))
         .section(Section::new("", table)))
 }

@@ -212,6 +212,7 @@ macro_rules! conformance {
             reports::the_newest_reports_stay,
             transfers::reservations_never_exceed_a_quota,
             transfers::records_are_listed_and_swept,
+            reports::received_reports_displace_no_others_and_closed_ones_are_hidden,
             clients::clients_are_kept_updated_and_forgotten,
             clients::keys_are_upgraded_only_if_unchanged,
             clients::device_passwords_and_grants_are_replaced_only_if_unchanged,

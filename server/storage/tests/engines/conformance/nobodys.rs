@@ -94,6 +94,8 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("transfer_sweep", "maintenance"),
     ("report_add", "the server's own: of the account that asks"),
     ("room_list_with_sender", "an administrator's"),
+    ("report_get", "an administrator's"),
+    ("report_mark", "an administrator's"),
     ("report_list", "an administrator's"),
     ("hook_events", "the server's own"),
     ("hook_events_remove", "the server's own"),

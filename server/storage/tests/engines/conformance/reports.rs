@@ -1,6 +1,6 @@
 //! Abuse reports on either engine.
 
-use eider_storage::Report;
+use eider_storage::{Report, ReportMark};
 
 use super::*;
 
@@ -14,6 +14,8 @@ pub fn report(n: i64) -> Report {
         reason: "urn:xmpp:reporting:spam".into(),
         text: "Never came trouble to my house\nlike this.".into(),
         messages: vec!["a".into(), "b".into()],
+        to_origin: true,
+        ..Report::default()
     }
 }
 
@@ -28,7 +30,7 @@ pub async fn the_newest_reports_stay(bench: &mut Bench) {
     for n in 1..=3 {
         s.report_add(&report(n), 2, &[]).await.unwrap();
     }
-    let list = async |host, limit| s.report_list(host, None, limit).await.unwrap();
+    let list = async |host, limit| s.report_list(host, None, true, limit).await.unwrap();
     assert_eq!(list(Some("example.org"), 9).await, [report(3), report(2)]);
     assert_eq!(list(None, 9).await, [report(3), report(2), other]);
     assert_eq!(list(None, 1).await, [report(3)]);
@@ -40,6 +42,43 @@ pub async fn the_newest_reports_stay(bench: &mut Bench) {
     };
     s.report_add(&twin, 9, &[]).await.unwrap();
     assert_eq!(list(None, 1).await[0], twin);
-    let rest = s.report_list(Some("example.org"), Some((twin.at, twin.id.as_str())), 9);
+    let rest = s.report_list(
+        Some("example.org"),
+        Some((twin.at, twin.id.as_str())),
+        true,
+        9,
+    );
     assert_eq!(rest.await.unwrap(), [report(3), report(2)]);
+}
+
+pub async fn received_reports_displace_no_others_and_closed_ones_are_hidden(bench: &mut Bench) {
+    let s = &bench.storage;
+    let received = |n| Report {
+        to_origin: false,
+        to_third_party: true,
+        is_received: true,
+        evidence: "<forwarded/>".into(),
+        ..report(n)
+    };
+    for new in [report(1), received(2), received(3)] {
+        s.report_add(&new, 1, &[]).await.unwrap();
+    }
+    let list = async |with_closed| s.report_list(None, None, with_closed, 9).await.unwrap();
+    assert_eq!(list(false).await, [received(3), report(1)]);
+
+    s.report_mark("id1", ReportMark::Forwarded, at(4))
+        .await
+        .unwrap();
+    s.report_mark("id1", ReportMark::Closed, at(5))
+        .await
+        .unwrap();
+    let closed = Report {
+        forwarded_at: Some(at(4)),
+        closed_at: Some(at(5)),
+        ..report(1)
+    };
+    assert_eq!(s.report_get("id1").await.unwrap(), Some(closed.clone()));
+    assert_eq!(s.report_get("id2").await.unwrap(), None);
+    assert_eq!(list(false).await, [received(3)]);
+    assert_eq!(list(true).await, [received(3), closed]);
 }

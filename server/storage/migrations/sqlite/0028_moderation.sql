@@ -1,0 +1,15 @@
+-- `consent` has the bits 1 (forwarding to the origin) and 2 (to third parties). A report from another server is `received`, and
+-- has the messages that came with it in `evidence`.
+ALTER TABLE abuse_report ADD COLUMN consent INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE abuse_report ADD COLUMN received INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE abuse_report ADD COLUMN evidence TEXT NOT NULL DEFAULT '';
+ALTER TABLE abuse_report ADD COLUMN forwarded_at INTEGER;
+ALTER TABLE abuse_report ADD COLUMN closed_at INTEGER;
+
+-- The CAPTCHAs that have been answered, until they expire.
+CREATE TABLE captcha_attempt (
+    id TEXT PRIMARY KEY,
+    expires_at INTEGER NOT NULL
+) STRICT;
+
+CREATE INDEX captcha_attempt_expiry ON captcha_attempt (expires_at);
