@@ -48,6 +48,8 @@ section! {
         pub allowlist: Vec<String> = Vec::new(),
         /// Whether users can create accounts from a client (XEP-0077). The `registration` section has the limits.
         pub registration: bool = false,
+        /// Whether registration without an invitation requires a CAPTCHA (XEP-0158).
+        pub registration_captcha: bool = false,
         /// Who may create invitation links. An invitation creates an account even if `registration` is false.
         pub invitations: Inviters = Inviters::Admins,
         /// Whether users may log in without an account (SASL ANONYMOUS). They reach only this host, with its rooms and its pubsub

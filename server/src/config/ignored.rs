@@ -201,6 +201,12 @@ impl Config {
                 "registration",
                 off,
             );
+            let closed = "the host has registration = false";
+            note(
+                host.registration_captcha && !host.registration,
+                "registration_captcha",
+                closed,
+            );
             let no_files = host.upload_address.is_some() && !self.takes_uploads(host);
             note(no_files, "upload_address", "the host accepts no uploads");
             let no_guests = !host.anonymous_domains.is_empty() && !host.anonymous;

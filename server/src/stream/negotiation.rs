@@ -3,6 +3,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -15,7 +16,7 @@ use eider_xmpp::sasl::{ChannelBindings, Mechanism};
 use eider_xmpp::stanza::Received;
 use eider_xmpp::stream::{self, CLOSE, Open, StreamContext, StreamHeader, write_open};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
 
 use super::attempts::StreamAttempts;
@@ -24,7 +25,7 @@ use super::connection::{Connection, NegotiationEnd, Socket, stream_error};
 use super::features::{self, Offer};
 use super::sasl::Profile;
 use super::{
-    Accepted, Authenticated, LoginBasis, Secured, Start, StreamParts, Transport,
+    Accepted, Authenticated, CAPTCHA_TIME, LoginBasis, Secured, Start, StreamParts, Transport,
     limits_after_login, limits_before_login,
 };
 use crate::access::{Attempt, ConnectionPermit, Meter, PreLoginPermit};
@@ -51,14 +52,20 @@ pub async fn negotiate(parts: &StreamParts, accepted: Accepted) -> Option<Authen
     };
     let _before_login = Counted::new(&parts.metrics.connections_before_login);
     let deadline = accepted.at + Duration::from_secs(config.login.deadline_seconds.into());
-    let mut negotiation = Negotiation::new(parts, config, accepted, place);
+    let has_captcha = AtomicBool::new(false);
+    let extension = || CAPTCHA_TIME * u32::from(has_captcha.load(Ordering::Relaxed));
+    let expired = async {
+        tokio::time::sleep_until(Instant::from_std(deadline)).await;
+        tokio::time::sleep(extension()).await;
+    };
+    let mut negotiation = Negotiation::new(parts, config, accepted, place, &has_captcha);
     let outcome = tokio::select! {
-        outcome = timeout_at(Instant::from_std(deadline), negotiation.run()) => outcome
-            .unwrap_or_else(|_| Err(stream_error(StreamCondition::ConnectionTimeout))),
+        outcome = negotiation.run() => outcome,
+        () = expired => Err(stream_error(StreamCondition::ConnectionTimeout)),
         () = parts.stop.cancelled() => Err(stream_error(StreamCondition::SystemShutdown)),
     };
     match outcome {
-        Ok(done) => negotiation.finish(done, deadline),
+        Ok(done) => negotiation.finish(done, deadline + extension()),
         Err(end) => {
             negotiation.end(end).await;
             None
@@ -122,6 +129,8 @@ pub(super) struct Negotiation<'a> {
     pub from: Option<Jid>,
     /// Handles in-band registration, once the client has sent a request.
     pub registrar: Option<Box<dyn super::Registrar>>,
+    /// Whether the client has been sent a CAPTCHA, which extends its deadline.
+    pub has_captcha: &'a AtomicBool,
     /// How TLS is to be started; `None` if the connection arrived with TLS established.
     mode: Option<TlsMode>,
     permit: ConnectionPermit,
@@ -138,6 +147,7 @@ impl<'a> Negotiation<'a> {
         config: Arc<Config>,
         accepted: Accepted,
         place: PreLoginPermit,
+        has_captcha: &'a AtomicBool,
     ) -> Self {
         let framing = limits_before_login(&config);
         let (socket, mode, tls, bindings) = match accepted.start {
@@ -160,6 +170,7 @@ impl<'a> Negotiation<'a> {
             profile: Profile::Classic,
             from: None,
             registrar: None,
+            has_captcha,
             mode,
             permit: accepted.connection,
             host: None,

@@ -2,6 +2,8 @@
 //!
 //! The mechanisms themselves are in `authenticate.rs`, and what SASL2 adds is in `sasl2.rs`.
 
+use std::sync::atomic::Ordering;
+
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StreamCondition, StreamError};
 use eider_xmpp::jid::BareJid;
@@ -293,6 +295,10 @@ impl Negotiation<'_> {
             None => None,
         };
         let answer = answer.ok_or_else(|| stream_error(StreamCondition::NotAuthorized))?;
+        let query = answer.child("query", ns::REGISTER);
+        if query.is_some_and(|query| query.has("data", ns::BOB)) {
+            self.has_captcha.store(true, Ordering::Relaxed);
+        }
         let text = String::from_utf8_lossy(answer.as_bytes()).into_owned();
         self.connection.send(&text);
         Ok(())

@@ -10,6 +10,7 @@ pub mod blocking;
 pub mod bookmarks;
 pub mod bytestreams;
 pub mod capabilities;
+pub mod captcha;
 pub mod carbons;
 pub mod channel_search;
 pub mod client_state;
@@ -93,6 +94,7 @@ pub const SPECS: &[&Spec] = &[
     &avatar::UPDATE_SPEC,
     &disco::CONTACT_SPEC,
     &disco::SOFTWARE_SPEC,
+    &captcha::SPEC,
     &offline::SPEC,
     &pep::SPEC,
     &pep::NICK_SPEC,

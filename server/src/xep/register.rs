@@ -7,11 +7,12 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use eider_storage::{Storage, Trust};
+use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::register::{self, Request as Wanted};
-use eider_xmpp::stanza::{Stanza, error_reply, iq_result};
+use eider_xmpp::stanza::{Fragment, Stanza, error_reply, iq_result};
 use parking_lot::Mutex;
 
 use crate::access::{Policy, Subject, counted_address};
@@ -22,6 +23,7 @@ use crate::metrics::Metrics;
 use crate::sessions::SessionHandle;
 use crate::stream::BeforeLogin;
 use crate::stream::Kick;
+use crate::xep::captcha::Captchas;
 use crate::xep::{
     Access, Answer, Request, Route, Spec, Status, Target, handler, request_kind, storage_error,
 };
@@ -59,6 +61,7 @@ pub struct RegistrationParts {
 pub struct Registration {
     parts: RegistrationParts,
     recent: Mutex<Recent>,
+    captchas: Captchas,
 }
 
 /// Accounts made within the last hour.
@@ -134,6 +137,7 @@ impl Registration {
     /// Over its parts.
     pub fn new(parts: RegistrationParts) -> Registration {
         Registration {
+            captchas: Captchas::new(parts.storage.clone()),
             parts,
             recent: Mutex::default(),
         }
@@ -220,11 +224,31 @@ impl Registration {
         Ok(None)
     }
 
+    /// §3.1: the form for a new account, in reply to `request`.
+    async fn form(
+        &self,
+        config: &Config,
+        host: &Host,
+        peer: SocketAddr,
+        request: &Stanza,
+    ) -> Result<Element, StanzaError> {
+        let instructions = config.registration.instructions.clone();
+        if !host.registration_captcha {
+            return Ok(register::form(&instructions));
+        }
+        let captcha = self
+            .captchas
+            .issue(&host.name, counted_address(peer.ip()))
+            .await?;
+        let sid = request.id().unwrap_or_default();
+        Ok(register::captcha_form(&instructions, &sid, &captcha))
+    }
+
     /// §3.1: a new account from a stream that is not logged in.
     async fn register(
         &self,
         config: &Config,
-        host: &str,
+        host: &Host,
         peer: SocketAddr,
         stanza: &Stanza,
     ) -> Answer {
@@ -232,13 +256,13 @@ impl Registration {
             return Err(refuse(StanzaCondition::NotAuthorized));
         };
         if request_kind(stanza) == Some(false) {
-            return Ok(Some(register::form(&config.registration.instructions)));
+            return self.form(config, host, peer, stanza).await.map(Some);
         }
         let wanted = Wanted::parse(&query).map_err(|error| error.to_error(true))?;
         let Wanted::Set { username, password } = wanted else {
             return Err(refuse(StanzaCondition::UnexpectedRequest));
         };
-        let jid = BareJid::new(Some(&username), host).map_err(|_| {
+        let jid = BareJid::new(Some(&username), &host.name).map_err(|_| {
             refuse(StanzaCondition::NotAcceptable).text("this is not a valid user name")
         })?;
         let localpart = jid.localpart().unwrap_or_default().to_owned();
@@ -246,6 +270,9 @@ impl Registration {
             return Err(refuse(StanzaCondition::Conflict));
         }
         check_password(config, &password)?;
+        if host.registration_captcha {
+            self.captchas.check(&host.name, &query).await?;
+        }
         let address = counted_address(peer.ip());
         if !self.recent.lock().admit(address, config, Instant::now()) {
             let text = "too many accounts were registered recently; try again later";
@@ -255,7 +282,7 @@ impl Registration {
         }
         let account = Account {
             localpart,
-            host: host.to_owned(),
+            host: host.name.clone(),
         };
         let is_reserved = self.parts.invitations.reserves(&account).await;
         if is_reserved.map_err(|error| storage_error(&error))? {
@@ -301,19 +328,27 @@ impl BeforeLogin for Registration {
             return None;
         }
         let config = self.parts.config.borrow().clone();
-        let answer = if self.is_offered(host, peer) {
-            self.register(&config, host, peer, request).await
-        } else {
-            Err(refuse(StanzaCondition::ServiceUnavailable)
-                .text("this host has no open registration"))
+        let open = config.host(host).filter(|_| self.is_offered(host, peer));
+        let answer = match open {
+            Some(host) => self.register(&config, host, peer, request).await,
+            None => Err(refuse(StanzaCondition::ServiceUnavailable)
+                .text("this host has no open registration")),
         };
-        match answer {
-            Ok(payload) => Some(iq_result(request, payload)),
-            Err(error) => {
-                self.parts.metrics.stanza_error(&error);
-                error_reply(request, &error)
-            }
+        let error = match answer {
+            Ok(payload) => return Some(iq_result(request, payload)),
+            Err(error) => error,
+        };
+        self.parts.metrics.stanza_error(&error);
+        let reply = error_reply(request, &error)?;
+        // Gajim lets its user try again if the error comes with a new form.
+        if let Some(host) =
+            open.filter(|host| host.registration_captcha && error.kind != ErrorType::Wait)
+            && let Ok(form) = self.form(&config, host, peer, request).await
+        {
+            let form = Fragment::new(&form);
+            return Some(reply.rewrite().append(&form).build());
         }
+        Some(reply)
     }
 }
 

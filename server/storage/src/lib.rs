@@ -11,6 +11,7 @@ mod accounts;
 mod archive;
 mod audit;
 mod backup_file;
+mod captchas;
 mod clients;
 mod clock_steps;
 mod codec;
@@ -68,6 +69,7 @@ pub use archive::{
 };
 pub use audit::{Audit, AuditEntry};
 pub use backup_file::BackupFile;
+pub use captchas::Captchas;
 pub use clients::{ClientRecord, Clients};
 pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
 pub use copy::{check_restorable, copy, restore};
@@ -127,6 +129,7 @@ pub trait Storage:
     + Archive
     + Groups
     + UserSearch
+    + Captchas
     + HookEvents
     + Idempotency
     + Invitations
@@ -160,6 +163,7 @@ impl<T> Storage for T where
         + Archive
         + Groups
         + UserSearch
+        + Captchas
         + HookEvents
         + Idempotency
         + Invitations

@@ -166,6 +166,10 @@ namespaces! {
     BLOCKING = "urn:xmpp:blocking";
     /// XEP-0191 §3.5
     BLOCKING_ERRORS = "urn:xmpp:blocking:errors";
+    /// XEP-0221
+    MEDIA = "urn:xmpp:media-element";
+    /// XEP-0231
+    BOB = "urn:xmpp:bob";
     /// XEP-0377
     REPORTING = "urn:xmpp:reporting:1";
     /// The reported address in a forwarded report

@@ -6,6 +6,7 @@ mod accounts;
 mod archive;
 mod archive_query;
 mod audit;
+mod captchas;
 mod clients;
 pub(crate) mod connection;
 mod describe;

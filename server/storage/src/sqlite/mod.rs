@@ -6,6 +6,7 @@ mod archive;
 mod archive_commit;
 mod archive_query;
 mod audit;
+mod captchas;
 mod clients;
 mod groups;
 mod hooks;

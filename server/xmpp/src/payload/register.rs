@@ -3,6 +3,7 @@
 use crate::element::Element;
 use crate::error::{StanzaCondition, StanzaError};
 use crate::ns;
+use crate::payload::data_forms::{Field, FieldKind, Form, FormKind};
 
 /// The longest user name and password taken, in bytes; RFC 7622 ends a localpart there.
 const MAX_BYTES: usize = 1023;
@@ -99,6 +100,57 @@ pub fn form(instructions: &str) -> Element {
     query
         .with_child(part("username"))
         .with_child(part("password"))
+}
+
+/// A CAPTCHA (XEP-0158) with a PNG image.
+pub struct Captcha {
+    /// The id that the client sends back.
+    pub id: String,
+    /// The image in base64.
+    pub image: String,
+    /// The image's SHA-1 hash in hexadecimal.
+    pub sha1: String,
+    /// The image's width and height.
+    pub size: (usize, usize),
+}
+
+/// XEP-0158 §4: `<query/>` with a CAPTCHA. `sid` is the id of the request.
+///
+/// It has no plain `<username/>` and `<password/>`, because Conversations would then ignore the form.
+pub fn captcha_form(instructions: &str, sid: &str, captcha: &Captcha) -> Element {
+    let field = |var: &str, kind, label: &str| Field::new(var, kind).label(label).required();
+    let mut form = Form::typed(FormKind::Form, ns::REGISTER)
+        .with(Field::new("challenge", FieldKind::Hidden).value(captcha.id.as_str()))
+        .with(Field::new("sid", FieldKind::Hidden).value(sid))
+        .with(field("username", FieldKind::TextSingle, "User name"))
+        .with(field("password", FieldKind::TextPrivate, "Password"));
+    form.instructions = (!instructions.is_empty()).then(|| instructions.to_owned());
+    let cid = format!("sha1+{}@bob.xmpp.org", captcha.sha1);
+    let uri = Element::new("uri", ns::MEDIA).with_attr("type", "image/png");
+    let media = Element::new("media", ns::MEDIA)
+        .with_attr("width", captcha.size.0.to_string())
+        .with_attr("height", captcha.size.1.to_string())
+        .with_child(uri.with_text(format!("cid:{cid}")));
+    let ocr = Element::new("field", ns::DATA_FORMS)
+        .with_attr("var", "ocr")
+        .with_attr("type", "text-single")
+        .with_attr("label", "Enter the text you see")
+        .with_child(Element::new("required", ns::DATA_FORMS))
+        .with_child(media);
+    let data = Element::new("data", ns::BOB)
+        .with_attr("cid", cid)
+        .with_attr("type", "image/png")
+        .with_attr("max-age", "0")
+        .with_text(&captcha.image);
+    Element::new("query", ns::REGISTER)
+        .with_child(form.to_element().with_child(ocr))
+        .with_child(data)
+}
+
+/// The id of the CAPTCHA that a submitted `<query/>` answers, and the answer.
+pub fn captcha_answer(query: &Element) -> Option<(String, String)> {
+    let form = query.child("x", ns::DATA_FORMS)?;
+    form_value(form, "challenge").zip(form_value(form, "ocr"))
 }
 
 /// `<query/>` for who has an account: its name (§3.3).

@@ -78,6 +78,7 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
     s.invitation_add(&invitation, 9).await.unwrap();
     let attempt = idempotency::attempt("token", 1, 0);
     s.idempotency_begin(&attempt, NOW).await.unwrap();
+    s.captcha_attempt("a", NOW, NOW).await.unwrap();
     s.meta_set("secret", &[0, 255, 7]).await.unwrap();
     s.pubsub_create("alice@example.org", "n", b"{}", 9, NOW)
         .await

@@ -3,6 +3,7 @@
 pub mod access;
 pub mod accounts;
 pub mod archive;
+pub mod captchas;
 pub mod clients;
 pub mod debts;
 pub mod groups;
@@ -209,6 +210,7 @@ macro_rules! conformance {
             stored_hosts::erasing_spares_other_hosts,
             groups::members_stay_due_until_the_last_change_is_applied, groups::a_batch_gives_each_roster_change_its_version,
             groups::a_search_finds_the_listed_and_fellow_members,
+            captchas::a_captcha_has_one_attempt_until_it_expires,
             reports::the_newest_reports_stay,
             transfers::reservations_never_exceed_a_quota,
             transfers::records_are_listed_and_swept,

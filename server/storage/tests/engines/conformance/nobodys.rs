@@ -77,6 +77,7 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("pubsub_event", "the server's own, by its number"),
     ("pubsub_subscribers", "the server's own, by its number"),
     ("pubsub_told", "the server's own, by its number"),
+    ("captcha_attempt", "the server's own"),
     ("clients_forget", "the server's own"),
     ("push_accounts", "the server's own"),
     ("metric_rows_put", "the server's own"),

@@ -1,0 +1,17 @@
+//! XEP-0158: the CAPTCHAs that have been answered, so that each gets one attempt in the whole cluster.
+
+use async_trait::async_trait;
+
+use crate::{Error, Timestamp};
+
+/// Storage of answered CAPTCHAs.
+#[async_trait]
+pub trait Captchas {
+    /// Records an attempt, and deletes those that expired before `before`. Returns false if it is not the first for `id`.
+    async fn captcha_attempt(
+        &self,
+        id: &str,
+        expires_at: Timestamp,
+        before: Timestamp,
+    ) -> Result<bool, Error>;
+}
