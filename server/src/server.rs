@@ -370,6 +370,8 @@ pub(crate) fn start_maintenance(
     tokio::spawn(stop.clone().run_until_cancelled_owned(transfers));
     let groups = core.extensions.groups.clone().run();
     tokio::spawn(stop.clone().run_until_cancelled_owned(groups));
+    let expiring = core.extensions.registration.clone().expire_pending();
+    tokio::spawn(stop.clone().run_until_cancelled_owned(expiring));
     if let Some(files) = files {
         tokio::spawn(maintenance::files::run(
             storage.clone(),

@@ -50,6 +50,9 @@ section! {
         pub registration: bool = false,
         /// Whether registration without an invitation requires a CAPTCHA (XEP-0158).
         pub registration_captcha: bool = false,
+        /// Whether an account that is registered without an invitation stays disabled until an administrator enables it. The
+        /// host's `admins` get a message about each.
+        pub registration_approval: bool = false,
         /// Who may create invitation links. An invitation creates an account even if `registration` is false.
         pub invitations: Inviters = Inviters::Admins,
         /// Whether users may log in without an account (SASL ANONYMOUS). They reach only this host, with its rooms and its pubsub

@@ -207,6 +207,11 @@ impl Config {
                 "registration_captcha",
                 closed,
             );
+            note(
+                host.registration_approval && !host.registration,
+                "registration_approval",
+                closed,
+            );
             let no_files = host.upload_address.is_some() && !self.takes_uploads(host);
             note(no_files, "upload_address", "the host accepts no uploads");
             let no_guests = !host.anonymous_domains.is_empty() && !host.anonymous;

@@ -165,6 +165,7 @@ const SCOPES: &[(&str, &str, &str)] = &[
         "new_strangers_per_day new_messages_per_stranger all_new_strangers_per_day strangers_per_day \
          messages_per_stranger",
     ),
+    ("cluster", "registration", "pending_accounts"),
     ("cluster", "invitations", "per_account"),
     ("cluster", "push", "registrations refusals"),
 ];

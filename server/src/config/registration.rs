@@ -15,6 +15,10 @@ section! {
         pub per_address_per_hour: Option<u32> = None,
         /// Deprecated form of `accounts_per_hour`, in which 0 allows no registrations.
         pub per_hour: Option<u32> = None,
+        /// Maximum accounts per host that await approval (`hosts.registration_approval`). Further registrations are refused.
+        pub pending_accounts: u32 = 100,
+        /// Days after which an account that still awaits approval is removed.
+        pub pending_days: u32 = 7,
         /// Minimum password length, in characters.
         pub password_min_characters: u32 = 8,
         /// User names that cannot be registered.

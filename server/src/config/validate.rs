@@ -211,6 +211,16 @@ fn login<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     let registration = &config.registration;
     let key = "registration.password_min_characters";
     found.range(key, registration.password_min_characters, 1..=128);
+    found.range(
+        "registration.pending_accounts",
+        registration.pending_accounts,
+        1..=10_000,
+    );
+    found.range(
+        "registration.pending_days",
+        registration.pending_days,
+        1..=365,
+    );
     for (older, name) in [
         (registration.per_address_per_hour, "per_address_per_hour"),
         (registration.per_hour, "per_hour"),

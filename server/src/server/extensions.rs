@@ -202,6 +202,7 @@ fn registration(parts: &ExtensionParts) -> (Arc<Registration>, Arc<Invitations>)
         storage: parts.storage.clone(),
         changes: parts.changes.clone(),
         invitations: invitations.clone(),
+        courier: crate::admin::courier::courier(parts.answers.clone()),
         policy: parts.policy.clone(),
         metrics: parts.metrics.clone(),
     });

@@ -123,8 +123,14 @@ impl LoginCheck<'_> {
             let told = attempt.may_tell(Instant::now());
             told.map_err(|wait| throttled(wait, account))?;
         }
-        if login.is_some_and(|login| login.disabled) {
-            return Err(refused(Failure::AccountDisabled, "the account is disabled"));
+        if let Some(login) = login.filter(|login| login.disabled) {
+            let text = match login.status.disabled_by {
+                Some(eider_storage::DisabledBy::Approval) => {
+                    "the account awaits an administrator's approval"
+                }
+                _ => "the account is disabled",
+            };
+            return Err(refused(Failure::AccountDisabled, text));
         }
         let subject = Subject {
             account: (mechanism != Mechanism::Anonymous).then(|| account.as_str()),

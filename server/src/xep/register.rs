@@ -1,5 +1,7 @@
 //! XEP-0077: In-Band Registration
 
+mod approval;
+
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -19,6 +21,7 @@ use crate::access::{Policy, Subject, counted_address};
 use crate::account::changes::{Account, AccountChanges, Change, Error, NewAccount};
 use crate::account::invitations::Invitations;
 use crate::config::{Action, Config, ConfigWatch, Feature, Host};
+use crate::hooks::Courier;
 use crate::metrics::Metrics;
 use crate::sessions::SessionHandle;
 use crate::stream::BeforeLogin;
@@ -53,6 +56,8 @@ pub struct RegistrationParts {
     pub invitations: Arc<Invitations>,
     /// Who may register from where.
     pub policy: Arc<Policy>,
+    /// Sends messages to administrators.
+    pub courier: Courier,
     /// Counters.
     pub metrics: Arc<Metrics>,
 }
@@ -62,6 +67,8 @@ pub struct Registration {
     parts: RegistrationParts,
     recent: Mutex<Recent>,
     captchas: Captchas,
+    /// Held from counting the accounts that await approval until the new one is stored.
+    pending_turn: tokio::sync::Mutex<()>,
 }
 
 /// Accounts made within the last hour.
@@ -140,6 +147,7 @@ impl Registration {
             captchas: Captchas::new(parts.storage.clone()),
             parts,
             recent: Mutex::default(),
+            pending_turn: tokio::sync::Mutex::default(),
         }
     }
 
@@ -232,7 +240,12 @@ impl Registration {
         peer: SocketAddr,
         request: &Stanza,
     ) -> Result<Element, StanzaError> {
-        let instructions = config.registration.instructions.clone();
+        let mut instructions = config.registration.instructions.clone();
+        if host.registration_approval {
+            instructions = format!("{instructions} {}", approval::NOTICE)
+                .trim()
+                .to_owned();
+        }
         if !host.registration_captcha {
             return Ok(register::form(&instructions));
         }
@@ -242,6 +255,30 @@ impl Registration {
             .await?;
         let sid = request.id().unwrap_or_default();
         Ok(register::captcha_form(&instructions, &sid, &captcha))
+    }
+
+    async fn create(
+        &self,
+        config: &Config,
+        host: &Host,
+        account: Account,
+        new: NewAccount,
+    ) -> Result<(), StanzaError> {
+        let _turn = match new.origin.awaits_approval {
+            true => {
+                let turn = self.pending_turn.lock().await;
+                self.check_pending(config, host).await?;
+                Some(turn)
+            }
+            false => None,
+        };
+        let (config, change) = (Arc::new(config.clone()), Change::Create(new));
+        let made = self
+            .parts
+            .changes
+            .change(config, account, change, None)
+            .await;
+        made.map(drop).map_err(|error| failure(&error))
     }
 
     /// §3.1: a new account from a stream that is not logged in.
@@ -292,13 +329,11 @@ impl Registration {
         hooks.check_registration(&jid, peer.ip(), None).await?;
         let mut new = NewAccount::with_password(&password);
         new.origin.trust = Trust::NewSince(crate::clock::timestamp());
-        let (config, change) = (Arc::new(config.clone()), Change::Create(new));
-        let made = self
-            .parts
-            .changes
-            .change(config, account, change, None)
-            .await;
-        made.map_err(|error| failure(&error))?;
+        new.origin.awaits_approval = host.registration_approval;
+        self.create(config, host, account, new).await?;
+        if host.registration_approval {
+            self.notify(host, &jid);
+        }
         tracing::info!(account = %jid, address = %peer.ip(), "account registered");
         Ok(None)
     }

@@ -143,7 +143,7 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
             .rules
             .iter()
             .any(|r| r.actions.contains(&crate::config::Action::Register));
-        if host.registration && !limited {
+        if host.registration && !limited && !host.registration_approval {
             findings.push(OPEN_REGISTRATION.found(&[("host", &host.name)]));
         }
     }

@@ -105,9 +105,14 @@ fn last_seen(account: &AccountInfo) -> Cell {
     cell::time(account.last_seen.as_deref().unwrap_or_default())
 }
 
+fn awaits_approval(account: &AccountInfo) -> bool {
+    account.disabled_by.as_deref() == Some(APPROVAL)
+}
+
 fn toggle(visit: &Visit, account: &AccountInfo) -> Option<Action> {
     let (label, enabled) = match account.enabled {
         true => ("Disable", "false"),
+        false if awaits_approval(account) => ("Approve", "true"),
         false => ("Enable", "true"),
     };
     let fixed = [("account", account.account.as_str()), ("enabled", enabled)];
@@ -118,13 +123,16 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let (accounts, pages) = read(&visit).await?;
     let rows = accounts.iter().map(|one| {
         let name = one.account.as_str();
-        let password = visit.action("Set password", "user-passwd", &[("account", name)]);
+        let first = match awaits_approval(one) {
+            true => visit.action("Reject", "user-remove", &[("account", name)]),
+            false => visit.action("Set password", "user-passwd", &[("account", name)]),
+        };
         [
             text(name).link(visit.account_link(name)),
             state(one),
             cell::time(&one.created),
             last_seen(one),
-            cell::buttons(name, [password, toggle(&visit, one)]),
+            cell::buttons(name, [first, toggle(&visit, one)]),
         ]
     });
     let columns = ["Account", "State", "Created", "Last logout", ""];
