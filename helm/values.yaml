@@ -37,6 +37,7 @@ volume:
 volumes: {}
 
 # The ports of the Service, each with an optional `nodePort`. A default `targetPort` follows its listener if `config` moves it.
+# `config.file_proxy.enabled` adds the port `file-proxy`.
 # There are none for calls, because Services have no port ranges. Use `config.calls.external_server`; see docs/kubernetes.md.
 ports:
   xmpp: {port: 5222, targetPort: 5222}

@@ -78,7 +78,7 @@ in
     openFirewall = mkOption {
       type = types.bool;
       default = true;
-      description = "Whether clients reach the server's listeners and its relay for calls through the firewall.";
+      description = "Whether clients reach the server's listeners, its relay for calls and its file proxy through the firewall.";
     };
   };
 

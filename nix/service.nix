@@ -91,18 +91,25 @@ let
         inherit kind port;
         address = "*";
       }) defaultPorts;
-  calls = name: given."calls.${name}" or (schema.callsDefault name);
+  calls = name: given."calls.${name}" or (schema.sectionDefault "calls" name);
   callsListener = name: {
     kind = "calls";
     address = calls "address";
     port = calls name;
   };
   relaysCalls = isOn "calls.enabled" false;
+  fileProxy = name: given."file_proxy.${name}" or (schema.sectionDefault "file_proxy" name);
+  fileProxyListener = {
+    kind = "file_proxy";
+    address = fileProxy "address";
+    port = fileProxy "port";
+  };
   listeners =
     listenersOf "c2s" [ 5222 5223 ]
     ++ listenersOf "web" [ 5443 ]
     ++ optionals federates (listenersOf "s2s" [ 5269 5270 ])
     ++ optionals relaysCalls (map callsListener ([ "port" ] ++ optionals (calls "tls_port" != 0) [ "tls_port" ]))
+    ++ optionals (isOn "file_proxy.enabled" false) [ fileProxyListener ]
     ++ optionals (isOn "listeners.plain.enabled" usesHttpChallenge) [ (plain // { kind = "plain"; }) ];
   isReachable = listener: !elem listener.address [ "127.0.0.1" "::1" "localhost" ];
   opensUdp = relaysCalls && isReachable (callsListener "port");

@@ -79,8 +79,8 @@ let
         + (
           if listener.kind == "plain" then
             "Eider uses that port for its ACME challenges. ${remedy}"
-          else if listener.kind == "calls" then
-            "Change the port or the address in services.eider.settings.calls."
+          else if listener.kind == "calls" || listener.kind == "file_proxy" then
+            "Change the port or the address in services.eider.settings.${listener.kind}."
           else
             "Change the port or the address in services.eider.settings.listeners.${listener.kind}."
         );

@@ -17,6 +17,7 @@ services:
       - "3478:3478/udp"
       - "5349:5349" # calls: TURN over TLS
       - "61000-61099:61000-61099/udp" # calls: the relay ports in config/eider.toml
+      # - "7777:7777" # the file transfer proxy, if config/eider.toml enables it
     volumes:
       - data:/eider-data
       - ./config:/etc/eider:ro,z

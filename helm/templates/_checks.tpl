@@ -11,6 +11,9 @@
 {{- if not ((.Values.config.listeners).health).enabled -}}
 {{- fail "the pods' probes need the health listener: leave config.listeners.health.enabled true" -}}
 {{- end -}}
+{{- if and (include "eider.fileProxy" .) (gt $replicas 1) (not (.Values.pod.spec).hostNetwork) -}}
+{{- fail "both parties of a file transfer must reach the same member, which a Service cannot ensure: set pod.spec.hostNetwork to true, or remove config.file_proxy" -}}
+{{- end -}}
 {{- $components := list -}}
 {{- range .Values.config.components -}}
 {{- $option := printf "components.%s.secret" .name -}}

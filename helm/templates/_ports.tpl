@@ -32,7 +32,17 @@
 {{- $moved := get $listeners (get $defaults $target) -}}
 {{- if and $moved (not (has $target $open)) }}{{ $_ := set $numbers "targetPort" (int (first $moved)) }}{{ end -}}
 {{- end -}}
+{{- /* Clients are told the proxy's own port, so the Service uses the same number. A Service cannot lead to one member. */ -}}
+{{- if and (include "eider.fileProxy" .) (le (int .Values.replicas) 1) -}}
+{{- $port := .Values.config.file_proxy.port | default 7777 | int -}}
+{{- $_ := set $ports "file-proxy" (get $ports "file-proxy" | default (dict "port" $port "targetPort" $port)) -}}
+{{- end -}}
 {{- toJson $ports -}}
+{{- end -}}
+
+{{- /* Not empty if the SOCKS5 proxy for file transfers is enabled. */ -}}
+{{- define "eider.fileProxy" -}}
+{{- if eq (toString (.Values.config.file_proxy).enabled) "true" }}true{{ end -}}
 {{- end -}}
 
 {{- /* Warnings and not errors, because a sidecar or a Service of the user's own may forward to such a listener. */ -}}

@@ -53,7 +53,7 @@ locals {
     "hosts.admins"             = ["${var.administrator}@${var.domain}"]
     "hosts.further_names"      = values(local.names)
     "hosts.upload_address"     = "https://${local.names.files}"
-  }, var.reader ? { "storage.reader_dsn" = local.reader_address } : {}, local.calls_options, local.overrides)
+  }, var.reader ? { "storage.reader_dsn" = local.reader_address } : {}, local.calls_options, local.file_proxy_options, local.overrides)
 
   user_data = templatefile("${path.module}/user-data.yaml.tftpl", {
     options        = local.options

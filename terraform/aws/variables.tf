@@ -127,6 +127,16 @@ variable "calls" {
   }
 }
 
+variable "file_proxy" {
+  description = "Whether the instances run the SOCKS5 proxy for file transfers. This opens its port to the internet."
+  type        = bool
+  default     = false
+  validation {
+    condition     = !(var.file_proxy && var.nat)
+    error_message = "With nat, the instances have no public addresses, so clients cannot reach their proxy. Remove file_proxy."
+  }
+}
+
 variable "network" {
   description = "The CIDR block of the module's VPC, from /16 to /20. It must not overlap any network that you connect to it."
   type        = string

@@ -49,6 +49,9 @@ def check_moved_listeners() -> None:
         assert tuple(re.findall(r"WARNING: .* port (\d+)", rendered)) == warned, rendered
 
     expect({}, {})
+    expect({}, {7777: 7777}, "--set=config.file_proxy.enabled=true")
+    expect({}, {5000: 5000}, "--set=config.file_proxy.enabled=true,config.file_proxy.port=5000")
+    expect({}, {}, "--set=config.file_proxy.enabled=false")
     both = {"c2s": [{"port": 6223, "tls": "direct"}, {"port": 6222}], "s2s": [{"port": "6269"}, {"port": 6270, "tls": "direct"}]}
     everything = both | {"web": [{"port": 6443}], "plain": {"port": 6080}}
     expect(everything, {5222: 6222, 5223: 6223, 443: 6443, 5269: 6269, 5270: 6270, 80: 6080})
@@ -133,6 +136,10 @@ def check(eider: Path, directory: Path) -> None:
         assert "5281" not in rendered and "5285" not in rendered
     with step("the Service and the policy follow moved listeners, and the notes warn about unreachable ones"):
         check_moved_listeners()
+    with step("a cluster has the file transfer proxy only on the nodes' network"):
+        proxy = "--set=replicas=3,config.file_proxy.enabled=true"
+        refused([*LEAST, secrets, proxy], "must reach the same member")
+        assert "file-proxy" not in dry_run(secrets, proxy, "--set=pod.spec.hostNetwork=true")
     with step("the notes of maintenance mode say which pod to delete afterwards"):
         assert "delete pod eider-2 " in dry_run(secrets, "--set=maintenance.enabled=true,maintenance.pod=2")
     with step("it can be a subchart, twice, and be switched off"):

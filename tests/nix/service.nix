@@ -122,6 +122,12 @@ in
   "they stay closed by default, with an external server, and on loopback" =
     builtins.all (calls: openedFor calls == [ ])
       [ { } { external_server = "turn.example.org"; } { enabled = true; address = "127.0.0.1"; } ];
+  "the file transfer proxy opens its port only if it is enabled and public" =
+    let
+      opened = file_proxy: builtins.filter (port: !builtins.elem port plain.ports) (serving { settings = { inherit file_proxy; }; }).ports;
+    in
+    map opened [ { enabled = true; } { enabled = true; port = 5000; } { port = 5000; } { enabled = true; address = "::1"; } ]
+    == [ [ 7777 ] [ 5000 ] [ ] [ ] ];
   "TURN over TLS does not take port 443 from nginx" =
     refuses "port 443.*settings.calls" (website { onlySSL = true; } // { settings.calls = { enabled = true; tls_port = 443; }; });
   "the TURN secret is a secret like the others" =

@@ -72,6 +72,7 @@ class Inputs(unittest.TestCase):
             ({"members_max": 2}, "at least three instances"),
             ({"calls": True, "nat": True}, "in the options calls.external_server and calls.secret"),
             ({"calls": True, "options": {"calls.external_server": "turn.example.org"}}, "replaces the built-in relay"),
+            ({"file_proxy": True, "nat": True}, "cannot reach their proxy"),
             ({"secret_arns": [f"{ARN}#key"]}, "the ARN of a secret"),
             ({"restore_snapshot": "a", "restore_point_in_time": {"source": "b"}}, "not both"),
             ({"restore_point_in_time": {"source": "b", "time": "yesterday"}}, "in UTC"),
@@ -122,6 +123,7 @@ class Inputs(unittest.TestCase):
             "web.headers.X-Robots-Tag": "{{ v1.availability_zone }}",
             "cluster.zone": "{{ v1.availability_zone }}",
             "calls.public_addresses": ["{{ ds.meta_data.public_ipv4 }}"],
+            "file_proxy.name": "{{ ds.meta_data.public_ipv4 }}",
         }
         user_data = self.user_data(options=options, ssh_key="ssh-ed25519 AAAA {{ me }}")
         read = tomllib.loads(server_options(user_data))
@@ -131,6 +133,7 @@ class Inputs(unittest.TestCase):
         self.assertEqual(read["web"]["headers"], {"X-Robots-Tag": "{{ v1.availability_zone }}"})
         self.assertEqual(read["cluster"]["zone"], "the zone")
         self.assertEqual(read["calls"]["public_addresses"], [PUBLIC_ADDRESS])
+        self.assertEqual(read["file_proxy"]["name"], PUBLIC_ADDRESS)
         self.assertEqual(cloud_config(user_data)["ssh_authorized_keys"], ["ssh-ed25519 AAAA {{ me }}"])
         check_configuration(server_options(user_data), "--no-files")
 

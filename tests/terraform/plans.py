@@ -22,7 +22,7 @@ class Plans(unittest.TestCase):
         bundle.write_text(re.sub("(?m)^Amazon RDS .*\n", "", (ROOT / "terraform/aws/authority.pem").read_text()))
         cls.workspace.deploy(
             {
-                "default": {"calls": True, "options": {"calls.first_relay_port": 60000}},
+                "default": {"calls": True, "file_proxy": True, "options": {"calls.first_relay_port": 60000}},
                 "everything": EVERYTHING | {"alarm_actions": [TOPIC], "restore_snapshot": "before"},
                 "existing": {
                     "vpc": cls.vpc,
@@ -32,7 +32,7 @@ class Plans(unittest.TestCase):
                     "deletion_protection": False,
                     "restore_point_in_time": {"source": "eider-1"},
                 },
-                "one": {"source": ONE_MACHINE, "calls": True},
+                "one": {"source": ONE_MACHINE, "calls": True, "file_proxy": True},
             }
         )
         # A plan begins with the checks of `tofu validate`, and reports their warnings.
@@ -153,6 +153,11 @@ class Plans(unittest.TestCase):
             changes = [one for one in self.plan["resource_changes"] if one.get("module_address") == f"module.{deployment}"]
             rules = [one["change"]["after"] for one in changes if one["name"] == "calls"]
             self.assertEqual({(rule["ip_protocol"], rule["from_port"], rule["to_port"]) for rule in rules}, expected)
+
+    def test_the_file_proxy_opens_its_port_only_on_request(self) -> None:
+        for deployment, expected in [("default", [7777]), ("one", [7777]), ("everything", [])]:
+            rules = self.planned(deployment, "aws_vpc_security_group_ingress_rule")
+            self.assertEqual([rule["to_port"] for name, rule in rules.items() if name == "file_proxy"], expected)
 
     def test_an_existing_vpc_is_used_and_not_changed(self) -> None:
         for kind in ("vpc", "subnet", "route_table", "internet_gateway", "nat_gateway", "vpc_endpoint"):

@@ -60,6 +60,12 @@ variable "calls" {
   default     = false
 }
 
+variable "file_proxy" {
+  description = "Whether the instance runs the SOCKS5 proxy for file transfers. This opens its port to the internet."
+  type        = bool
+  default     = false
+}
+
 locals {
   name = "eider-${var.domain}"
   tags = { Name = local.name }
@@ -90,9 +96,11 @@ locals {
     relay = { protocol = "udp", first = 49152, last = 65535 }
   }
 
+  file_proxy_options = { for name, value in { "file_proxy.enabled" = true, "file_proxy.name" = local.chat } : name => value if var.file_proxy }
+
   program = "machine/program-${filesha256(var.binary)}"
   user_data = templatefile("${path.module}/../../user-data.yaml.tftpl", {
-    options = merge(local.calls_options, {
+    options = merge(local.calls_options, local.file_proxy_options, {
       "data_directory"         = "/var/lib/eider"
       "acme.agree_terms"       = var.agree_terms
       "acme.dns"               = "route53"
@@ -184,6 +192,16 @@ resource "aws_vpc_security_group_ingress_rule" "calls" {
   ip_protocol       = each.value.protocol
   from_port         = each.value.first
   to_port           = each.value.last
+  cidr_ipv4         = "0.0.0.0/0"
+}
+
+resource "aws_vpc_security_group_ingress_rule" "file_proxy" {
+  count             = var.file_proxy ? 1 : 0
+  security_group_id = aws_security_group.machine.id
+  description       = "file transfer proxy"
+  ip_protocol       = "tcp"
+  from_port         = 7777
+  to_port           = 7777
   cidr_ipv4         = "0.0.0.0/0"
 }
 
