@@ -15,6 +15,7 @@ mod cost;
 mod database_away;
 mod docs;
 mod fast;
+mod file_proxy;
 mod fuzz;
 mod hooks;
 mod hostile;

@@ -234,6 +234,7 @@ const PAGES = [
   ["node", `/pubsub/show?service=${PUBSUB}&node=${encodeURIComponent(HOSTILE)}`, ROMEO],
   ["uploads", "/uploads", ROMEO],
   ["files", `/uploads?account=${ROMEO}`, "sonnet.txt"],
+  ["transfers", "/transfers", "SOCKS5 proxy"],
   ["federation", "/federation", "Federation is disabled"],
   ["components", "/components", `irc.${HOST}`],
   ["members", "/members", "Ready"],

@@ -6,6 +6,7 @@ import ssl
 import aiohttp
 import slixmpp
 from slixmpp.xmlstream import ET
+import bytestreams
 import contacts
 import encryption
 import privacy
@@ -149,6 +150,7 @@ async def main():
     await step("queries", queries(romeo, juliet))
     await step("blocking", blocking(romeo, juliet))
     await step("file", upload(romeo))
+    await step("proxy", bytestreams.transfer(romeo, juliet))
     await step("resumption", resumption(romeo, juliet))
     for name, part in (*privacy.parts, *rooms.parts, *encryption.parts):
         await step(name, part(romeo, juliet))

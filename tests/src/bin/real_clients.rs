@@ -61,7 +61,7 @@ struct Outcome {
 /// Needs accounts of their own names; a client that makes accounts itself gets a host that allows it.
 const CONFIG: &str = "hosts = [{ name = 'localhost', registration = true, \
     admins = ['smack-romeo@localhost', 'pages-romeo@localhost'] }]\n\
-    [registration]\nper_address_per_hour = 1000\n";
+    [file_proxy]\nenabled = true\n[registration]\nper_address_per_hour = 1000\n";
 
 /// What the console needs in addition, to have something on each page.
 const CONSOLE_CONFIG: &str = "archive.admin_access = true\nhook_api.allow_jids = true\n\

@@ -104,12 +104,29 @@ impl Front {
                 writeln!(config, " server {server} {server} send-proxy-v2")?;
             }
         }
+        Ok((Self::run_haproxy(&config, &ports)?, ports))
+    }
+
+    /// Forwards a port to one server, without the PROXY protocol.
+    pub fn haproxy_plain(server: SocketAddr) -> Result<(Front, u16)> {
+        let port = free_port()?;
+        let config =
+            format!("{HAPROXY}listen plain\n bind 127.0.0.1:{port}\n server one {server}\n");
+        Ok((Self::run_haproxy(&config, &[port])?, port))
+    }
+
+    /// The id of its process.
+    pub fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
+    fn run_haproxy(config: &str, ports: &[u16]) -> Result<Front> {
         let directory = temporary_directory()?;
         let file = directory.join("haproxy.cfg");
         std::fs::write(&file, config)?;
         let mut command = Command::new("/usr/sbin/haproxy");
         command.arg("-db").arg("-f").arg(file);
-        Ok((Self::run(command, directory, &ports)?, ports))
+        Self::run(command, directory, ports)
     }
 
     /// A web server with this `server` block, which listens on `port` of `address`, and shows the certificate of this file.

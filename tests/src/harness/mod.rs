@@ -15,6 +15,7 @@ mod prometheus;
 mod prosody;
 mod relay;
 mod slapd;
+mod socks;
 mod webhook;
 
 pub use admin::{Answer, exchange};
@@ -30,6 +31,7 @@ pub use postgres::free_port;
 pub use prometheus::Prometheus;
 pub use relay::Relay;
 pub use slapd::Slapd;
+pub use socks::{BYTESTREAMS, Bytestream};
 pub use webhook::{WEBHOOK_SECRET, Webhook, WebhookCall};
 
 use anyhow::{Context, Result, bail, ensure};

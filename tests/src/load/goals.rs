@@ -8,7 +8,7 @@ use super::report::{Report, Row};
 use super::scenario::hop::AT_HOME;
 use super::scenario::idle::BY_WEBSOCKET;
 use super::scenario::ready::{READY, RESIDENT, with_rooms};
-use super::scenario::{console, federation, homes, pubsub, reconnect, room};
+use super::scenario::{console, federation, file_proxy, homes, pubsub, reconnect, room};
 use super::server::Engine;
 
 /// One goal and what the run says about it.
@@ -181,6 +181,8 @@ fn browsers(found: &mut Found<'_>, cpu: Figure, value: Figure) {
     for row in ["upload of 100 MB", "download of 100 MB"] {
         found.within("CPU against nginx", row, (row, "nginx"), cpu, 1.5);
     }
+    let row = file_proxy::TRANSFER;
+    found.within("CPU against haproxy", row, (row, "haproxy"), cpu, 1.2);
     let idle = "memory per idle connection";
     let measured = found.figure(idle, BY_WEBSOCKET, value);
     let tcp = found.figure(idle, "eider", value);

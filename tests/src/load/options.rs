@@ -83,6 +83,8 @@ pub enum Scenario {
     StormRestart,
     /// Files up and down, and the memory of slow uploads, beside nginx.
     Files,
+    /// 100 MB through the SOCKS5 proxy, beside haproxy in TCP mode.
+    FileProxy,
     /// Chat and idle connections at another member of a cluster than their home.
     Hop,
     /// Chat, rooms and presence between homes, and what more members carry. As root.

@@ -8,6 +8,7 @@ pub mod death;
 pub mod disturbed;
 pub mod fanout;
 pub mod federation;
+pub mod file_proxy;
 pub mod files;
 pub mod hibernate;
 pub mod homes;
@@ -63,6 +64,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Hibernate => hibernate::measure(run).await,
         Scenario::PrivateRoom => private_room::measure(run).await,
         Scenario::Files => files::measure(run).await,
+        Scenario::FileProxy => file_proxy::measure(run).await,
         Scenario::Hop => hop::measure(run).await,
         Scenario::Homes => homes::measure(run).await,
         Scenario::Crowds => homes::crowds::measure(run).await,
