@@ -30,6 +30,7 @@ mod proxies;
 mod released;
 mod removal;
 mod routes;
+mod sources;
 mod start;
 mod tidy;
 mod upkeep;

@@ -1,0 +1,113 @@
+//! Names, limits, TLS and failover with OpenLDAP.
+
+use anyhow::Result;
+use eider_tests::harness::{Server, Slapd, free_port};
+
+use super::{expect, findings, stopped};
+
+const RIGHT: &str = "the password is right";
+const ABSENT: &str = "no such user";
+
+fn server(options: &str) -> Result<Server> {
+    stopped(
+        "localhost",
+        &format!("kind = 'ldap'\n[hosts.source.ldap]\n{options}"),
+    )
+}
+
+#[test]
+fn an_entry_has_exactly_one_name() -> Result<()> {
+    let slapd = Slapd::start("")?;
+    let server = server(&slapd.options())?;
+    for name in ["a*", "(b)", "c\\d", "Jürgen", "fine", "twin"] {
+        slapd.add_user(name, "pencil")?;
+        expect(&server, name, "pencil", RIGHT)?;
+    }
+    for name in ["*", "fi*", "x)(uid=fine", "\\66ine"] {
+        expect(&server, name, "pencil", ABSENT)?;
+    }
+
+    let fine = Slapd::dn("fine");
+    slapd.change(&format!(
+        "dn: {fine}\nchangetype: modify\nadd: uid\nuid: alias\n"
+    ))?;
+    expect(&server, "alias", "pencil", "is not exactly alias")?;
+    expect(&server, "fine", "pencil", RIGHT)?;
+
+    slapd.change(
+        "dn: cn=Other,ou=people,dc=example,dc=org\nobjectClass: inetOrgPerson\nsn: Other\nuid: twin\n\
+         mail: other@localhost\nmail: foreign@example.com\n",
+    )?;
+    expect(&server, "twin", "pencil", "have the name twin")?;
+    let by_mail = self::server(&(slapd.options() + "name_attribute = 'mail'"))?;
+    expect(&by_mail, "other", "", "the user exists")?;
+    expect(&by_mail, "foreign", "", ABSENT)
+}
+
+#[test]
+fn the_password_policy_disables_locks_and_expires() -> Result<()> {
+    let slapd = Slapd::start("")?;
+    let server = server(&slapd.options())?;
+    slapd.add_user("anna", "pencil")?;
+    slapd.disable("anna", true)?;
+    expect(&server, "anna", "", "disabled by pwdAccountLockedTime")?;
+
+    slapd.set("anna", "pwdAccountLockedTime", Some("20200101000000Z"))?;
+    expect(&server, "anna", "", "the user exists")?;
+    expect(&server, "anna", "pencil", "the source has locked")?;
+
+    slapd.disable("anna", false)?;
+    slapd.change("dn: cn=policy,dc=example,dc=org\nchangetype: modify\nadd: pwdMustChange\npwdMustChange: TRUE\n")?;
+    slapd.set("anna", "pwdReset", Some("TRUE"))?;
+    expect(&server, "anna", "pencil", "the password has expired")
+}
+
+#[test]
+fn limits_and_wrong_settings_are_faults() -> Result<()> {
+    let slapd = Slapd::start("sizelimit 1")?;
+    slapd.add_user("anna", "pencil")?;
+    slapd.add_user("bert", "pencil")?;
+    let options = slapd.options();
+    for (from, to, reason) in [
+        ("service-secret", "old-secret", "bind_password failed"),
+        ("ou=people", "ou=nobody", "noSuchObject"),
+        ("ca_file", "#", "UnknownIssuer"),
+        ("//localhost", "//127.0.0.1", "not valid for name"),
+    ] {
+        let server = server(&options.replace(from, to))?;
+        expect(&server, "anna", "pencil", reason)?;
+    }
+
+    let unmatched = findings(&server(&format!("{options}user_filter = '(uid=%u)'"))?)?;
+    assert!(unmatched[0].contains("no visible entry"), "{unmatched:?}");
+    let limited = findings(&server(&format!(
+        "{options}group_base = 'dc=example,dc=org'"
+    ))?)?;
+    assert!(limited[0].contains("source-groups-failing"), "{limited:?}");
+    assert!(limited[0].contains("sizeLimitExceeded"), "{limited:?}");
+
+    slapd.set("anna", "sn", Some("bert"))?;
+    let by_surname = server(&format!("{options}name_attribute = 'sn'"))?;
+    expect(&by_surname, "bert", "", "sizeLimitExceeded")
+}
+
+#[test]
+fn the_next_server_is_used_if_one_is_down_or_hangs() -> Result<()> {
+    let (hanging, working) = (Slapd::start("")?, Slapd::start("")?);
+    working.add_user("anna", "pencil")?;
+    hanging.freeze(true)?;
+    let urls = format!(
+        "'ldap://localhost:{}', 'ldap://localhost:{}', 'ldaps://localhost:{}'",
+        free_port()?,
+        hanging.port,
+        working.ldaps_port
+    );
+    let own = format!("'ldap://localhost:{}'", working.port);
+    let options = working
+        .options()
+        .replace(&own, &urls)
+        .replace("ca_file", "#");
+    let pem = std::fs::read_to_string(&working.authority)?;
+    let server = server(&format!("{options}ca_pem = {pem:?}"))?;
+    expect(&server, "anna", "pencil", RIGHT)
+}

@@ -1,0 +1,298 @@
+//! The sources of the table. Each knows anna and the disabled dora, and can be made slow or unavailable.
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+use axum::Router;
+use axum::http::{HeaderMap, StatusCode, Uri, header};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use eider_tests::harness::postgres::Postgres;
+use eider_tests::harness::{Slapd, free_port, repository, temporary_directory};
+use rusqlite::Connection;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+pub const PASSWORD: &str = "pencil";
+/// Hashes of that password.
+const ARGON2: &str = "$argon2id$v=19$m=64,t=1,p=1$lOVscAOzdCI3aoAeEV2j3Q$96ZwLlUnVCCRwSck+FaHfw";
+const BCRYPT: &str = "$2b$04$70yVJrxF1crWWica7iWWQeiG5OEwCpBk/h1tso.XWiuBKJyb6zs2W";
+const SCRAM: &str =
+    "SCRAM-SHA-1$4096:QSXCR+Q6sek8bf92$6dlGYMOdZcOPutkcNY8U2g7vK9Y=:D+CSWLOshSulAsxiupA+qs2/fTE=";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum State {
+    Up,
+    /// It takes queries, but does not answer.
+    Slow,
+    Down,
+}
+
+/// One source, with a host of its own.
+pub trait Row {
+    fn host(&self) -> &'static str;
+
+    /// The lines of `[hosts.source]`, and its subsection.
+    fn source(&self) -> String;
+
+    /// `Slow` and `Down` are only set while it is up.
+    fn set(&mut self, state: State) -> Result<()>;
+
+    /// What a disabled user is told. Not every source can tell that from a wrong password.
+    fn when_disabled(&self) -> &'static str {
+        "failure account-disabled"
+    }
+
+    /// A SASL mechanism and its initial response.
+    fn credentials(&self, user: &str, is_right: bool) -> (&'static str, Vec<u8>) {
+        let password = if is_right { PASSWORD } else { "wrong" };
+        ("PLAIN", format!("\0{user}\0{password}").into_bytes())
+    }
+}
+
+pub async fn all() -> Result<Vec<Box<dyn Row>>> {
+    let rows: Vec<Box<dyn Row>> = vec![
+        Box::new(Ldap::start()?),
+        Box::new(PostgresTable::start()?),
+        Box::new(SqliteTable::create()?),
+        Box::new(Program::create()?),
+        Box::new(WebService::start().await?),
+    ];
+    Ok(rows)
+}
+
+/// It is removed when it is dropped.
+struct Directory(PathBuf);
+
+impl Drop for Directory {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
+struct Ldap(Slapd, State);
+
+impl Ldap {
+    fn start() -> Result<Self> {
+        let slapd = Slapd::start("")?;
+        slapd.add_user("anna", PASSWORD)?;
+        slapd.add_user("dora", PASSWORD)?;
+        slapd.set("dora", "shadowExpire", Some("1"))?;
+        Ok(Self(slapd, State::Up))
+    }
+}
+
+impl Row for Ldap {
+    fn host(&self) -> &'static str {
+        "ldap.localhost"
+    }
+
+    fn source(&self) -> String {
+        format!("kind = 'ldap'\n[hosts.source.ldap]\n{}", self.0.options())
+    }
+
+    fn set(&mut self, state: State) -> Result<()> {
+        match (std::mem::replace(&mut self.1, state), state) {
+            (_, State::Down) => self.0.kill(),
+            (State::Down, _) => self.0.run()?,
+            _ => self.0.freeze(state == State::Slow)?,
+        }
+        Ok(())
+    }
+}
+
+struct PostgresTable(Postgres, State);
+
+impl PostgresTable {
+    fn start() -> Result<Self> {
+        let postgres = Postgres::start(&[])?;
+        let sql = format!(
+            "CREATE TABLE people (name varchar(99), hash text, active boolean);
+             INSERT INTO people VALUES ('anna', '{ARGON2}', true), ('dora', '{BCRYPT}', false)"
+        );
+        postgres.sql("postgres", &sql)?;
+        Ok(Self(postgres, State::Up))
+    }
+}
+
+impl Row for PostgresTable {
+    fn host(&self) -> &'static str {
+        "postgres.localhost"
+    }
+
+    fn source(&self) -> String {
+        format!(
+            "kind = 'sql'\n[hosts.source.sql]\ndsn = '{}'\n\
+             query = 'SELECT hash AS password, NOT active AS disabled FROM people WHERE name = $1;'",
+            self.0.url("postgres")
+        )
+    }
+
+    fn set(&mut self, state: State) -> Result<()> {
+        match (std::mem::replace(&mut self.1, state), state) {
+            (_, State::Down) => self.0.kill(),
+            (_, State::Slow) => self.0.pause(),
+            (State::Down, State::Up) => self.0.run()?,
+            (_, State::Up) => self.0.resume(),
+        }
+        Ok(())
+    }
+}
+
+/// It is slow while the file is locked, and down while the file has another name.
+struct SqliteTable {
+    lock: Option<Connection>,
+    directory: Directory,
+}
+
+impl SqliteTable {
+    fn create() -> Result<Self> {
+        let directory = Directory(temporary_directory()?);
+        Connection::open(directory.0.join("people"))?.execute_batch(&format!(
+            "CREATE TABLE people (host, name, password, disabled);
+             INSERT INTO people VALUES ('sqlite.localhost', 'anna', '{SCRAM}', 0), ('sqlite.localhost', 'dora', '{SCRAM}', 1)"
+        ))?;
+        let lock = None;
+        Ok(Self { lock, directory })
+    }
+}
+
+impl Row for SqliteTable {
+    fn host(&self) -> &'static str {
+        "sqlite.localhost"
+    }
+
+    fn source(&self) -> String {
+        format!(
+            "kind = 'sql'\n[hosts.source.sql]\npath = '{}/people'\nscram = 'SCRAM-SHA-1'\n\
+             query = 'SELECT password, disabled FROM people WHERE host = $2 AND name = $1'",
+            self.directory.0.display()
+        )
+    }
+
+    fn set(&mut self, state: State) -> Result<()> {
+        let [file, away] = ["people", "away"].map(|name| self.directory.0.join(name));
+        self.lock = None;
+        match state {
+            State::Up if away.exists() => std::fs::rename(away, file)?,
+            State::Up => {}
+            State::Slow => {
+                let lock = self.lock.insert(Connection::open(file)?);
+                lock.execute_batch("BEGIN EXCLUSIVE")?;
+            }
+            State::Down => std::fs::rename(file, away)?,
+        }
+        Ok(())
+    }
+}
+
+/// tests/sources/extauth.py. Only one copy may run, so no login succeeds until the one that hangs is replaced.
+struct Program(Directory);
+
+impl Program {
+    fn create() -> Result<Self> {
+        let mut program = Self(Directory(temporary_directory()?));
+        program.set(State::Up)?;
+        Ok(program)
+    }
+}
+
+impl Row for Program {
+    fn host(&self) -> &'static str {
+        "command.localhost"
+    }
+
+    fn source(&self) -> String {
+        let (root, directory) = (repository().display(), self.0.0.display());
+        format!(
+            "kind = 'command'\n[hosts.source.command]\nprocesses = 1\n\
+             program = ['{root}/target/tools/extauth/bin/python', '{root}/tests/sources/extauth.py', '{directory}/state']"
+        )
+    }
+
+    fn set(&mut self, state: State) -> Result<()> {
+        let next = self.0.0.join("next");
+        std::fs::write(&next, format!("{state:?}"))?;
+        Ok(std::fs::rename(next, self.0.0.join("state"))?)
+    }
+
+    fn when_disabled(&self) -> &'static str {
+        "failure not-authorized"
+    }
+}
+
+/// While it is down, it responds like a reverse proxy that has lost its route.
+pub struct WebService {
+    port: u16,
+    state: watch::Sender<State>,
+    _server: JoinSet<()>,
+}
+
+impl WebService {
+    pub async fn start() -> Result<Self> {
+        let port = free_port()?;
+        let listener = TcpListener::bind(("127.0.0.1", port)).await?;
+        let (state, states) = watch::channel(State::Up);
+        let respond = move |uri: Uri, headers: HeaderMap| {
+            let state = *states.borrow();
+            async move {
+                match state {
+                    State::Up => Self::response(&uri, &headers),
+                    State::Slow => std::future::pending().await,
+                    State::Down => (StatusCode::NOT_FOUND, ""),
+                }
+            }
+        };
+        let (router, mut _server) = (Router::new().fallback(respond), JoinSet::new());
+        _server.spawn(async move { axum::serve(listener, router).await.expect("it never ends") });
+        Ok(Self {
+            port,
+            state,
+            _server,
+        })
+    }
+
+    fn response(uri: &Uri, headers: &HeaderMap) -> (StatusCode, &'static str) {
+        let given = headers.get(header::AUTHORIZATION);
+        let given = given
+            .and_then(|value| value.to_str().ok())
+            .unwrap_or_default();
+        let is = |user: &str| {
+            given == format!("Basic {}", STANDARD.encode(format!("{user}:{PASSWORD}")))
+        };
+        match (uri.path(), uri.query().unwrap_or_default()) {
+            ("/auth", _) if is("anna") => (StatusCode::NO_CONTENT, ""),
+            ("/auth", _) if is("dora") => (StatusCode::FORBIDDEN, ""),
+            _ if given != "Bearer lookup-secret" => (StatusCode::UNAUTHORIZED, ""),
+            (_, "user=anna&host=http.localhost") => (StatusCode::OK, r#"{"exists":true}"#),
+            (_, "user=dora&host=http.localhost") => {
+                (StatusCode::OK, r#"{"exists":true,"disabled":true}"#)
+            }
+            _ => (StatusCode::OK, r#"{"exists":false}"#),
+        }
+    }
+}
+
+impl Row for WebService {
+    fn host(&self) -> &'static str {
+        "http.localhost"
+    }
+
+    fn source(&self) -> String {
+        let port = self.port;
+        format!(
+            "kind = 'http'\n[hosts.source.http]\nurl = 'http://127.0.0.1:{port}/auth'\n\
+             lookup_url = 'http://127.0.0.1:{port}/users'\nlookup_token = 'lookup-secret'"
+        )
+    }
+
+    fn set(&mut self, state: State) -> Result<()> {
+        self.state.send_replace(state);
+        Ok(())
+    }
+
+    fn when_disabled(&self) -> &'static str {
+        "failure not-authorized"
+    }
+}
