@@ -475,6 +475,8 @@ async fn change_stored(
                 for client in storage.client_list(id).await? {
                     storage.client_remove(id, &client.id).await?;
                 }
+                crate::account::clients::forget_device_passwords(storage, config, account, id)
+                    .await?;
             }
             let is_applied = storage.account_update(id, update, events).await?;
             if !is_applied && matches!(update, StatusUpdate::Subject(_)) {

@@ -1,11 +1,15 @@
 //! Lists and revokes the clients of an account, for XEP-0494, `eider client` and the account page.
 
+mod device_passwords;
+
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use eider_storage::{ClientRecord, Error, LoginRecord, Timestamp};
 use eider_xmpp::jid::BareJid;
 
+pub use self::device_passwords::DEVICE_PASSWORDS_MAX;
+pub(super) use self::device_passwords::forget_device_passwords;
 use crate::account::changes::{self, AccountChanges};
 use crate::cluster::peers::messages;
 pub use crate::cluster::peers::payload::Client;
@@ -24,7 +28,7 @@ impl Clients {
         Clients(changes.clone())
     }
 
-    /// An account's clients, the most recently used first.
+    /// An account's clients and device passwords, the most recently used first.
     ///
     /// # Errors
     /// If the database or the account's home fails.
@@ -98,7 +102,7 @@ impl Clients {
                 .position(|session| session.full.resource() == Some(&record.resource));
             let session = place.map(|place| sessions.remove(place));
             clients.push(recorded(
-                accepts_tokens && has_token(&record, &login.credentials, now),
+                accepts_tokens && has_token(&record, login, now),
                 record,
                 session,
                 now,
@@ -111,6 +115,7 @@ impl Clients {
                 clients.push(registered(account, resource, enabled_at));
             }
         }
+        clients.extend(self.passwords(account, login));
         clients.sort_by_key(|client| std::cmp::Reverse(client.last_seen));
         Ok(clients)
     }
@@ -121,6 +126,9 @@ impl Clients {
         login: &LoginRecord,
         client: Client,
     ) -> Result<(), Error> {
+        if client.is_password {
+            return self.end_password(account, login, &client.id).await;
+        }
         let sessions = &self.0.sessions;
         let removed = self.0.storage.client_remove(login.id, &client.id).await;
         sessions.revocations.note();
@@ -161,6 +169,7 @@ fn recorded(
             .map_or(record.last_seen.0, |session| last_used(session, now)),
         connected: session.is_some(),
         has_token,
+        is_password: false,
     }
 }
 
@@ -175,6 +184,7 @@ fn unrecorded(session: &SessionHandle, now: Timestamp) -> Client {
         last_seen: last_used(session, now),
         connected: true,
         has_token: false,
+        is_password: false,
     }
 }
 
@@ -189,6 +199,7 @@ fn registered(account: &BareJid, resource: String, enabled_at: Timestamp) -> Cli
         last_seen: enabled_at.0,
         connected: false,
         has_token: false,
+        is_password: false,
     }
 }
 

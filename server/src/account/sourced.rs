@@ -1,8 +1,9 @@
 //! Creates the accounts of people from a host's account source when they are first needed: at a login, or for a stanza.
 
+mod provider;
 mod recheck;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use async_trait::async_trait;
@@ -23,6 +24,8 @@ use crate::stream::{NoAccount, SourceAccounts};
 pub struct SourcedAccounts {
     /// The sources of all hosts.
     pub sources: Arc<AccountSources>,
+    /// The refresh tokens from OpenID Connect providers. It is set during the start, when their key is known.
+    pub grants: OnceLock<crate::sources::oidc::Grants>,
     config: ConfigWatch,
     changes: AccountChanges,
     facts: Arc<AccountCache>,
@@ -59,6 +62,7 @@ impl SourcedAccounts {
     ) -> SourcedAccounts {
         SourcedAccounts {
             sources,
+            grants: OnceLock::new(),
             config,
             facts: changes.facts.clone(),
             changes,

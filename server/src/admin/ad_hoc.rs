@@ -165,6 +165,16 @@ impl AdminCommand {
     /// Only users with a session on this server can be administrators. Only one who administers every host can stop it.
     fn caller(&self, request: &Request) -> Option<Caller> {
         let session = request.session.as_ref()?;
+        // A device password must not lead to other credentials. A removed account's name could be registered again.
+        let grants_access = [
+            Kind::AddUser,
+            Kind::DeleteUser,
+            Kind::ChangePassword,
+            Kind::Edit(lists::ADMINS),
+        ];
+        if session.device_password().is_some() && grants_access.contains(&self.kind) {
+            return None;
+        }
         let of_host = |host: &str| Caller::account(session, host, &self.policy);
         let mut caller = of_host(request.to.domain());
         if matches!(self.kind, Kind::Restart | Kind::Shutdown) {

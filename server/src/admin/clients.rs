@@ -28,6 +28,9 @@ pub struct ClientInfo {
     pub connected: bool,
     /// Whether it has a valid FAST token.
     pub token: bool,
+    /// Whether the entry is a device password, whose name is in `device`.
+    #[serde(default)]
+    pub device_password: bool,
 }
 
 /// Lists the clients of an account, or revokes one and returns only that.
@@ -65,5 +68,6 @@ fn info(client: Client) -> ClientInfo {
         last_seen: date(Timestamp(client.last_seen)),
         connected: client.connected,
         token: client.has_token,
+        device_password: client.is_password,
     }
 }

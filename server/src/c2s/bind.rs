@@ -467,6 +467,7 @@ impl Binding {
             *handle.resends.lock() = watch;
         }
         self.describe(&handle);
+        handle.set_device_password(self.grounds.device_password);
         self.parts.metrics.session_added(handle.bare.domain());
         self.parts.metrics.sessions_started.inc();
         tracing::info!(
@@ -491,6 +492,10 @@ impl Binding {
         let account = self.identity.account.as_str();
         let handle = self.parts.resumables.find(id, account)?;
         self.describe(&handle);
+        // A stream that is carried to another home has not logged in again.
+        if matches!(resume, Resume::Asked { .. }) {
+            handle.set_device_password(self.grounds.device_password);
+        }
         let resume = Control::Resume(Box::new((self.wire.take()?, resume)));
         match handle.mailbox.control(resume) {
             Ok(()) => {

@@ -69,6 +69,9 @@ pub struct Saved {
     /// The remote rooms in which only mentions wake its device.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     public_rooms: Vec<String>,
+    /// The id of the device password of its login.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    device_password: Option<i64>,
     /// Its privacy list and invisibility.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     privacy: Option<Privacy>,
@@ -205,6 +208,7 @@ impl Saved {
             has_missed: false,
             hibernation: Hibernation::of(handle),
             public_rooms: handle.push.public_rooms(),
+            device_password: handle.device_password(),
             privacy,
         }
     }
@@ -272,6 +276,7 @@ fn handle(
 ) -> Option<Arc<SessionHandle>> {
     let handle = SessionHandle::new(full, account, None, since, limit_bytes);
     handle.set_carbons(state.carbons);
+    handle.set_device_password(state.device_password);
     if let Some(hibernation) = state.hibernation {
         handle.push.set_resume_seconds(hibernation.seconds);
     }

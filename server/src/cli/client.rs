@@ -12,14 +12,14 @@ use crate::admin::protocol::Failure;
 /// List or revoke the devices of an account
 #[derive(Debug, Subcommand)]
 pub enum Client {
-    /// List the apps and devices that use an account, with their last use
+    /// List the apps, devices and device passwords of an account, with their last use
     List {
         /// The account, such as anna@example.org
         account: String,
         #[command(flatten)]
         page: Page,
     },
-    /// End a device's token, push notifications and session
+    /// End a device's token, push notifications and session, or delete a device password
     Revoke {
         /// The account, such as anna@example.org
         account: String,
@@ -57,9 +57,11 @@ pub async fn run(global: &Global, command: Client) -> Result<(), Failure> {
     };
     if global.json {
         clients.iter().for_each(output::json);
+    } else if revoked.is_some() && clients.iter().any(|one| one.device_password) {
+        output::line(format_args!("device password revoked"));
     } else if let Some((account, id)) = revoked {
         output::line(format_args!(
-            "client {id} revoked\nIf it has stored the password, it can log in again. To prevent that, run: eider user passwd {account}"
+            "client {id} revoked\nIf it has stored a password, it can log in again. To prevent that, revoke its device password, or run: eider user passwd {account}"
         ));
     } else {
         let rows: Vec<_> = clients.into_iter().map(row).collect();
@@ -72,12 +74,17 @@ pub async fn run(global: &Global, command: Client) -> Result<(), Failure> {
 }
 
 fn row(client: ClientInfo) -> Vec<String> {
+    let login = match (client.device_password, client.token) {
+        (true, _) => "device password",
+        (false, true) => "token",
+        (false, false) => "password",
+    };
     vec![
         client.id,
         client.software.unwrap_or_default(),
         client.device.unwrap_or_default(),
         client.resource.unwrap_or_default(),
-        if client.token { "token" } else { "password" }.to_owned(),
+        login.to_owned(),
         client.last_seen,
         if client.connected { "yes" } else { "no" }.to_owned(),
     ]

@@ -26,7 +26,6 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use eider_storage::Storage;
-use eider_xmpp::sasl::DecoySecret;
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use raft_store::{FatalWatch, Store};
@@ -56,7 +55,7 @@ use crate::listener;
 use crate::server::core::Core;
 use crate::server::keys::secret;
 use crate::server::{self, Begun, Error, certificates, listeners};
-use crate::stream::{BeforeLogin, LoginKeys, Revocations, StreamParts, TokenKey};
+use crate::stream::{BeforeLogin, LoginKeys, Revocations, StreamParts};
 use crate::tls::TlsContext;
 use crate::uploads::store::{Files, Trouble};
 use crate::web::Bosh;
@@ -320,10 +319,7 @@ async fn login_keys(
     config: &crate::config::Config,
 ) -> Result<LoginKeys, eider_storage::Error> {
     let key = secret::<32>(storage, "decoy_key").await?;
-    Ok(LoginKeys {
-        decoys: DecoySecret::new(&key),
-        tokens: TokenKey::new(config.cluster.secret()),
-    })
+    Ok(LoginKeys::new(&key, config.cluster.secret()))
 }
 
 /// The handler for in-band registration, if this member is the keeper.

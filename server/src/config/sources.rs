@@ -3,6 +3,7 @@
 mod command;
 mod http;
 mod ldap;
+mod oidc;
 mod sql;
 
 use std::path::Path;
@@ -12,6 +13,7 @@ use axum::http::Uri;
 pub use self::command::CommandSettings;
 pub use self::http::HttpSettings;
 pub use self::ldap::LdapSettings;
+pub use self::oidc::OidcSettings;
 pub use self::sql::{SqlSettings, StoredScram};
 use super::layers::ReadSecret;
 use super::schema::{choice, section};
@@ -49,6 +51,8 @@ section! {
         pub command: CommandSettings = CommandSettings::default(),
         /// The settings for `kind = "http"`.
         pub http: HttpSettings = HttpSettings::default(),
+        /// The settings for `kind = "oidc"`.
+        pub oidc: OidcSettings = OidcSettings::default(),
     }
 }
 
@@ -96,6 +100,7 @@ impl Config {
                 ("ldap.bind_password", &mut source.ldap.bind_password),
                 ("sql.dsn", &mut source.sql.dsn),
                 ("http.lookup_token", &mut source.http.lookup_token),
+                ("oidc.client_secret", &mut source.oidc.client_secret),
             ] {
                 let file = directory.join(format!("hosts.{name}.source.{key}"));
                 if secret.is_none() && file.exists() {
@@ -128,7 +133,8 @@ fn validate_kind<P: Fn(&str) -> String>(
         Some(SourceKind::Sql) => ("sql", source.sql.mistakes()),
         Some(SourceKind::Command) => ("command", source.command.mistakes()),
         Some(SourceKind::Http) => ("http", source.http.mistakes()),
-        _ => return,
+        Some(SourceKind::Oidc) => ("oidc", source.oidc.mistakes()),
+        None => return,
     };
     let values = serde_json::to_value(source).unwrap_or_default();
     for (key, _, what) in mistakes.into_iter().filter(|mistake| mistake.1) {

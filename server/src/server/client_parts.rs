@@ -57,6 +57,7 @@ impl Begun {
         (open, invitations): (Arc<dyn BeforeLogin>, Arc<Invitations>),
         accounts: Arc<SourcedAccounts>,
     ) -> StreamParts {
+        let _ = accounts.grants.set(keys.grants(&storage));
         let workers = std::thread::available_parallelism().map_or(1, usize::from);
         let (admission, passwords) = (
             Arc::new(Admission::default()),

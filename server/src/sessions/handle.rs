@@ -1,7 +1,7 @@
 //! The shared state of a session: what other tasks can read about a bound resource, and the mailbox through which they reach it.
 
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, AtomicI16, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI16, AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::SystemTime;
 
@@ -29,6 +29,8 @@ const UNAVAILABLE: i16 = i16::MIN;
 pub struct About {
     /// The SASL mechanism of the login.
     pub mechanism: Mutex<&'static str>,
+    /// The id of the device password that the login used; 0 if it used none.
+    pub device_password: AtomicI64,
     /// The TLS version and cipher suite.
     pub tls: Mutex<Option<(ProtocolVersion, &'static str)>>,
     /// Stanzas read from the client.
@@ -192,6 +194,19 @@ impl SessionHandle {
     /// A counter that changes with the session's presence, flags, rooms and directed presence.
     pub fn version(&self) -> u32 {
         self.version.load(Ordering::Acquire)
+    }
+
+    /// The id of the device password that the session's client has logged in with.
+    pub fn device_password(&self) -> Option<i64> {
+        Some(self.about.device_password.load(Ordering::SeqCst)).filter(|id| *id != 0)
+    }
+
+    /// Records it for a new or resumed session.
+    pub fn set_device_password(&self, id: Option<i64>) {
+        let (stored, id) = (&self.about.device_password, id.unwrap_or_default());
+        if stored.swap(id, Ordering::SeqCst) != id {
+            self.changed();
+        }
     }
 
     /// Records that the state that is saved with the session has changed.

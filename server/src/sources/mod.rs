@@ -6,6 +6,7 @@
 mod command;
 mod http;
 mod ldap;
+pub mod oidc;
 mod registry;
 mod sql;
 mod steps;
@@ -131,6 +132,11 @@ pub trait Source: Send + Sync {
     fn scram_hashes(&self) -> Vec<ScramHash> {
         Vec::new()
     }
+
+    /// The source itself, if it is an OpenID Connect provider.
+    fn oidc(&self) -> Option<&oidc::Oidc> {
+        None
+    }
 }
 
 /// The CAs in `ca_file`, or else the public ones and those of the system.
@@ -151,6 +157,6 @@ fn open(host: &Host, kind: SourceKind) -> Result<Arc<dyn Source>, Fault> {
         SourceKind::Command => Ok(Arc::new(command::Extauth::open(host))),
         SourceKind::Http => Ok(Arc::new(http::Http::open(host)?)),
 
-        SourceKind::Oidc => Err(Fault::new("sources of the kind oidc are not built")),
+        SourceKind::Oidc => Ok(Arc::new(oidc::Oidc::new(host)?)),
     }
 }

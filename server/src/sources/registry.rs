@@ -144,6 +144,10 @@ impl HostSource {
         }
         let query =
             |source: Arc<dyn Source>| async move { source.check(name, password, steps).await };
+        // A provider is not asked about passwords, so the answer says nothing about an outage.
+        if self.oidc().is_some() {
+            return self.run(1, query).await;
+        }
         self.ask(1, query).await
     }
 
@@ -174,6 +178,11 @@ impl HostSource {
         source.map_or_else(|_| Vec::new(), |source| source.scram_hashes())
     }
 
+    /// The OpenID Connect provider, if the source is one and could be opened.
+    pub fn oidc(&self) -> Option<&super::oidc::Oidc> {
+        self.source.as_ref().ok()?.oidc()
+    }
+
     /// Whether the last query has timed out.
     pub fn is_slow(&self) -> bool {
         self.is_slow.load(Ordering::Relaxed)
@@ -187,7 +196,10 @@ impl HostSource {
     async fn probe(self: Arc<Self>) {
         if self.is_failing.load(Ordering::Relaxed) {
             let steps = Steps::default();
-            let _ = self.look_up(PROBE_NAME, &steps).await;
+            match self.oidc() {
+                Some(oidc) => drop(self.ask(3, |_| Source::probe(oidc, &steps)).await),
+                None => drop(self.look_up(PROBE_NAME, &steps).await),
+            }
         }
     }
 
@@ -222,7 +234,7 @@ impl HostSource {
     }
 
     /// Counts a query, and logs the start and the end of an outage.
-    fn record(&self, fault: Option<&Fault>) {
+    pub fn record(&self, fault: Option<&Fault>) {
         let count = fault.map_or(&self.answered, |_| &self.failed);
         count.fetch_add(1, Ordering::Relaxed);
         let was_failing = self.is_failing.swap(fault.is_some(), Ordering::Relaxed);

@@ -15,6 +15,11 @@ impl Steps {
         Steps(Some(Mutex::default()))
     }
 
+    /// Whether somebody reads the steps.
+    pub fn is_recording(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// Adds one line, which must not contain a password or another secret.
     pub fn note(&self, step: impl FnOnce() -> String) {
         if let Some(steps) = &self.0 {

@@ -9,6 +9,7 @@ use eider_xmpp::sasl::{self, ClientFirst, Failure, Mechanism, Plain, ScramError,
 
 use super::attempts::{Exchange, WrongProof};
 use super::check::LoginCheck;
+use super::device_password;
 use super::features::Offer;
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Profile, Refusal};
@@ -29,6 +30,8 @@ pub struct Proven {
     pub identity: Identity,
     pub login: Option<LoginRecord>,
     pub session: SessionPermit,
+    /// The id of the device password that the client used, or that it got its token with.
+    pub device_password: Option<i64>,
     /// The record of a SASL2 client that has identified itself.
     pub client: Option<KnownClient>,
     /// The requests of a SASL2 client that the account's home must answer.
@@ -58,6 +61,7 @@ impl Negotiation<'_> {
                 Ok((proven, Some(verifier)))
             }
             Mechanism::Plain => Ok((self.plain(host, &message).await?, None)),
+            Mechanism::OAuthBearer => Ok((Box::pin(self.bearer(host, &message)).await?, None)),
             Mechanism::Anonymous => Ok((self.anonymous(host, &message)?, None)),
             Mechanism::External => Ok((self.external(host, &message).await?, None)),
             // A token belongs to the client that SASL2 names, and is checked in `fast.rs`.
@@ -99,14 +103,17 @@ impl Negotiation<'_> {
             .challenge(keys, &exchange.nonce, Some(&exchange.downgrade))
             .map_err(|error| scram_refusal(error, Some(&account)))?;
         let client_final = self.challenge(server_first.as_bytes()).await?;
-        match (challenged.finish(&client_final), owner) {
-            (Ok(verifier), Some(owner)) => {
+        match (challenged.identify(&client_final), owner) {
+            (Ok((verifier, key)), Some(owner)) => {
                 let login = match owner {
                     KeyOwner::Account(login) => *login,
                     KeyOwner::Person(person) => self.check(&account).vouched(&person, None).await?,
                 };
-                let mechanism = Mechanism::Scram { hash, plus };
-                Ok((self.admit(account, mechanism, Some(login))?, verifier))
+                let device = device_password::with_key(&login, hash, &key);
+                let mut proven =
+                    self.admit(account, Mechanism::Scram { hash, plus }, Some(login))?;
+                proven.device_password = device;
+                Ok((proven, verifier))
             }
             (Err(error), _) if error != ScramError::InvalidProof => {
                 Err(scram_refusal(error, Some(&account)).into())
@@ -131,8 +138,10 @@ impl Negotiation<'_> {
         let account = BareJid::new(Some(&plain.username), &host.name)
             .map_err(|_| Refusal::malformed(Failure::NotAuthorized))?;
         self.check_authzid(plain.authzid.as_deref(), &account)?;
-        let login = self.check(&account).password(plain.password).await?;
-        self.admit(account, Mechanism::Plain, Some(login))
+        let (login, device) = self.check(&account).password(plain.password).await?;
+        let mut proven = self.admit(account, Mechanism::Plain, Some(login))?;
+        proven.device_password = device;
+        Ok(proven)
     }
 
     fn anonymous(&mut self, host: &Host, message: &[u8]) -> Result<Proven, Failed> {
@@ -221,6 +230,7 @@ impl Negotiation<'_> {
             },
             login,
             session,
+            device_password: None,
             client: None,
             inline: None,
         })
@@ -240,7 +250,7 @@ impl Negotiation<'_> {
 
     /// RFC 6120 §6.3.8: the authorization identity must be the account itself. With SASL2, it must also match the `from` of the
     /// stream header (XEP-0388 §4.4).
-    fn check_authzid(&self, authzid: Option<&str>, account: &BareJid) -> Result<(), Refusal> {
+    pub fn check_authzid(&self, authzid: Option<&str>, account: &BareJid) -> Result<(), Refusal> {
         let Some(authzid) = authzid else {
             return Ok(());
         };

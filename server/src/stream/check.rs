@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 
-use eider_storage::LoginRecord;
+use eider_storage::{Credentials, LoginRecord};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::{Failure, Mechanism, Password, ScramHash, ScramKeys};
 
@@ -36,17 +36,24 @@ pub struct LoginCheck<'a> {
 }
 
 impl LoginCheck<'_> {
-    /// Checks a password that the client has sent as it is. Returns the account, which must still pass [`LoginCheck::allow`].
-    pub async fn password(&mut self, password: Password) -> Result<LoginRecord, Failed> {
+    /// Checks a password that the client has sent as it is. Returns the account, which must still pass [`LoginCheck::allow`],
+    /// and the id of the device password, if it is one.
+    pub async fn password(
+        &mut self,
+        password: Password,
+    ) -> Result<(LoginRecord, Option<i64>), Failed> {
         self.begin()?;
         let source = self.source()?;
+        let mut login = self.look_up().await?;
         // Keys from before the host had a source are kept, but not used.
-        let login = self.look_up().await?.filter(|_| source.is_none());
-        let found = login.as_ref().and_then(|login| {
-            PLAIN_HASHES
-                .into_iter()
-                .find_map(|hash| stored_keys(login, hash))
-        });
+        let found = login
+            .as_ref()
+            .filter(|_| source.is_none())
+            .and_then(|login| {
+                PLAIN_HASHES
+                    .into_iter()
+                    .find_map(|hash| stored_keys(login, hash))
+            });
         // An unknown account takes as long as a real one, so timing does not reveal which exist.
         let keys = found.unwrap_or_else(|| self.decoy(PLAIN_HASHES[0]));
         let forms: Vec<&str> = password.forms().collect();
@@ -60,16 +67,20 @@ impl LoginCheck<'_> {
             Some(pause) => self.pause(pause).await?,
             None => self.wait_for_turn().await?,
         }
+        let device = self.device_password(login.as_ref(), &password).await?;
+        if let Some(login) = login.take_if(|_| device.is_some()) {
+            return Ok((login, device));
+        }
         // A source is asked `again` too, because its password may have been changed to this one.
         if let Some(source) = &source
             && let Some(login) = self.ask_source(source, password.as_received()).await?
         {
-            return Ok(login);
+            return Ok((login, None));
         }
         let is_wrong = again.is_some() || source.is_some();
         let (fits, counted) = self.verify(keys, password, is_wrong).await?;
         if let Some(login) = login.filter(|_| fits) {
-            return Ok(login);
+            return Ok((login, None));
         }
         if let Some(attempt) = self.attempt.as_ref() {
             // One password counts as one attempt, however many mechanisms tried it.
@@ -240,7 +251,10 @@ pub fn unavailable(error: &eider_storage::Error, account: &BareJid) -> Refusal {
 }
 
 pub fn stored_keys(login: &LoginRecord, hash: ScramHash) -> Option<ScramKeys> {
-    let credentials = &login.credentials;
+    keys_of(&login.credentials, hash)
+}
+
+pub fn keys_of(credentials: &Credentials, hash: ScramHash) -> Option<ScramKeys> {
     let keys = match hash {
         ScramHash::Sha1 => &credentials.sha1,
         ScramHash::Sha256 => &credentials.sha256,

@@ -3,7 +3,7 @@
 //! Most reconnects change nothing in the record, and so write nothing to the database.
 
 use aws_lc_rs::digest::{SHA256, digest};
-use eider_storage::{ClientRecord, Credentials, LoginRecord, Timestamp};
+use eider_storage::{ClientRecord, LoginRecord, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::Mechanism;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::authenticate::Proven;
 use super::check::unavailable;
 use super::fast::{UsedToken, Wishes, expired, is_current};
-use super::fingerprint::password_fingerprint;
+use super::fingerprint::{is_same_password, password_fingerprint};
 use super::negotiation::Negotiation;
 use super::sasl::Failed;
 
@@ -36,9 +36,9 @@ pub struct KnownClient {
     pub resource: String,
 }
 
-/// Whether a client has a token that is valid with these keys.
-pub fn has_token(client: &ClientRecord, credentials: &Credentials, now: Timestamp) -> bool {
-    is_current(client, credentials) && client.token_expiry.is_some_and(|expiry| now < expiry)
+/// Whether a client has a token that is valid for this account.
+pub fn has_token(client: &ClientRecord, login: &LoginRecord, now: Timestamp) -> bool {
+    is_current(client, login) && client.token_expiry.is_some_and(|expiry| now < expiry)
 }
 
 /// How a client describes itself (XEP-0388 §2.3).
@@ -125,8 +125,11 @@ impl Negotiation<'_> {
         let (account, Some(login)) = (&proven.identity.account, &proven.login) else {
             return Ok(None);
         };
-        if proven.identity.mechanism == Mechanism::External {
-            // A token must not outlive the certificate that it was obtained with.
+        if matches!(
+            proven.identity.mechanism,
+            Mechanism::External | Mechanism::OAuthBearer
+        ) {
+            // A token must not outlive the certificate or access token that it was obtained with.
             wishes.request = None;
         }
         let id = agent.client_id(account);
@@ -135,10 +138,9 @@ impl Negotiation<'_> {
             None => self.parts.storage.client_get(login.id, &id).await,
         };
         let stored = stored.map_err(|error| unavailable(&error, account))?;
-        let current = stored
-            .as_ref()
-            .filter(|client| is_current(client, &login.credentials));
-        let fingerprint = current.map(|client| client.keys_fingerprint);
+        let earlier = stored.as_ref().map(|client| client.keys_fingerprint);
+        let current = earlier.filter(|own| is_same_password(&login.credentials, *own));
+        let fingerprint = proven.device_password.or(current);
         let visit = Visit {
             now: crate::clock::timestamp(),
             lifetime_micros: i64::from(self.config.login.client_days) * DAY_MICROS,

@@ -6,7 +6,7 @@
 use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use eider_storage::{AccountId, ClientRecord, Credentials, LoginRecord, Timestamp};
+use eider_storage::{AccountId, ClientRecord, LoginRecord, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
@@ -15,11 +15,13 @@ use eider_xmpp::sasl::{BindingKind, Failure, Mechanism, TokenProof};
 use super::authenticate::Proven;
 use super::check::unavailable;
 use super::client_record::UserAgent;
+use super::device_password::has_device_password;
 use super::features::Offer;
 use super::fingerprint::is_same_password;
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Refusal};
 use crate::config::Host;
+use crate::config::sources::SourceKind;
 
 /// The key from which tokens are derived.
 pub struct TokenKey(hmac::Key);
@@ -58,9 +60,11 @@ impl TokenKey {
     }
 }
 
-/// Whether a client's tokens were issued under the account's current password.
-pub(super) fn is_current(client: &ClientRecord, credentials: &Credentials) -> bool {
-    is_same_password(credentials, client.keys_fingerprint)
+/// Whether a client's tokens were issued under the account's current password, or under one of its device passwords, whose id
+/// then serves as the fingerprint.
+pub(super) fn is_current(client: &ClientRecord, login: &LoginRecord) -> bool {
+    is_same_password(&login.credentials, client.keys_fingerprint)
+        || has_device_password(login, client.keys_fingerprint)
 }
 
 /// What a login asks for that concerns tokens.
@@ -128,8 +132,16 @@ impl Negotiation<'_> {
             .await;
         let client = client.map_err(|error| unavailable(&error, &account))?;
         let found = login.zip(client);
-        let found = found.filter(|(login, client)| is_current(client, &login.credentials));
+        let found = found.filter(|(login, client)| is_current(client, login));
         let (login, client) = found.ok_or_else(|| expired(&account))?;
+        let device = Some(client.keys_fingerprint).filter(|id| has_device_password(&login, *id));
+        // Such a token is from before the host had its provider, which is not asked about it.
+        if device.is_none()
+            && host.source.kind == Some(SourceKind::Oidc)
+            && host.is_from_source(account.localpart().unwrap_or_default())
+        {
+            return Err(expired(&account).into());
+        }
         let channel = match binding {
             Some(kind) => self.bindings.of(kind),
             None => Some(&[][..]),
@@ -149,7 +161,8 @@ impl Negotiation<'_> {
         });
         let (expiry, answer) = verified.ok_or_else(|| expired(&account))?;
         self.check(&account).begin()?;
-        let proven = self.admit(account, mechanism, Some(login))?;
+        let mut proven = self.admit(account, mechanism, Some(login))?;
+        proven.device_password = device;
         Ok((proven, UsedToken { client, expiry }, answer))
     }
 }

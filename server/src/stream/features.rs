@@ -4,6 +4,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::sasl::{BindingKind, ChannelBindings, Mechanism, ScramHash};
 
+use crate::config::sources::SourceKind;
 use crate::config::{self, Config, Feature, Host};
 
 /// The features before TLS: only STARTTLS, which is required.
@@ -56,6 +57,9 @@ impl Offer {
             mechanisms.extend(scram(true));
         }
         mechanisms.extend(scram(false));
+        if host.source.kind == Some(SourceKind::Oidc) && host.source.oidc.audience.is_some() {
+            mechanisms.push(Mechanism::OAuthBearer);
+        }
         if config.login.plain {
             mechanisms.push(Mechanism::Plain);
         }

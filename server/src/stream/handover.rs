@@ -17,6 +17,7 @@ use rustls::ProtocolVersion;
 use rustls::crypto::aws_lc_rs::ALL_CIPHER_SUITES;
 use serde::{Deserialize, Serialize};
 
+use super::device_password::has_device_password;
 use super::wire::poll_read_into;
 use super::{
     Authenticated, Identity, Inline, KnownClient, LoginBasis, Revocations, Transport,
@@ -55,6 +56,8 @@ pub struct HandedOn {
     client: Option<KnownClient>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     inline: Option<Box<Inline>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    device_password: Option<i64>,
 }
 
 /// How a stream finds its session at the next home, and what of that its client knows.
@@ -118,6 +121,7 @@ impl Authenticated {
                 .map(|(prefix, ns)| (prefix.to_string(), ns.to_string()))
                 .collect(),
             goes_on: self.goes_on,
+            device_password: self.grounds.device_password,
             client: self.grounds.client,
             inline: self.inline,
         };
@@ -146,7 +150,8 @@ impl Authenticated {
         };
         let grounds = LoginBasis::before(home.revocations);
         let login = said.login(&identity, home.storage).await?;
-        let grounds = grounds.on(login.as_ref(), said.client.take());
+        let mut grounds = grounds.on(login.as_ref(), said.client.take());
+        grounds.device_password = said.device_password;
         if grounds.client_revoked(home.storage).await.is_some() {
             return None;
         }
@@ -197,7 +202,10 @@ impl HandedOn {
             Some(fingerprint) => is_same_password(&login.credentials, fingerprint),
             None => digest(&login.credentials) == self.credentials,
         };
-        (!login.disabled && is_same).then_some(Some(login))
+        let is_kept = self
+            .device_password
+            .is_none_or(|id| has_device_password(&login, id));
+        (!login.disabled && is_same && is_kept).then_some(Some(login))
     }
 
     fn context(&self) -> StreamContext {

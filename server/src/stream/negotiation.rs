@@ -201,7 +201,11 @@ impl<'a> Negotiation<'a> {
             .send(&features::before_login(&offer, &config, host, register));
         let grounds = LoginBasis::before(&self.parts.revocations);
         let mut proven = self.log_in(host, &offer).await?;
-        let grounds = grounds.on(proven.login.as_ref(), proven.client.take());
+        let mut grounds = grounds.on(proven.login.as_ref(), proven.client.take());
+        grounds.device_password = proven.device_password;
+        if let Some((login, id)) = proven.login.as_ref().zip(proven.device_password) {
+            super::device_password::record_use(self.parts, login, id).await;
+        }
         if self.profile == Profile::Classic {
             self.restart();
             self.open_after_login(&config, host, &proven).await?;

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use eider_storage::{AccountId, LoginRecord, Storage};
 use eider_xmpp::jid::BareJid;
 
+use super::device_password::has_device_password;
 use super::{KnownClient, is_same_password, password_fingerprint};
 
 /// Why a session is ended from outside.
@@ -46,6 +47,8 @@ pub struct LoginBasis {
     account: Option<(AccountId, i64)>,
     /// The record of a SASL2 client.
     pub client: Option<KnownClient>,
+    /// The id of the device password that was used.
+    pub device_password: Option<i64>,
 }
 
 impl LoginBasis {
@@ -55,6 +58,7 @@ impl LoginBasis {
             revocations: revocations.count(),
             account: None,
             client: None,
+            device_password: None,
         }
     }
 
@@ -80,6 +84,12 @@ impl LoginBasis {
         let localpart = account.localpart().unwrap_or_default();
         match storage.account_login(account.domain(), localpart).await {
             Ok(Some(now)) if now.id == *id && !now.disabled => {
+                if self
+                    .device_password
+                    .is_some_and(|id| !has_device_password(&now, id))
+                {
+                    return Some(Kick::ClientRevoked);
+                }
                 match is_same_password(&now.credentials, *fingerprint) {
                     true => self.client_revoked(storage).await,
                     false => Some(Kick::CredentialsChanged),

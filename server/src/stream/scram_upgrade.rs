@@ -52,6 +52,10 @@ impl Negotiation<'_> {
         let Some(login) = proven.login.as_mut().filter(|_| has_password && is_local) else {
             return Ok(());
         };
+        // A new salt would end the device passwords, and one of them must not become the account's password.
+        if !login.device_passwords.is_empty() {
+            return Ok(());
+        }
         let is_requested = |task: &str| {
             let mut children = request.children();
             children

@@ -4,11 +4,15 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
+use std::sync::Arc;
 
 use aws_lc_rs::rand::SecureRandom;
+use eider_storage::Storage;
 use eider_xmpp::sasl::DecoySecret;
 
-use super::TokenKey;
+use super::fast::TokenKey;
+use crate::sources::oidc::Grants;
+use crate::tls::Seal;
 
 const SECRET_BYTES: usize = 32;
 
@@ -18,18 +22,36 @@ pub struct LoginKeys {
     pub decoys: DecoySecret,
     /// Derives FAST tokens.
     pub tokens: TokenKey,
+    /// Encrypts the refresh tokens from OpenID Connect providers.
+    seal: Arc<Seal>,
 }
 
 impl LoginKeys {
+    /// `secret` must not be in the database.
+    pub fn new(decoy_key: &[u8], secret: &[u8]) -> LoginKeys {
+        LoginKeys {
+            decoys: DecoySecret::new(decoy_key),
+            tokens: TokenKey::new(secret),
+            seal: Arc::new(Seal::new(secret, "eider refresh tokens")),
+        }
+    }
+
+    /// The refresh tokens in this database.
+    pub fn grants(&self, storage: &Arc<dyn Storage>) -> Grants {
+        Grants {
+            storage: storage.clone(),
+            seal: self.seal.clone(),
+        }
+    }
+
     /// Reads `decoy.key` and `token.key`, or creates them with mode 0600.
     ///
     /// # Errors
     /// If a file cannot be read or written.
     pub fn in_directory(directory: &Path, random: &dyn SecureRandom) -> io::Result<LoginKeys> {
-        Ok(LoginKeys {
-            decoys: DecoySecret::new(&read_or_create(&directory.join("decoy.key"), random)?),
-            tokens: TokenKey::new(&read_or_create(&directory.join("token.key"), random)?),
-        })
+        let decoy_key = read_or_create(&directory.join("decoy.key"), random)?;
+        let secret = read_or_create(&directory.join("token.key"), random)?;
+        Ok(LoginKeys::new(&decoy_key, &secret))
     }
 }
 

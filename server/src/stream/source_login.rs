@@ -8,7 +8,7 @@ use eider_xmpp::error::StreamCondition;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::{Failure, Mechanism, ScramHash, ScramKeys};
 
-use super::check::{LoginCheck, stored_keys};
+use super::check::LoginCheck;
 use super::connection::{NegotiationEnd, stream_error};
 use super::negotiation::Negotiation;
 use super::sasl::Refusal;
@@ -89,14 +89,12 @@ impl LoginCheck<'_> {
         &mut self,
         hash: ScramHash,
     ) -> Result<(Option<ScramKeys>, Option<KeyOwner>), Refusal> {
-        let Some(source) = self.source()? else {
+        let with_keys = self.source()?.filter(|one| !one.scram_hashes().is_empty());
+        let Some(source) = with_keys else {
             let login = self.look_up().await?;
-            let keys = login.as_ref().and_then(|login| stored_keys(login, hash));
+            let keys = Some(self.all_keys(login.as_ref(), hash));
             return Ok((keys, login.map(|login| KeyOwner::Account(Box::new(login)))));
         };
-        if source.scram_hashes().is_empty() {
-            return Ok((None, None));
-        }
         let steps = Steps::default();
         let found = source.look_up(self.name(), &steps).await;
         let Found::Exists(person) = found.map_err(|fault| self.outage(&fault))? else {
@@ -142,8 +140,8 @@ impl LoginCheck<'_> {
 }
 
 /// Whether an account from a source can use SCRAM with keys that this server has.
-fn has_own_keys(_login: &LoginRecord) -> bool {
-    false
+fn has_own_keys(login: &LoginRecord) -> bool {
+    !login.device_passwords.is_empty()
 }
 
 impl Negotiation<'_> {

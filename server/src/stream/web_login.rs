@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use eider_storage::LoginRecord;
+use eider_storage::{DevicePassword, LoginRecord};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::{Mechanism, prepare_password};
 
@@ -13,6 +13,7 @@ use super::sasl::{Failed, Refusal};
 use crate::access::Attempt;
 use crate::config::Config;
 use crate::metrics::LoginOutcome;
+use crate::sources::oidc::Vouched;
 
 /// The longest password that SASL PLAIN accepts.
 pub const MAX_PASSWORD_BYTES: usize = 1024;
@@ -69,7 +70,38 @@ impl WebLogin<'_> {
     /// # Errors
     /// If the login is refused.
     pub async fn verify(&self, password: &str) -> Result<LoginRecord, WebRefusal> {
-        let result = self.attempt(password).await;
+        self.count(self.attempt(password).await)
+    }
+
+    /// Admits a person for whom the host's OpenID Connect provider has vouched, and logs and counts the outcome.
+    ///
+    /// # Errors
+    /// If the login is refused.
+    pub async fn sign_in(&self, vouched: &Vouched) -> Result<LoginRecord, WebRefusal> {
+        let (config, mut attempt) = (self.config()?, None);
+        let mut check = self.check(&config, &mut attempt);
+        let result = check.provider_login(vouched).await.and_then(|login| {
+            check.allow(Mechanism::OAuthBearer, Some(&login))?;
+            Ok(login)
+        });
+        self.count(result.map_err(WebRefusal::from))
+    }
+
+    /// Generates a device password for a user who has logged in. Returns its text and what is to be stored.
+    ///
+    /// # Errors
+    /// If the server is overloaded.
+    pub async fn device_password(
+        &self,
+        login: &LoginRecord,
+        name: String,
+    ) -> Result<(String, DevicePassword), WebRefusal> {
+        let (config, mut attempt) = (self.config()?, None);
+        let mut check = self.check(&config, &mut attempt);
+        Ok(check.new_device_password(login, name).await?)
+    }
+
+    fn count(&self, result: Result<LoginRecord, WebRefusal>) -> Result<LoginRecord, WebRefusal> {
         let outcome = match &result {
             Ok(_) => LoginOutcome::Success,
             Err(WebRefusal::Wrong) => LoginOutcome::Refused,
@@ -102,13 +134,18 @@ impl WebLogin<'_> {
 
     async fn attempt(&self, password: &str) -> Result<LoginRecord, WebRefusal> {
         let (config, mut attempt) = (self.config()?, None);
+        if !config.login.plain {
+            return Err(WebRefusal::Forbidden(
+                "logging in on a web page needs login.plain = true".to_owned(),
+            ));
+        }
         if password.len() > MAX_PASSWORD_BYTES {
             return Err(WebRefusal::Wrong);
         }
         let password = prepare_password(password).map_err(|_| WebRefusal::Wrong)?;
         let mut check = self.check(&config, &mut attempt);
         let login = match check.password(password).await {
-            Ok(login) => login,
+            Ok((login, _)) => login,
             Err(Failed::Refused(refusal)) => return Err((*refusal).into()),
             // Only a stream can end.
             Err(Failed::End(_)) => return Err(WebRefusal::Wrong),
@@ -129,14 +166,9 @@ impl WebLogin<'_> {
         }
     }
 
-    /// The configuration, if it lets accounts of this host send their password to the server.
+    /// The configuration, if it has the account's host.
     fn config(&self) -> Result<Arc<Config>, WebRefusal> {
         let config = self.parts.config.borrow().clone();
-        if !config.login.plain {
-            return Err(WebRefusal::Forbidden(
-                "logging in on a web page needs login.plain = true".to_owned(),
-            ));
-        }
         match config.host(self.account.domain()) {
             Some(_) => Ok(config),
             None => Err(WebRefusal::Wrong),

@@ -1,15 +1,18 @@
 //! The HTML pages for invitations (`/invite/TOKEN`) and for managing an account (`/account`).
 //!
-//! They use no JavaScript and no cookies, and a member keeps no state for them, so any member can answer any request.
+//! They use no JavaScript, and a cookie only during a sign-in at a provider. A member keeps no state for them, so any member can
+//! answer any request.
 
 mod account;
 mod apps;
+mod device_passwords;
 mod devices;
 mod html;
 mod invite;
 mod language;
 mod layout;
 mod request;
+mod sign_in;
 mod ticket;
 mod user_search;
 
@@ -47,7 +50,8 @@ impl Pages {
     }
 }
 
-/// The routes of both pages. Only POST requests change anything, because messengers fetch links to show a preview.
+/// The routes of both pages. Messengers fetch links to show a preview, so only POST requests change anything, and a provider's
+/// redirect, which needs the cookie.
 pub fn routes(parts: PageParts) -> Router {
     let tickets = Tickets::new(&parts.streams.config.borrow(), &*parts.streams.random);
     Router::new()

@@ -52,7 +52,7 @@ async fn answer(clients: Clients, request: Request) -> Answer {
             .await
             .map_err(|error| storage_error(&error))?
         {
-            Some(client) if client.has_token => Ok(None),
+            Some(client) if client.has_token || client.is_password => Ok(None),
             // XEP-0494 §3.2: its session has ended, but it can log in again as before.
             Some(_) => Err(StanzaError {
                 application: Some(Box::new(element("password-reset-required"))),
@@ -83,7 +83,14 @@ fn client(client: &Client) -> Element {
     element("client")
         .with_attr("connected", client.connected.to_string())
         .with_attr("id", client.id.as_str())
-        .with_attr("type", "session")
+        .with_attr(
+            "type",
+            if client.is_password {
+                "access"
+            } else {
+                "session"
+            },
+        )
         .with_child(time("first-seen", client.first_seen))
         .with_child(time("last-seen", client.last_seen))
         .with_child(auth)

@@ -139,6 +139,7 @@ pub const SPECS: &[&Spec] = &[
     &room_avatars::SPEC,
     &pep::DISPLAYED_SPEC,
     &push::SETTINGS_SPEC,
+    &sasl2::OAUTH_SPEC,
     &clients::SPEC,
     &slow_mode::SPEC,
 ];

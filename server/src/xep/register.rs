@@ -179,6 +179,10 @@ impl Registration {
         if !request.set {
             return Ok(Some(register::registered(localpart)));
         }
+        if session.device_password().is_some() {
+            let text = "a client that uses a device password cannot change the account";
+            return Err(refuse(StanzaCondition::NotAllowed).text(text));
+        }
         let account = Account {
             localpart: localpart.to_owned(),
             host: session.bare.domain().to_owned(),

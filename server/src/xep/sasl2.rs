@@ -45,3 +45,14 @@ pub const FAST_SPEC: Spec = Spec {
     features: &[],
     switch: None,
 };
+
+/// Declares support for XEP-0493.
+pub const OAUTH_SPEC: Spec = Spec {
+    number: 493,
+    name: "OAuth Client Login",
+    version: "0.1.1",
+    status: Status::Partial,
+    note: "with an external OpenID Connect provider; no scopes for account-only access",
+    features: &[],
+    switch: None,
+};

@@ -106,7 +106,10 @@ impl SourcedAccounts {
             after = Some(last.localpart.clone());
             let mut answers = Vec::new();
             for chunk in page.chunks(at_once) {
-                let asking: Vec<_> = chunk.iter().map(|account| ask(source, account)).collect();
+                let asking: Vec<_> = chunk
+                    .iter()
+                    .map(|account| ask(self, source, account))
+                    .collect();
                 answers.extend(join_all(asking).await);
             }
             for (account, answer) in page.iter().zip(answers) {
@@ -152,10 +155,17 @@ fn is_local(source: &HostSource, account: &AccountSummary) -> bool {
 }
 
 /// Looks an account up. `None` if the source has no say in whether it is enabled.
-async fn ask(source: &HostSource, account: &AccountSummary) -> Option<Result<Found, Fault>> {
+async fn ask(
+    accounts: &SourcedAccounts,
+    source: &HostSource,
+    account: &AccountSummary,
+) -> Option<Result<Found, Fault>> {
     let may_change = matches!(account.status.disabled_by, None | Some(DisabledBy::Source));
     if !may_change || is_local(source, account) {
         return None;
+    }
+    if let Some(oidc) = source.oidc() {
+        return Some(accounts.ask_provider(source, oidc, account).await);
     }
     let steps = Steps::default();
     Some(source.look_up(&account.localpart, &steps).await)

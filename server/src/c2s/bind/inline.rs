@@ -124,6 +124,13 @@ impl Binding {
 
     /// Like `record_resource`, after a resumption: the session may have been bound by a classic login.
     pub(super) async fn record_resumed(&self) {
+        // A revocation between the login and the resumption has missed this session, if that had another password.
+        if let Some(handle) = self.resumed.as_ref()
+            && self.grounds.device_password.is_some()
+            && let Some(kick) = self.revoked().await
+        {
+            let _ = handle.mailbox.control(Control::Kick(kick));
+        }
         if let Some((handle, client)) = self.resumed.as_ref().zip(self.grounds.client.as_ref())
             && handle.full.resource() != Some(client.resource.as_str())
             && let Some(kick) = self.record_resource(handle).await

@@ -209,6 +209,9 @@ pub struct Client {
     pub connected: bool,
     /// Whether it has a valid FAST token. Otherwise it logs in with the password each time.
     pub has_token: bool,
+    /// Whether the entry is a device password, whose name is in `device`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_password: bool,
 }
 
 /// A transfer through the SOCKS5 proxy that is allowed to start.

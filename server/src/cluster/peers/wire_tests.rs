@@ -310,6 +310,7 @@ fn accounts(lines: &mut Lines) {
     lines.add(message, [true]);
     let message = messages::Kick { jid: jid("a@h/1") };
     lines.add(message, [2]);
+    lines.add(messages::ResetSessions { jid: jid("a@h") }, [2]);
     lines.acked(messages::FactsChanged {
         account: bare("a@h"),
     });
@@ -337,6 +338,7 @@ fn clients(lines: &mut Lines) {
         last_seen: 2,
         connected: true,
         has_token: false,
+        is_password: false,
     };
     lines.add(message, [vec![client]]);
     lines.acked(messages::Wake {

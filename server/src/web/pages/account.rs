@@ -1,21 +1,25 @@
-//! The account page, on which users change their password, revoke devices and invite others.
+//! The account page, on which users change their password, manage devices and their passwords, and invite others.
 
 use std::sync::Arc;
 
-use axum::extract::State;
+use axum::extract::{RawQuery, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
+use eider_storage::LoginRecord;
 use eider_xmpp::jid::BareJid;
 
 use super::html::{Html, html};
 use super::language::Texts;
 use super::layout::{self, Problem, page, section};
 use super::request::{Form, Visitor};
-use super::{Pages, devices, invite, user_search};
+use super::ticket::Ticket;
+use super::{Pages, device_passwords, devices, invite, sign_in, user_search};
 use crate::account::changes::{self, Account, Change};
-use crate::account::clients::Clients;
+use crate::account::clients::{Clients, DEVICE_PASSWORDS_MAX};
 use crate::clock;
-use crate::config::{Config, Feature};
+use crate::config::sources::OfferScram;
+use crate::config::{Config, Feature, Host};
+use crate::sources::oidc::PendingSignIn;
 use crate::stream::{WebLogin, WebRefusal};
 use crate::web::host_for;
 
@@ -25,11 +29,47 @@ struct Session<'a> {
     visitor: &'a Visitor,
     config: Arc<Config>,
     account: BareJid,
+    record: LoginRecord,
     ticket: String,
 }
 
-pub async fn show(visitor: Visitor) -> Response {
-    login_page(visitor.texts, "", None)
+/// Shows the login page, begins a sign-in at a provider, or completes one.
+pub async fn show(
+    State(pages): State<Arc<Pages>>,
+    visitor: Visitor,
+    headers: HeaderMap,
+    RawQuery(query): RawQuery,
+) -> Response {
+    let (texts, config) = (visitor.texts, pages.config());
+    let query = Form::parse(query.unwrap_or_default().as_bytes());
+    let named = config.host(query.get("sign_in"));
+    if let Some(host) = named.filter(|host| sign_in::has_provider(host)) {
+        let begun = sign_in::begin(&pages, texts, &host.name).await;
+        return begun
+            .unwrap_or_else(|problem| login_page(texts, &config, Some(host), "", Some(problem)));
+    }
+    let host = config
+        .host(query.get("host"))
+        .or(host_for(&config, &headers));
+    if query.get("state").is_empty() {
+        return login_page(texts, &config, host, "", None);
+    }
+    let Some(pending) = sign_in::pending(&pages, &headers, query.get("state")) else {
+        let expired = Problem::new(StatusCode::FORBIDDEN, &texts.login_expired);
+        return login_page(texts, &config, host, "", Some(expired));
+    };
+    let mut response = match Session::sign_in(&pages, &visitor, &pending, &query).await {
+        Ok(session) => session.overview(Ok(Html::default())).await,
+        Err(problem) => login_page(
+            texts,
+            &config,
+            config.host(&pending.host),
+            "",
+            Some(problem),
+        ),
+    };
+    sign_in::set_cookie(&mut response, "");
+    response
 }
 
 pub async fn submit(
@@ -45,7 +85,13 @@ pub async fn submit(
     };
     let session = match session {
         Ok(session) => session,
-        Err(problem) => return login_page(texts, form.get("address"), Some(problem)),
+        Err(problem) => {
+            let (config, address) = (pages.config(), form.get("address"));
+            let typed = BareJid::parse(address.trim()).ok();
+            let host = typed.and_then(|jid| config.host(jid.domain()));
+            let host = host.or(host_for(&config, &headers));
+            return login_page(texts, &config, host, address, Some(problem));
+        }
     };
     let done = match action {
         "invite" => session.invite().await,
@@ -54,6 +100,7 @@ pub async fn submit(
             set.map_err(|error| Problem::unavailable(texts, &error))
         }
         "revoke" => session.revoke(form.get("client")).await,
+        "add_password" => session.add_password(form.get("name")).await,
         "password" => match session.change_password(&form).await {
             Ok(()) => return password_changed(texts, &session.account),
             Err(problem) => Err(problem),
@@ -63,8 +110,25 @@ pub async fn submit(
     session.overview(done).await
 }
 
-fn login_page(texts: &Texts, address: &str, problem: Option<Problem>) -> Response {
-    page(texts, &texts.account, problem, login_form(texts, address))
+/// On a host with a provider, only local accounts and those of other hosts have a use for the form.
+fn login_page(
+    texts: &Texts,
+    config: &Config,
+    host: Option<&Host>,
+    address: &str,
+    problem: Option<Problem>,
+) -> Response {
+    let provided = host.filter(|host| sign_in::has_provider(host));
+    let is_all = provided
+        .is_some_and(|host| host.source.local_accounts.is_empty() && config.hosts.len() == 1);
+    let button = provided.map(|host| sign_in::button(texts, config, &host.name));
+    let form = (!is_all).then(|| login_form(texts, address));
+    page(
+        texts,
+        &texts.account,
+        problem,
+        button.into_iter().chain(form).collect(),
+    )
 }
 
 /// The new password has invalidated the ticket, so the user has to log in again.
@@ -130,16 +194,39 @@ impl<'a> Session<'a> {
             .verify(form.get("password"))
             .await;
         let record = checked.map_err(|refusal| explain(visitor.texts, refusal))?;
-        let ticket = pages
-            .tickets
-            .issue(&account, &record.credentials, clock::timestamp());
-        Ok(Session {
+        Ok(Session::new(pages, visitor, account, record))
+    }
+
+    /// Checks the response of a provider.
+    async fn sign_in(
+        pages: &'a Pages,
+        visitor: &'a Visitor,
+        pending: &PendingSignIn,
+        query: &Form,
+    ) -> Result<Session<'a>, Problem> {
+        let vouched = sign_in::finish(pages, visitor, pending, query).await?;
+        let admitted = login(pages, visitor, &vouched.account)
+            .sign_in(&vouched)
+            .await;
+        let record = admitted.map_err(|refusal| explain(visitor.texts, refusal))?;
+        Ok(Session::new(pages, visitor, vouched.account, record))
+    }
+
+    fn new(
+        pages: &'a Pages,
+        visitor: &'a Visitor,
+        account: BareJid,
+        record: LoginRecord,
+    ) -> Session<'a> {
+        let ticket = Ticket::new(&account, &record);
+        Session {
             pages,
             visitor,
-            config,
+            config: pages.config(),
             account,
-            ticket,
-        })
+            record,
+            ticket: pages.tickets.seal(&ticket, clock::timestamp()),
+        }
     }
 
     /// Checks a ticket, and that its account could still log in with the same password.
@@ -149,15 +236,16 @@ impl<'a> Session<'a> {
         text: &str,
     ) -> Result<Session<'a>, Problem> {
         let expired = || Problem::new(StatusCode::FORBIDDEN, &visitor.texts.login_expired);
-        let ticket = pages.tickets.open(text, clock::timestamp());
+        let ticket: Option<Ticket> = pages.tickets.unseal(text, clock::timestamp());
         let ticket = ticket.ok_or_else(expired)?;
         let found = login(pages, visitor, &ticket.account).recheck().await;
         match found {
-            Ok(record) if ticket.fits(&record.credentials) => Ok(Session {
+            Ok(record) if ticket.fits(&record) => Ok(Session {
                 pages,
                 visitor,
                 config: pages.config(),
                 account: ticket.account,
+                record,
                 ticket: text.to_owned(),
             }),
             Ok(_) | Err(WebRefusal::Wrong) => Err(expired()),
@@ -168,8 +256,7 @@ impl<'a> Session<'a> {
     /// The same switch lets clients change passwords (XEP-0077 §3.3).
     fn may_change_password(&self) -> bool {
         let host = self.config.host(self.account.domain());
-        let name = self.account.localpart().unwrap_or_default();
-        host.is_some_and(|host| host.has(Feature::Registration) && !host.is_from_source(name))
+        host.is_some_and(|host| host.has(Feature::Registration)) && !self.is_from_source()
     }
 
     /// Asks for the current password again, so that a page left open is not enough to take over the account.
@@ -218,7 +305,7 @@ impl<'a> Session<'a> {
             "<section><p>{send}</p><p class='copy'>{link}</p>{code}<p><small>{validity}</small></p></section>",
             send = texts.send_link,
             link = link,
-            code = layout::qr_code(texts, &link),
+            code = layout::qr_code(&texts.qr_code, &link),
             validity = texts
                 .valid_until
                 .with("time", layout::time(invitation.expires)),
@@ -230,6 +317,8 @@ impl<'a> Session<'a> {
         let (texts, clients) = (self.visitor.texts, Clients::new(&self.pages.parts.changes));
         let revoked = clients.revoke(&self.account, id).await;
         let text = match revoked.map_err(|error| Problem::unavailable(texts, &error))? {
+            Some(client) if client.is_password => &texts.device_password_revoked,
+            Some(_) if !self.record.device_passwords.is_empty() => &texts.devices_hint_passwords,
             Some(client) if client.has_token => &texts.device_revoked,
             Some(_) => &texts.device_has_password,
             None => &texts.device_gone,
@@ -240,13 +329,76 @@ impl<'a> Session<'a> {
         ))
     }
 
-    /// The section that lists the account's clients.
+    /// Whether the host's source has the account's password.
+    fn is_from_source(&self) -> bool {
+        let (host, name) = (
+            self.config.host(self.account.domain()),
+            self.account.localpart(),
+        );
+        host.is_some_and(|host| host.is_from_source(name.unwrap_or_default()))
+    }
+
+    /// A source with SCRAM keys chooses the salts, so there can be no device passwords beside them.
+    fn may_add_password(&self) -> bool {
+        let source = self
+            .pages
+            .parts
+            .streams
+            .accounts
+            .sources()
+            .of(self.account.domain());
+        !self.is_from_source() || source.is_some_and(|source| source.scram_hashes().is_empty())
+    }
+
+    /// Creates a device password, and returns the section that shows it.
+    async fn add_password(&self, name: &str) -> Result<Html, Problem> {
+        let texts = self.visitor.texts;
+        if !self.may_add_password() {
+            return Err(Problem::new(StatusCode::FORBIDDEN, &texts.not_allowed));
+        }
+        let name = device_passwords::name(name);
+        let name = name.ok_or_else(|| Problem::input(&texts.no_device_name))?;
+        let login = login(self.pages, self.visitor, &self.account);
+        let generated = login.device_password(&self.record, name).await;
+        let (text, stored) = generated.map_err(|refusal| explain(texts, refusal))?;
+        let clients = Clients::new(&self.pages.parts.changes);
+        let added = clients.add_password(self.record.id, &stored).await;
+        if !added.map_err(|error| Problem::unavailable(texts, &error))? {
+            let full = &texts.too_many_device_passwords;
+            return Err(Problem::input(full.with("number", DEVICE_PASSWORDS_MAX)));
+        }
+        tracing::info!(account = %self.account, peer = %self.visitor.address, "device password created");
+        Ok(device_passwords::created(texts, &self.account, &text))
+    }
+
+    /// The sections that list the account's device passwords and clients.
     async fn devices(&self) -> Result<Html, Problem> {
         let (texts, clients) = (self.visitor.texts, Clients::new(&self.pages.parts.changes));
         let listed = clients.list(&self.account).await;
         let listed = listed.map_err(|error| Problem::unavailable(texts, &error))?;
+        let (passwords, others): (Vec<_>, Vec<_>) =
+            listed.into_iter().partition(|one| one.is_password);
+        let hint = if passwords.is_empty() {
+            &texts.devices_hint
+        } else {
+            &texts.devices_hint_passwords
+        };
         let form = |fields: Html| self.form("revoke", fields, &texts.revoke_device);
-        Ok(devices::list(texts, &listed, form))
+        let mut sections = vec![devices::list(texts, &others, hint, form)];
+        if self.may_add_password() || !passwords.is_empty() {
+            // From its first device password on, an account of a directory is offered SCRAM.
+            let host = self.config.host(self.account.domain());
+            let is_switch = |host: &Host| {
+                !sign_in::has_provider(host) && host.source.offer_scram == OfferScram::Auto
+            };
+            let warns =
+                passwords.is_empty() && self.is_from_source() && host.is_some_and(is_switch);
+            let fields = device_passwords::fields(texts, warns);
+            let create = self.form("add_password", fields, &texts.create_device_password);
+            let form = |fields: Html| self.form("revoke", fields, &texts.revoke_password);
+            sections.push(device_passwords::list(texts, &passwords, form, create));
+        }
+        Ok(Html::from_iter(sections))
     }
 
     /// A form that carries the ticket.

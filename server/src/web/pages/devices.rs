@@ -3,12 +3,12 @@
 use eider_storage::Timestamp;
 
 use super::html::{Html, html};
-use super::language::Texts;
+use super::language::{Text, Texts};
 use super::layout::{self, section};
 use crate::account::clients::Client;
 
 /// The section that lists `clients`. `form` puts the fields of one client into a form that revokes it.
-pub fn list(texts: &Texts, clients: &[Client], form: impl Fn(Html) -> Html) -> Html {
+pub fn list(texts: &Texts, clients: &[Client], hint: &Text, form: impl Fn(Html) -> Html) -> Html {
     if clients.is_empty() {
         let body = html!("<p>{text}</p>", text = texts.no_devices);
         return section(&texts.devices, body);
@@ -17,7 +17,7 @@ pub fn list(texts: &Texts, clients: &[Client], form: impl Fn(Html) -> Html) -> H
     let body = html!(
         "<ul class='devices'>{items}</ul><p><small>{hint}</small></p>",
         items = clients.iter().map(item).collect::<Html>(),
-        hint = texts.devices_hint,
+        hint = hint,
     );
     section(&texts.devices, body)
 }

@@ -167,7 +167,7 @@ fn scan_section(texts: &Texts, invitation: &Invitation) -> Html {
     let body = html!(
         "<p>{scan}</p>{code}",
         scan = texts.scan,
-        code = layout::qr_code(texts, link)
+        code = layout::qr_code(&texts.qr_code, link)
     );
     section(&texts.use_phone, body)
 }

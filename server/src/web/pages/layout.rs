@@ -134,7 +134,7 @@ pub fn time(at: Timestamp) -> String {
 }
 
 /// A QR code as inline SVG. It is black on white in dark mode too, because not all scanners read inverted codes.
-pub fn qr_code(texts: &Texts, link: &str) -> Html {
+pub fn qr_code(label: impl AsRef<str>, link: &str) -> Html {
     // A link is far shorter than the capacity of a QR code.
     let Ok(code) = QrCode::new(link) else {
         return Html::default();
@@ -149,7 +149,7 @@ pub fn qr_code(texts: &Texts, link: &str) -> Html {
     html!(
         "<svg class='qr' role='img' aria-label='{label}' viewBox='0 0 {size} {size}' shape-rendering='crispEdges'>\
          <rect width='{size}' height='{size}' fill='#fff'/><path d='{path}' fill='#000'/></svg>",
-        label = texts.qr_code,
+        label = label.as_ref(),
         size = (width + 2 * QUIET_ZONE).to_string(),
         path = path,
     )

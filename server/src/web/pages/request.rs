@@ -55,6 +55,11 @@ impl<S: Sync> FromRequestParts<S> for Visitor {
 pub struct Form(HashMap<String, String>);
 
 impl Form {
+    /// Reads a body or the query of a URL.
+    pub fn parse(bytes: &[u8]) -> Form {
+        Form(form_urlencoded::parse(bytes).into_owned().collect())
+    }
+
     /// The value of a field, which is empty if the field is missing.
     pub fn get(&self, name: &str) -> &str {
         self.0.get(name).map_or("", String::as_str)
@@ -88,7 +93,7 @@ impl<S: Sync> FromRequest<S> for Form {
         }
         let body = timeout(FORM_TIMEOUT, to_bytes(request.into_body(), MAX_FORM_BYTES)).await;
         match body {
-            Ok(Ok(body)) => Ok(Form(form_urlencoded::parse(&body).into_owned().collect())),
+            Ok(Ok(body)) => Ok(Form::parse(&body)),
             Ok(Err(_)) => Err((
                 StatusCode::PAYLOAD_TOO_LARGE,
                 "The form is incomplete or larger than 16 KiB.\n",

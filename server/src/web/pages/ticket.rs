@@ -4,8 +4,9 @@
 use aws_lc_rs::rand::SecureRandom;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use eider_storage::{Credentials, Timestamp};
+use eider_storage::{LoginRecord, Timestamp};
 use eider_xmpp::jid::BareJid;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::config::Config;
@@ -20,16 +21,25 @@ const PURPOSE: &str = "eider account page";
 #[derive(Serialize, Deserialize)]
 pub struct Ticket {
     pub account: BareJid,
-    /// The time of the login, in microseconds.
-    issued: i64,
+    /// Tells the account from a later one of the same name.
+    id: i64,
     /// The fingerprint of the password at the login.
     fingerprint: i64,
 }
 
 impl Ticket {
-    /// Whether the password is still the one of the login. A new password, or a new account of that name, has other keys.
-    pub fn fits(&self, credentials: &Credentials) -> bool {
-        is_same_password(credentials, self.fingerprint)
+    /// The ticket for a login.
+    pub fn new(account: &BareJid, login: &LoginRecord) -> Ticket {
+        Ticket {
+            account: account.clone(),
+            id: login.id.0,
+            fingerprint: password_fingerprint(&login.credentials),
+        }
+    }
+
+    /// Whether the account and its password are still those of the login.
+    pub fn fits(&self, login: &LoginRecord) -> bool {
+        login.id.0 == self.id && is_same_password(&login.credentials, self.fingerprint)
     }
 }
 
@@ -45,22 +55,17 @@ impl Tickets {
         })
     }
 
-    /// The ticket for a login with these credentials.
-    pub fn issue(&self, account: &BareJid, credentials: &Credentials, now: Timestamp) -> String {
-        let ticket = Ticket {
-            account: account.clone(),
-            issued: now.0,
-            fingerprint: password_fingerprint(credentials),
-        };
-        let json = serde_json::to_string(&ticket).expect("a ticket is valid JSON");
+    /// Encrypts a ticket, or the state of a sign-in, with the time.
+    pub fn seal(&self, content: &impl Serialize, now: Timestamp) -> String {
+        let json = serde_json::to_string(&(now.0, content)).expect("texts and numbers");
         BASE64_URL_SAFE_NO_PAD.encode(self.0.seal(&json))
     }
 
-    /// Reads a ticket, unless it has expired or was not issued with this key.
-    pub fn open(&self, text: &str, now: Timestamp) -> Option<Ticket> {
+    /// Reads it, unless it has expired or was not sealed with this key.
+    pub fn unseal<T: DeserializeOwned>(&self, text: &str, now: Timestamp) -> Option<T> {
         let json = self.0.open(&BASE64_URL_SAFE_NO_PAD.decode(text).ok()?)?;
-        let ticket: Ticket = serde_json::from_str(&json).ok()?;
-        (ticket.issued > now.minus_seconds(LIFETIME_SECONDS).0).then_some(ticket)
+        let (issued, content): (i64, T) = serde_json::from_str(&json).ok()?;
+        (issued > now.minus_seconds(LIFETIME_SECONDS).0).then_some(content)
     }
 }
 
@@ -74,12 +79,11 @@ mod tests {
     fn a_ticket_is_valid_for_fifteen_minutes_under_its_own_key() {
         let tickets = || Tickets::new(&Config::default(), &SystemRandom::new());
         let (ours, others) = (tickets(), tickets());
-        let account = BareJid::parse("anna@example.org").unwrap();
         let minute = |minute: i64| Timestamp(minute * 60_000_000);
-        let text = ours.issue(&account, &Credentials::default(), minute(100));
-        assert_eq!(ours.open(&text, minute(114)).unwrap().account, account);
-        assert!(ours.open(&text, minute(115)).is_none());
-        assert!(others.open(&text, minute(100)).is_none());
-        assert!(ours.open("", minute(100)).is_none());
+        let text = ours.seal(&7, minute(100));
+        assert_eq!(ours.unseal::<u8>(&text, minute(114)), Some(7));
+        assert_eq!(ours.unseal::<u8>(&text, minute(115)), None);
+        assert_eq!(others.unseal::<u8>(&text, minute(100)), None);
+        assert_eq!(ours.unseal::<u8>("", minute(100)), None);
     }
 }

@@ -14,6 +14,8 @@ pub enum Mechanism {
     },
     /// PLAIN (RFC 4616).
     Plain,
+    /// OAUTHBEARER (RFC 7628).
+    OAuthBearer,
     /// ANONYMOUS (RFC 4505).
     Anonymous,
     /// EXTERNAL (RFC 4422 appendix A, XEP-0178).
@@ -24,7 +26,7 @@ pub enum Mechanism {
 
 impl Mechanism {
     /// All mechanisms except [`Mechanism::TOKENS`], strongest first.
-    pub const ALL: [Mechanism; 9] = [
+    pub const ALL: [Mechanism; 10] = [
         Mechanism::External,
         Mechanism::Scram {
             hash: ScramHash::Sha512,
@@ -50,6 +52,7 @@ impl Mechanism {
             hash: ScramHash::Sha1,
             plus: false,
         },
+        Mechanism::OAuthBearer,
         Mechanism::Plain,
         Mechanism::Anonymous,
     ];
@@ -89,6 +92,7 @@ impl Mechanism {
                 plus: true,
             } => "SCRAM-SHA-512-PLUS",
             Mechanism::Plain => "PLAIN",
+            Mechanism::OAuthBearer => "OAUTHBEARER",
             Mechanism::Anonymous => "ANONYMOUS",
             Mechanism::External => "EXTERNAL",
             Mechanism::Token(Some(BindingKind::TlsExporter)) => "HT-SHA-256-EXPR",

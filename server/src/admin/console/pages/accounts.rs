@@ -218,9 +218,13 @@ async fn devices(visit: &Visit, account: &str) -> Option<Section> {
     let section = Section::of("Devices", found, |mut found| {
         let pages = visit.pages(&mut found, |one| one.id.clone());
         let rows = found.into_iter().map(|one| {
-            let name = one.software.unwrap_or_else(|| "Unknown client".to_owned());
+            let (unnamed, button) = match one.device_password {
+                true => ("Device password", "Revoke"),
+                false => ("Unknown client", "Log out"),
+            };
+            let name = one.software.unwrap_or_else(|| unnamed.to_owned());
             let fixed = [("account", account), ("revoke", one.id.as_str())];
-            let revoke = visit.action("Log out", "client-revoke", &fixed);
+            let revoke = visit.action(button, "client-revoke", &fixed);
             let state = match one.connected {
                 true => cell::badge(Tone::Good, "Connected"),
                 false => cell::badge(Tone::Neutral, "Offline"),

@@ -224,6 +224,19 @@ impl Handle<Dispatcher> for messages::Kick {
     }
 }
 
+impl Handle<Dispatcher> for messages::ResetSessions {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let changes = home.changes.clone();
+        spawn_handler(receipt, async move {
+            Some(
+                changes
+                    .kick_locally(&self.jid, Kick::CredentialsChanged)
+                    .await,
+            )
+        });
+    }
+}
+
 impl Handle<Dispatcher> for messages::Clients {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let clients = Clients::new(&home.changes);

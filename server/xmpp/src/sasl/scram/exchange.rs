@@ -172,7 +172,15 @@ impl Challenged {
     /// # Errors
     /// The [`ScramError`] to answer with. A proof is looked at only after nonce
     /// and binding fit, and compared in constant time.
-    pub fn finish(mut self, message: &[u8]) -> Result<String, ScramError> {
+    pub fn finish(self, message: &[u8]) -> Result<String, ScramError> {
+        self.identify(message).map(|(verifier, _)| verifier)
+    }
+
+    /// Like [`Challenged::finish`], but also returns the stored key that the proof fits.
+    ///
+    /// # Errors
+    /// The [`ScramError`] to answer with.
+    pub fn identify(mut self, message: &[u8]) -> Result<(String, Vec<u8>), ScramError> {
         let client = message::finale(message)?;
         let equal = |a: &[u8], b: &[u8]| constant_time::verify_slices_are_equal(a, b).is_ok();
         if !equal(client.nonce.as_bytes(), self.nonce.as_bytes()) {
@@ -194,11 +202,12 @@ impl Challenged {
             equal(hash.hash(&client_key).as_ref(), stored_key)
         };
         let mut keys = self.keys.pairs();
-        let (_, server_key) = keys
+        let (stored_key, server_key) = keys
             .find(|(stored_key, _)| proves(stored_key))
             .ok_or(ScramError::InvalidProof)?;
         let verifier = hash.hmac(server_key, message);
-        Ok(format!("v={}", STANDARD.encode(verifier.as_ref())))
+        let verifier = format!("v={}", STANDARD.encode(verifier.as_ref()));
+        Ok((verifier, stored_key.to_vec()))
     }
 }
 

@@ -151,7 +151,7 @@ fn base64(value: &str) -> Result<Vec<u8>, ScramError> {
 }
 
 /// Undoes `=2C` and `=3D`; any other `=` is an error (RFC 5802 §5.1).
-fn sasl_name(value: &str) -> Result<String, ScramError> {
+pub fn sasl_name(value: &str) -> Result<String, ScramError> {
     let mut name = String::with_capacity(value.len());
     let mut rest = value;
     while let Some((before, after)) = rest.split_once('=') {

@@ -14,6 +14,7 @@ mod tests;
 pub use error::ScramError;
 pub use exchange::{Challenged, ChannelBindings, ClientFirst, downgrade_hash};
 pub use keys::{DecoySecret, ScramHash, ScramKeys};
+pub(super) use message::sasl_name;
 
 /// Bytes of salt made for new keys and shown for decoys.
 pub const SALT_BYTES: usize = 16;

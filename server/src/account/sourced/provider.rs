@@ -1,0 +1,66 @@
+//! The periodic check of an account whose source is an OpenID Connect provider.
+
+use eider_storage::{AccountSource, AccountSummary};
+use eider_xmpp::jid::Jid;
+
+use super::SourcedAccounts;
+use crate::cluster::peers::messages;
+use crate::sources::oidc::{Oidc, Standing};
+use crate::sources::{Fault, Found, HostSource, Person};
+use crate::stream::Kick;
+
+impl SourcedAccounts {
+    /// Takes the place of a lookup by name, which a provider does not offer.
+    pub(super) async fn ask_provider(
+        &self,
+        source: &HostSource,
+        oidc: &Oidc,
+        account: &AccountSummary,
+    ) -> Result<Found, Fault> {
+        let grants = self.grants.get();
+        let grants = grants.ok_or_else(|| Fault::new("the server is still starting"))?;
+        let checked = grants.check(oidc, account.id).await;
+        let standing = checked.inspect_err(|fault| source.record(Some(fault)))?;
+        match standing {
+            Standing::Confirmed => return Ok(Found::Exists(Person::default())),
+            Standing::Refused => return Ok(Found::Disabled),
+            Standing::Undecided => return Ok(Found::CannotTell),
+            Standing::Lapsed | Standing::Unknown if account.disabled => {
+                return Ok(Found::CannotTell);
+            }
+            Standing::Lapsed | Standing::Unknown => {}
+        }
+        // Without a refresh token, nothing would ever end a device password, or a session from before the host had the provider.
+        let login = self.changes.storage.account_by_id(account.id).await;
+        if login.map_err(Fault::new)?.is_some_and(|login| {
+            !login.device_passwords.is_empty() || login.status.source != AccountSource::Oidc
+        }) {
+            return Ok(Found::Disabled);
+        }
+        if standing == Standing::Lapsed {
+            self.reset_sessions(account).await;
+        }
+        Ok(Found::CannotTell)
+    }
+
+    /// Makes an account's clients log in again, with a new access token. If its home does not answer, the next round does.
+    async fn reset_sessions(&self, account: &AccountSummary) {
+        let Ok(jid) = Jid::parse(&format!("{}@{}", account.localpart, account.host)) else {
+            return;
+        };
+        let peers = &self.changes.sessions.peers;
+        let _ = match peers.remote_slot(&jid) {
+            Some(slot) => {
+                peers
+                    .ask(slot, &messages::ResetSessions { jid })
+                    .get()
+                    .await
+            }
+            None => Some(
+                self.changes
+                    .kick_locally(&jid, Kick::CredentialsChanged)
+                    .await,
+            ),
+        };
+    }
+}
