@@ -13,6 +13,7 @@ replicas: 1
 
 # Maps secret options to Secrets in this namespace. The key in the Secret is the option's name, unless another follows a slash:
 # `storage.dsn: database/uri`. A gateway's secret is named after its domain: `components.irc.example.org.secret`.
+# So is that of a host's account source: `hosts.example.org.source.ldap.bind_password`.
 secrets: {}
 
 # All other options of the server; `eider config example` lists them.

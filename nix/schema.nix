@@ -63,6 +63,7 @@ in
   entries = walk [ ] root;
   # The keys of the secret options, except those in lists of sections.
   secretKeys = secretsBelow "" root;
+  hostSecretKeys = secretsBelow "" root.properties.hosts.items;
   sectionDefault = section: name: root.properties.${section}.properties.${name}.default;
   defaultPort = kind: root.properties.listeners.properties.${kind}.items.properties.port.default;
 }

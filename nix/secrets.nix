@@ -3,8 +3,9 @@
   # The settings, as schema.nix lists them.
   entries,
   secrets,
-  # The domains of the configured components.
+  # The domains of the configured components and hosts.
   components,
+  hosts,
 }:
 let
   inherit (builtins)
@@ -25,14 +26,19 @@ let
   matches = pattern: value: isString value && match pattern value != null;
   isInStore = file: isPath file || file ? outPath || matches "${storeDir}/.*" file;
 
-  credentialNames = (import ./schema.nix).secretKeys ++ map (name: "components.${name}.secret") components;
-  # A component's credential is named after its domain, not after its place in the list.
+  inherit (import ./schema.nix) secretKeys hostSecretKeys;
+  credentialNames =
+    secretKeys
+    ++ map (name: "components.${name}.secret") components
+    ++ concatMap (name: map (key: "hosts.${name}.${key}") hostSecretKeys) hosts;
+  # The credential of a component or a host is named after its domain, not after its place in the list.
   credentialOf =
     key:
     let
-      index = match "components[.]([0-9]+)[.]secret" key;
+      parts = match "(components|hosts)[.]([0-9]+)[.](.+)" key;
+      name = elemAt { inherit components hosts; }.${head parts} (fromJSON (elemAt parts 1));
     in
-    if index == null then key else "components.${elemAt components (fromJSON (head index))}.secret";
+    if parts == null then key else "${head parts}.${name}.${elemAt parts 2}";
 
   # The password can follow the user's name, or be a parameter, whose name may be percent-encoded.
   isUrlWithoutPassword =
@@ -59,7 +65,7 @@ map (entry: {
 ++ concatMap (name: [
   {
     assertion = elem name credentialNames;
-    message = "services.eider.secrets.\"${name}\" is none of the secret options: ${concatStringsSep ", " credentialNames}. A component must be listed in services.eider.settings.components.";
+    message = "services.eider.secrets.\"${name}\" is none of the secret options: ${concatStringsSep ", " credentialNames}. A component or a host must be listed in services.eider.settings.";
   }
   {
     assertion = matches "/.*" secrets.${name} && !isInStore secrets.${name};

@@ -273,6 +273,7 @@ in
   ++ import ./secrets.nix {
     inherit entries secrets;
     components = map (key: given."${key}.name" or "") (sections "components");
+    hosts = map (key: given."${key}.name" or "") (sections "hosts");
   }
   ++ webServers.assertions;
 }

@@ -217,6 +217,13 @@ in
   "that credential is accepted, but only for a configured component" =
     accepts (gateway { } // { secrets."components.irc.example.org.secret" = "/run/keys/irc"; })
     && refuses "none of the secret" (gateway { } // { secrets."components.icq.example.org.secret" = "/run/keys/irc"; });
+  "the secret of an account source is a credential that is named after its host" =
+    let
+      credential = "hosts.example.org.source.ldap.bind_password";
+      directory = ldap: { settings.hosts = [ { name = "example.org"; source = { inherit ldap; }; } ]; };
+    in
+    refuses credential (directory { bind_password = "hunter2"; })
+    && accepts (directory { } // { secrets.${credential} = "/run/keys/ldap"; });
   "a password is refused wherever it is in a DSN" =
     builtins.all (dsn: refuses "readable by everyone" { settings.storage.reader_dsn = dsn; }) [
       "postgres://eider@database/eider?password=hunter2"

@@ -370,6 +370,14 @@ pub fn secret_keys() -> Vec<String> {
     secrets("", &fields())
 }
 
+/// The keys of the secrets within a `[[hosts]]` section.
+pub fn host_secret_keys() -> Vec<String> {
+    match shape_of("hosts", &fields()) {
+        Some(Shape::Tables(fields)) => secrets("", &fields),
+        _ => Vec::new(),
+    }
+}
+
 /// The keys of all secrets that stand in sections (not in lists of them).
 fn secrets(prefix: &str, fields: &[Field]) -> Vec<String> {
     let mut keys = Vec::new();

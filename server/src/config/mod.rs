@@ -86,7 +86,7 @@ pub use ignored::Ignored;
 pub use invitations::{Invitations, Inviters};
 pub use json_schema::json_schema;
 pub use keepalive::{Keepalive, ProbeKind};
-pub use layers::secret_keys;
+pub use layers::{host_secret_keys, secret_keys};
 pub use limits::Limits;
 pub use listeners::{
     Accepting, C2sListener, ComponentListener, HealthListener, HttpListener, Listener, Listeners,

@@ -78,6 +78,17 @@ fn limits_and_wrong_settings_are_faults() -> Result<()> {
         expect(&server, "anna", "pencil", reason)?;
     }
 
+    let elsewhere = server(&options.replace("bind_password", "#"))?;
+    let credential = elsewhere
+        .directory
+        .join("hosts.localhost.source.ldap.bind_password");
+    std::fs::write(credential, "service-secret\n")?;
+    elsewhere.environment(vec![(
+        "CREDENTIALS_DIRECTORY",
+        elsewhere.directory.display().to_string(),
+    )]);
+    expect(&elsewhere, "anna", "pencil", RIGHT)?;
+
     let unmatched = findings(&server(&format!("{options}user_filter = '(uid=%u)'"))?)?;
     assert!(unmatched[0].contains("no visible entry"), "{unmatched:?}");
     let limited = findings(&server(&format!(

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::permissions;
-use crate::config::{Config, Mechanism, Problem, SECRET_REFERENCE, secret_keys};
+use crate::config::{Config, Mechanism, Problem, SECRET_REFERENCE, host_secret_keys, secret_keys};
 use crate::text;
 
 const INVALID: Kind = Kind {
@@ -165,13 +165,19 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
 fn readable(config: &Config, file: &Path) -> Option<Finding> {
     let text = text::decode(std::fs::read(file).ok()?).ok()?;
     let values = toml::Value::Table(text.parse().ok()?);
-    let holds = |key: &String| {
-        let value = key.split('.').try_fold(&values, |at, name| at.get(name));
+    let holds = |section: &toml::Value, key: &String| {
+        let value = key.split('.').try_fold(section, |at, name| at.get(name));
         let text = value.map(|value| value.as_str().unwrap_or_default());
         // The name of a secret that is kept elsewhere is none.
         text.is_some_and(|text| !text.starts_with(SECRET_REFERENCE))
     };
-    let secret = secret_keys().iter().any(holds);
+    let (hosts, of_host) = (
+        values.get("hosts").and_then(toml::Value::as_array),
+        host_secret_keys(),
+    );
+    let mut hosts = hosts.into_iter().flatten();
+    let secret = secret_keys().iter().any(|key| holds(&values, key))
+        || hosts.any(|host| of_host.iter().any(|key| holds(host, key)));
     let user = permissions::server_user(config);
     let finding = || FILE_READABLE.found(&[("file", &file.display()), ("user", &user)]);
     (secret && permissions::is_open_to_all(file)).then(finding)
@@ -246,6 +252,7 @@ mod tests {
         for (text, holds) in [
             ("[first_account]\npassword = \"x\"\n", true),
             ("[uploads.bucket]\nsecret_key = \"x\"\n", true),
+            ("[[hosts]]\nsource.ldap.bind_password = \"x\"\n", true),
             ("[uploads.bucket]\nname = \"x\"\n", false),
             ("[storage]\ndsn = \"aws-secret:x\"\n", false),
         ] {
