@@ -12,9 +12,10 @@ ALTER TABLE account ADD COLUMN limited_at INTEGER;
 CREATE INDEX account_awaiting_approval ON account (host, localpart) WHERE disabled = 3;
 
 -- The strangers that accounts without full trust have written to. `at` starts the day for which a row counts. `state` is
--- 0 (refused), 1 (reached) or 2 (reached by a new account).
+-- 0 (refused), 1 (reached) or 2 (reached by a new account). A row with a negative `account` is left by a removed
+-- account, and names nobody.
 CREATE TABLE stranger (
-    account INTEGER NOT NULL REFERENCES account (id) ON DELETE CASCADE,
+    account INTEGER NOT NULL,
     jid TEXT NOT NULL,
     host TEXT NOT NULL,
     at INTEGER NOT NULL,

@@ -325,6 +325,9 @@ pub(super) fn set_keys(id: AccountId, credentials: &Credentials) -> Statement<'s
 }
 
 async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
+    for sql in crate::strangers::ON_REMOVAL {
+        lease.execute(sqlx::query(sql).bind(id.0)).await?;
+    }
     let sql = "DELETE FROM account WHERE id = $1 RETURNING localpart || '@' || host";
     let Some(jid) = scalar::<String>(lease.optional(sqlx::query(sql).bind(id.0)).await?)? else {
         return Ok(false);

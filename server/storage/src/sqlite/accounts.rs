@@ -322,6 +322,9 @@ pub(super) fn set_keys(connection: &Connection, id: AccountId, keys: &[u8]) -> R
 }
 
 fn remove(connection: &Connection, id: AccountId) -> Result<bool, Error> {
+    for sql in crate::strangers::ON_REMOVAL {
+        execute(connection, sql, [id.0])?;
+    }
     let jid: Option<String> = optional(
         connection,
         "DELETE FROM account WHERE id = ?1 RETURNING localpart || '@' || host",
