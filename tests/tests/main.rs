@@ -31,6 +31,7 @@ mod released;
 mod removal;
 mod routes;
 mod sources;
+mod spam;
 mod start;
 mod tidy;
 mod upkeep;

@@ -48,6 +48,19 @@ pub async fn description(bench: &mut Bench) {
     bench.storage.prepare_ahead(NOW).await.unwrap();
 }
 
+/// Something in the tables of logins and administrators.
+async fn fill_logins(s: &Arc<dyn Storage>, alice: AccountId) {
+    s.token_add(&access::token("t", &[]), 9).await.unwrap();
+    s.audit_put(&access::entry(1, None)).await.unwrap();
+    let client = clients::client("phone", 1);
+    s.client_add(alice, &client, 9).await.unwrap();
+    let invitation = invitations::invitation("i", alice);
+    s.invitation_add(&invitation, 9).await.unwrap();
+    let attempt = idempotency::attempt("token", 1, 0);
+    s.idempotency_begin(&attempt, NOW).await.unwrap();
+    s.captcha_attempt("a", NOW, NOW).await.unwrap();
+}
+
 /// Something in most tables.
 pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
     let (alice, bob) = (account(s, "alice").await, account(s, "bob").await);
@@ -70,15 +83,9 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
     s.search_put(alice, &groups::entry(" 0alice"), Some(true))
         .await
         .unwrap();
-    s.token_add(&access::token("t", &[]), 9).await.unwrap();
-    s.audit_put(&access::entry(1, None)).await.unwrap();
-    let client = clients::client("phone", 1);
-    s.client_add(alice, &client, 9).await.unwrap();
-    let invitation = invitations::invitation("i", alice);
-    s.invitation_add(&invitation, 9).await.unwrap();
-    let attempt = idempotency::attempt("token", 1, 0);
-    s.idempotency_begin(&attempt, NOW).await.unwrap();
-    s.captcha_attempt("a", NOW, NOW).await.unwrap();
+    let approach = super::account_status::approach(alice, "stranger@far.example");
+    s.stranger_approach(&approach).await.unwrap();
+    fill_logins(s, alice).await;
     s.meta_set("secret", &[0, 255, 7]).await.unwrap();
     s.pubsub_create("alice@example.org", "n", b"{}", 9, NOW)
         .await

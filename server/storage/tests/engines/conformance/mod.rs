@@ -1,6 +1,7 @@
 //! One test suite for both engines. Each test gets its own database.
 
 pub mod access;
+pub mod account_status;
 pub mod accounts;
 pub mod archive;
 pub mod captchas;
@@ -178,6 +179,8 @@ macro_rules! conformance {
     ($start:path) => {
         $crate::conformance! { $start:
             accounts::account_life, accounts::login_record, accounts::listing, accounts::removal_takes_everything,
+            account_status::status_is_stored_and_selects_accounts, account_status::an_invitee_inherits_trust,
+            account_status::strangers_count_for_a_day, account_status::new_accounts_share_a_limit_in_a_race,
             invitations::an_invitation_creates_one_account, invitations::an_invitation_can_fix_the_name,
             invitations::invitations_of_an_inviter_are_limited, invitations::invitations_depend_on_their_account,
             invitations::a_token_works_once_and_only_for_its_purpose,

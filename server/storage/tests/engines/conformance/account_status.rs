@@ -1,0 +1,175 @@
+//! The status of accounts, the filters of their list, and the counts of their strangers.
+
+use std::sync::Arc;
+
+use eider_storage::{
+    AccountFilter, AccountId, AccountOrigin, AccountSource, Approach, Approached, ContactPolicy,
+    DisabledBy, Expect, InvitationRecord, RosterItem, StatusUpdate, Storage, Subscription, Trust,
+};
+
+use super::{Bench, NOW, account, at, invitations, keys};
+
+const HOST: &str = "example.org";
+const DAY: i64 = 86_400;
+
+/// An ordinary account may write two messages to each of two strangers.
+pub fn approach(account: AccountId, stranger: &str) -> Approach {
+    Approach {
+        account,
+        host: HOST.to_owned(),
+        stranger: stranger.to_owned(),
+        is_message: true,
+        now: NOW,
+        strangers_max: 2,
+        messages_max: 2,
+        shared_max: None,
+    }
+}
+
+async fn update(s: &Arc<dyn Storage>, id: AccountId, update: StatusUpdate) -> bool {
+    s.account_update(id, &update, &[]).await.unwrap()
+}
+
+async fn selected(s: &Arc<dyn Storage>, set: impl FnOnce(&mut AccountFilter)) -> String {
+    let mut filter = AccountFilter::default();
+    set(&mut filter);
+    let found = s.account_select(HOST, None, &filter, 9).await.unwrap();
+    Vec::from_iter(found.into_iter().map(|one| one.localpart)).join(" ")
+}
+
+pub async fn status_is_stored_and_selects_accounts(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let origin = AccountOrigin {
+        source: AccountSource::Oidc,
+        subject: Some("first".to_owned()),
+        trust: Trust::NewSince(at(10)),
+        awaits_approval: true,
+    };
+    let keys = keys(1);
+    let created = s.account_create_within((HOST, "bob"), &keys, &origin, at(10), None, &[]);
+    let bob = created.await.unwrap();
+    assert!(!update(s, bob, StatusUpdate::Subject("second".to_owned())).await);
+    assert!(update(s, bob, StatusUpdate::Subject("first".to_owned())).await);
+    assert!(!update(s, bob, StatusUpdate::DisabledBySource(true)).await);
+    assert!(!update(s, bob, StatusUpdate::DisabledBySource(false)).await);
+    let policy = ContactPolicy::Domains(vec!["far.example".to_owned()]);
+    assert!(update(s, bob, StatusUpdate::ContactPolicy(policy.clone())).await);
+    let login = s.account_by_id(bob).await.unwrap().unwrap();
+    assert!(login.disabled);
+    assert_eq!(login.status.disabled_by, Some(DisabledBy::Approval));
+    assert_eq!(
+        (login.status.trust, login.status.contact_policy),
+        (origin.trust, policy)
+    );
+
+    assert!(update(s, alice, StatusUpdate::LastLogin(at(20))).await);
+    assert!(update(s, alice, StatusUpdate::DisabledBySource(true)).await);
+    assert_eq!(selected(s, |f| f.created_after = Some(at(10))).await, "bob");
+    assert_eq!(
+        selected(s, |f| f.created_before = Some(at(10))).await,
+        "alice"
+    );
+    assert_eq!(selected(s, |f| f.login_after = Some(at(5))).await, "alice");
+    assert_eq!(selected(s, |f| f.login_before = Some(at(5))).await, "");
+    assert_eq!(selected(s, |f| f.login_before = Some(at(15))).await, "bob");
+    assert_eq!(
+        selected(s, |f| f.source = Some(AccountSource::Oidc)).await,
+        "bob"
+    );
+    assert_eq!(
+        selected(s, |f| f.disabled_by = Some(DisabledBy::Source)).await,
+        "alice"
+    );
+    assert!(update(s, alice, StatusUpdate::DisabledBySource(false)).await);
+}
+
+pub async fn an_invitee_inherits_trust(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let trust = Trust::NewSince(at(-5));
+    assert!(update(s, alice, StatusUpdate::Trust(trust)).await);
+    let by_administrator = InvitationRecord {
+        account: None,
+        inviter: None,
+        ..invitations::invitation("carol", alice)
+    };
+    let by_alice = invitations::invitation("bob", alice);
+    for (invitation, trust) in [(by_alice, trust), (by_administrator, Trust::Trusted)] {
+        let (name, keys) = (invitation.id.as_str(), keys(1));
+        assert!(s.invitation_add(&invitation, 9).await.unwrap());
+        let registered = s.invitation_register(name, (HOST, name), &keys, NOW, None, &[]);
+        assert!(registered.await.unwrap());
+        let shown = s.account_show(HOST, name).await.unwrap().unwrap();
+        assert_eq!(shown.status.trust, trust);
+    }
+}
+
+pub async fn strangers_count_for_a_day(bench: &mut Bench) {
+    use Approached::{Again, First, TooManyMessages, TooManyStrangers};
+    let s = &bench.storage;
+    let eve = account(s, "eve").await;
+    assert!(update(s, eve, StatusUpdate::Trust(Trust::ORDINARY)).await);
+    let writes = async |stranger: &str, seconds: i64| {
+        let now = at(seconds);
+        let asked = Approach {
+            now,
+            ..approach(eve, stranger)
+        };
+        s.stranger_approach(&asked).await.unwrap()
+    };
+    assert_eq!(writes("a@x", 0).await, First);
+    assert_eq!(writes("a@x", 0).await, Again);
+    assert_eq!(writes("b@x", 0).await, First);
+    assert_eq!(selected(s, |f| f.limited_after = Some(NOW)).await, "");
+    assert_eq!(writes("a@x", 0).await, TooManyMessages);
+    assert_eq!(writes("c@x", 0).await, TooManyStrangers);
+    assert_eq!(selected(s, |f| f.limited_after = Some(NOW)).await, "eve");
+
+    let contact = RosterItem {
+        jid: "b@x".to_owned(),
+        subscription: Subscription::To,
+        ..RosterItem::default()
+    };
+    s.roster_put(eve, &contact, Expect::Any, 9).await.unwrap();
+    assert_eq!(writes("c@x", 0).await, First);
+    assert_eq!(writes("d@x", DAY).await, TooManyStrangers);
+    assert_eq!(writes("a@x", DAY + 1).await, First);
+    assert_eq!(writes("d@x", 7 * DAY + 1).await, First);
+    assert_eq!(s.stranger_list(eve, "", 9).await.unwrap(), ["a@x", "d@x"]);
+}
+
+pub async fn new_accounts_share_a_limit_in_a_race(bench: &mut Bench) {
+    let s = &bench.storage;
+    let as_new = |id: AccountId| Approach {
+        shared_max: Some(3),
+        ..approach(id, "a@x")
+    };
+    let mut accounts = Vec::new();
+    for n in 0..10 {
+        accounts.push(account(s, &format!("eve{n}")).await);
+    }
+    let tasks = Vec::from_iter(accounts.iter().map(|id| {
+        let (s, asked) = (s.clone(), as_new(*id));
+        tokio::spawn(async move { s.stranger_approach(&asked).await.unwrap() })
+    }));
+    let mut winners = Vec::new();
+    for (task, id) in tasks.into_iter().zip(accounts) {
+        if task.await.unwrap() == Approached::First {
+            winners.push(id);
+        }
+    }
+    assert_eq!(winners.len(), 3);
+
+    // Only the removal of a disabled account frees its part of the limit.
+    let late = as_new(account(s, "late").await);
+    assert!(s.account_remove(winners[0], &[]).await.unwrap());
+    assert!(s.stranger_list(winners[0], "", 9).await.unwrap().is_empty());
+    assert_eq!(
+        s.stranger_approach(&late).await.unwrap(),
+        Approached::SharedLimit
+    );
+    assert!(s.account_set_disabled(winners[1], true, &[]).await.unwrap());
+    assert!(s.account_remove(winners[1], &[]).await.unwrap());
+    assert_eq!(s.stranger_approach(&late).await.unwrap(), Approached::First);
+}
