@@ -13,10 +13,11 @@ use super::request::ask;
 use super::{Global, invite, output, session};
 use crate::admin::account_status::TrustLevel;
 use crate::admin::operations::invitations::InvitationReset;
+use crate::admin::operations::retraction::RoomRetract;
 use crate::admin::operations::users::{
     UserAdd, UserEnable, UserPasswd, UserRemove, UserSet, UserShow,
 };
-use crate::admin::protocol::{AccountInfo, Count, Failure};
+use crate::admin::protocol::{AccountInfo, Count, Failure, FailureKind};
 
 /// Manage user accounts
 #[derive(Debug, Subcommand)]
@@ -52,7 +53,7 @@ pub enum User {
     Remove {
         #[command(flatten)]
         accounts: Accounts,
-        /// Clean up after a spammer: empty the messages that still wait for strangers on this server
+        /// Clean up after a spammer: retract its messages in rooms, and empty those that still wait for strangers on this server
         #[arg(long)]
         retract: bool,
     },
@@ -175,6 +176,9 @@ async fn set(global: &Global, request: UserSet) -> Result<(), Failure> {
 async fn remove(global: &Global, accounts: Accounts, retract: bool) -> Result<(), Failure> {
     let done = |count: u64| format!("was removed; sessions closed: {count}");
     let change = async |account: String| {
+        if retract {
+            retract_in_rooms(global, &account).await?;
+        }
         let request = UserRemove {
             account,
             withdraw_messages: retract.then_some(true),
@@ -182,6 +186,34 @@ async fn remove(global: &Global, accounts: Accounts, retract: bool) -> Result<()
         ask(global, request).await
     };
     accounts.each(global, done, change).await
+}
+
+/// Silences an account and retracts its messages. It still exists afterwards, so an interrupted clean-up finds it again.
+async fn retract_in_rooms(global: &Global, account: &str) -> Result<(), Failure> {
+    let disable = UserEnable {
+        account: account.to_owned(),
+        enabled: false,
+    };
+    ask(global, disable).await?;
+    let request = |host: Option<&str>| RoomRetract {
+        sender: account.to_owned(),
+        host: host.map(str::to_owned),
+        reason: Some("spam".to_owned()),
+    };
+    let done = match ask(global, request(None)).await {
+        // The administrator of one host reaches only that host's rooms.
+        Err(failure) if failure.kind == FailureKind::Forbidden => {
+            ask(global, request(account.rsplit('@').next())).await?
+        }
+        done => done?,
+    };
+    if done.messages > 0 && !global.json {
+        output::line(format_args!(
+            "{account}: messages retracted in rooms: {}",
+            done.messages
+        ));
+    }
+    Ok(())
 }
 
 async fn enable(global: &Global, accounts: Accounts, enabled: bool) -> Result<(), Failure> {
