@@ -24,6 +24,7 @@ mod invitations;
 mod loss;
 mod metrics;
 mod models;
+mod moderation;
 mod operators;
 mod pages;
 mod proxies;

@@ -253,6 +253,12 @@ for (const [name, path, text] of PAGES) {
     await inspect(name, text);
   });
 }
+await step("a report opens from the list", async () => {
+  await visit("/reports");
+  const link = await page.$eval("a[href*='/reports/show']", (one) => one.getAttribute("href") ?? "");
+  await visit(link.replace("/console", ""));
+  await inspect("report", MARKUP);
+});
 await step("every page of the menu has been visited, and a phone can open the menu", async () => {
   await page.setViewport({ width: 390, height: 900 });
   await visit("/tokens");

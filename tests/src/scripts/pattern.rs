@@ -142,7 +142,7 @@ fn resolved(pattern: &str, values: &Values) -> String {
 }
 
 /// Whether `value` fits `pattern`, placeholders taking as little as they can.
-fn fits(pattern: &str, value: &str, values: &mut Values) -> bool {
+pub(super) fn fits(pattern: &str, value: &str, values: &mut Values) -> bool {
     let Some((before, name, after)) = placeholder(pattern) else {
         return pattern == value;
     };

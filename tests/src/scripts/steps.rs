@@ -38,7 +38,8 @@ pub async fn step(run: &mut Run<'_>, step: &Step) -> Result<()> {
         }
         ["the", "server", "has", "logged"] => logged(run, step).await,
         ["the", "server", "has", "refused", "by", limit] => refused(run, limit).await,
-        ["eider", arguments @ ..] => command(run, arguments, &step.body).await,
+        ["eider", "refuses", arguments @ ..] => command(run, arguments, &step.body, true).await,
+        ["eider", arguments @ ..] => command(run, arguments, &step.body, false).await,
         [who, "has", "only", "SCRAM-SHA-1", "keys"] => {
             let user = &run.values[&format!("{who}.user")];
             database::keep_only_sha1(run.servers[0], user).await
@@ -496,18 +497,30 @@ async fn refused(run: &Run<'_>, limit: &str) -> Result<()> {
     bail!("nothing was refused by {limit}")
 }
 
-/// Runs an `eider` command against the server; it must succeed.
-/// An administrator's command, and lines that it has to show, however its columns stand.
-async fn command(run: &mut Run<'_>, arguments: &[&str], lines: &str) -> Result<()> {
+/// Runs an `eider` command, which must succeed unless it `fails`, and must show these lines, however its columns stand.
+async fn command(run: &mut Run<'_>, arguments: &[&str], lines: &str, fails: bool) -> Result<()> {
     let mut filled = Vec::new();
     for argument in arguments {
         filled.push(String::from_utf8(run.fill(argument)?)?);
     }
     let input = format!("{PASSWORD}\n");
-    let output = run.server().command(&filled, &input).await?;
+    let output = match run.server().command(&filled, &input).await {
+        Ok(output) if fails => bail!("the command has succeeded: {output}"),
+        Err(error) if fails => error.to_string(),
+        output => output?,
+    };
     let plain = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     for line in lines.lines() {
-        let line = plain(&String::from_utf8(run.fill(line)?)?);
+        // A line with a name that is not known yet must match a whole line, from which the name takes its value.
+        let Ok(filled) = run.fill(line) else {
+            let learnt = output.lines().find_map(|shown| {
+                let mut values = run.values.clone();
+                super::pattern::fits(&plain(line), &plain(shown), &mut values).then_some(values)
+            });
+            run.values = learnt.with_context(|| format!("{line} is not in {output}"))?;
+            continue;
+        };
+        let line = plain(&String::from_utf8(filled)?);
         let is_shown = output.lines().any(|shown| plain(shown).contains(&line));
         ensure!(is_shown, "{line} is not in {output}");
     }
