@@ -15,11 +15,11 @@ const NEW_PASSWORD: &str = "second-password";
 const EVERYONE_INVITES: &str = "hosts = [{ name = 'localhost', invitations = 'accounts' }]\n";
 
 /// A whole HTTP response.
-struct Page(String);
+pub struct Page(String);
 
 impl Page {
     #[track_caller]
-    fn expect(&self, status: u16, texts: &[&str]) -> &Page {
+    pub fn expect(&self, status: u16, texts: &[&str]) -> &Page {
         let status = format!("HTTP/1.0 {status} ");
         let has_all = texts.iter().all(|text| self.0.contains(text));
         assert!(
@@ -31,17 +31,17 @@ impl Page {
     }
 
     #[track_caller]
-    fn lacks(&self, text: &str) -> &Page {
+    pub fn lacks(&self, text: &str) -> &Page {
         assert!(!self.0.contains(text), "unexpected {text}:\n{}", self.0);
         self
     }
 
-    fn between(&self, start: &str, end: char) -> Result<&str> {
+    pub fn between(&self, start: &str, end: char) -> Result<&str> {
         let (_, rest) = self.0.split_once(start).with_context(|| self.0.clone())?;
         rest.split(end).next().context("no end")
     }
 
-    fn ticket(&self) -> Result<&str> {
+    pub fn ticket(&self) -> Result<&str> {
         self.between("name='ticket' value='", '\'')
     }
 }
@@ -53,7 +53,7 @@ async fn request(server: &Server, line: &str, headers: &str, body: &str) -> Resu
     Ok(Page(says(server, &[], &request, "").await?))
 }
 
-async fn get(server: &Server, path: &str, headers: &str) -> Result<Page> {
+pub async fn get(server: &Server, path: &str, headers: &str) -> Result<Page> {
     request(server, &format!("GET {path}"), headers, "").await
 }
 
@@ -61,13 +61,13 @@ async fn post(server: &Server, path: &str, form: &str) -> Result<Page> {
     request(server, &format!("POST {path}"), "", form).await
 }
 
-async fn log_in(server: &Server, address: &str, password: &str) -> Result<Page> {
+pub async fn log_in(server: &Server, address: &str, password: &str) -> Result<Page> {
     let form = format!("action=login&address={address}&password={password}");
     post(server, "/account", &form).await
 }
 
 /// Submits a form of the account page.
-async fn act(server: &Server, ticket: &str, action: &str) -> Result<Page> {
+pub async fn act(server: &Server, ticket: &str, action: &str) -> Result<Page> {
     post(
         server,
         "/account",

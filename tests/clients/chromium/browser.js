@@ -1,5 +1,6 @@
 // What the browser scenarios share: Chromium, the reporting of steps, and the controls of Converse.js.
-import puppeteer from "puppeteer-core";
+import { execFileSync } from "node:child_process";
+import puppeteer, { KnownDevices } from "puppeteer-core";
 
 /** @typedef {import("puppeteer-core").Page} Page */
 
@@ -103,10 +104,11 @@ export const click = async (page, selector) => (await page.waitForSelector(selec
  * Fills in the login form of Converse.
  * @param {Page} page
  * @param {string} account
+ * @param {string} [password]
  */
-export async function enterChat(page, account) {
+export async function enterChat(page, account, password = env.EIDER_PASSWORD) {
   await (await page.waitForSelector("#converse-login-jid")).type(account);
-  await page.type("#converse-login-password", env.EIDER_PASSWORD);
+  await page.type("#converse-login-password", password);
   await page.keyboard.press("Enter");
   await page.waitForSelector("converse-user-profile");
 }
@@ -142,4 +144,47 @@ export async function chatWith(page, account) {
 export async function say(page, text) {
   await (await page.waitForSelector(".chat-textarea", { visible: true })).type(text);
   await page.keyboard.press("Enter");
+}
+
+/**
+ * A fresh window on a phone, without JavaScript.
+ * @param {string} device
+ * @returns {Promise<Page>}
+ */
+export async function phone(device) {
+  const page = await freshWindow();
+  await page.emulate(KnownDevices[device]);
+  await page.setJavaScriptEnabled(false);
+  return page;
+}
+
+/**
+ * Clicks a button or a link, and waits for the next page.
+ * @param {Page} page
+ * @param {string} selector
+ */
+export const follow = (page, selector) => Promise.all([page.waitForNavigation(), page.click(selector)]);
+
+/**
+ * Checks that the page contains a text, and that it fits the width of the screen.
+ * @param {Page} page
+ * @param {string} text
+ * @param {string} name of the screenshot
+ */
+export async function see(page, text, name) {
+  await screenshot(page, name);
+  const [content, width] = await page.$eval("html", (root) => [root.innerText, root.scrollWidth]);
+  if (!content.includes(text)) throw new Error(`${name} lacks "${text}": ${content}`);
+  if (width > page.viewport().width) throw new Error(`${name} is ${width} pixels wide`);
+}
+
+/**
+ * Reads the QR code from a picture of the page.
+ * @param {Page} page
+ * @returns {Promise<string>}
+ */
+export async function scan(page) {
+  const path = `${env.HOME}/code.png`;
+  await page.screenshot({ path, fullPage: true });
+  return execFileSync("zbarimg", ["--quiet", "--raw", "--nodbus", "-Sdisable", "-Sqrcode.enable", path]).toString().trim();
 }

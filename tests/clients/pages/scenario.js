@@ -1,57 +1,12 @@
 // From an invitation to a chat: Romeo invites on the account page, and a friend scans the code, signs up and writes to him.
-import { execFileSync } from "node:child_process";
-import { KnownDevices } from "puppeteer-core";
 import {
-  ORIGIN, checkWindows, click, enterChat, env, finish, freshWindow, login, say, screenshot, shows, step,
+  ORIGIN, checkWindows, click, enterChat, env, finish, follow, login, phone, say, scan, screenshot, see, shows, step,
 } from "./browser.js";
 
 /** @typedef {import("puppeteer-core").Page} Page */
 
 const NAME = "pages-friend";
 const FRIEND = `${NAME}@${env.EIDER_HOST}`;
-
-/**
- * A fresh window on a phone, without JavaScript.
- * @param {string} device
- * @returns {Promise<Page>}
- */
-async function phone(device) {
-  const page = await freshWindow();
-  await page.emulate(KnownDevices[device]);
-  await page.setJavaScriptEnabled(false);
-  return page;
-}
-
-/**
- * Clicks a button or a link, and waits for the next page.
- * @param {Page} page
- * @param {string} selector
- */
-const follow = (page, selector) => Promise.all([page.waitForNavigation(), page.click(selector)]);
-
-/**
- * Checks that the page contains a text, and that it fits the width of the screen.
- * @param {Page} page
- * @param {string} text
- * @param {string} name of the screenshot
- */
-async function see(page, text, name) {
-  await screenshot(page, name);
-  const [content, width] = await page.$eval("html", (root) => [root.innerText, root.scrollWidth]);
-  if (!content.includes(text)) throw new Error(`${name} lacks "${text}": ${content}`);
-  if (width > page.viewport().width) throw new Error(`${name} is ${width} pixels wide`);
-}
-
-/**
- * Reads the QR code from a picture of the page.
- * @param {Page} page
- * @returns {Promise<string>}
- */
-async function scan(page) {
-  const path = `${env.HOME}/code.png`;
-  await page.screenshot({ path, fullPage: true });
-  return execFileSync("zbarimg", ["--quiet", "--raw", "--nodbus", "-Sdisable", "-Sqrcode.enable", path]).toString().trim();
-}
 
 /**
  * Logs in to the account page as Romeo.

@@ -7,7 +7,7 @@
 //! with a line `N passed, N failed`.
 
 use anyhow::{Context, Result};
-use eider_tests::harness::{Cluster, Front, Kind, Server, free_port, repository};
+use eider_tests::harness::{Cluster, Front, Kind, OidcProvider, Server, free_port, repository};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
@@ -33,7 +33,7 @@ const WAYS: [(Way, &str, &str); 3] = [
 ];
 
 /// The clients, in the order they run, the seconds each may take, and the ways it comes by.
-const CLIENTS: [(&str, u64, &[Way]); 14] = [
+const CLIENTS: [(&str, u64, &[Way]); 15] = [
     ("slixmpp", 180, &[Directly, Members]),
     ("aioxmpp", 180, &[Directly]),
     ("nbxmpp", 180, &[Directly]),
@@ -46,9 +46,10 @@ const CLIENTS: [(&str, u64, &[Way]); 14] = [
     ("smack", 900, &[Directly]),
     ("converse", 180, &[Directly, Nginx, Members]),
     ("pages", 180, &[Directly]),
-    // These two change the configuration, so they are the last.
+    // These change the configuration, so they are the last.
     ("omemo", 180, &[Directly]),
     ("console", 900, &[Directly]),
+    ("sso", 180, &[Directly]),
 ];
 
 struct Outcome {
@@ -67,6 +68,10 @@ const CONFIG: &str = "hosts = [{ name = 'localhost', registration = true, \
 const CONSOLE_CONFIG: &str = "archive.admin_access = true\nhook_api.allow_jids = true\n\
     commands = [{ name = 'greet', description = 'Prints a name.', command = ['printenv', 'ARG_PERSON'], \
     arguments = [{ name = 'person', description = 'Whom to greet.' }] }]";
+
+/// The host's other accounts come from a provider.
+const SSO_CONFIG: &str =
+    "[[hosts]]\nname = 'localhost'\n[hosts.source]\nlocal_accounts = ['sso-romeo', 'sso-juliet']\n";
 
 /// What clients connect to on 127.0.0.1: the ports for STARTTLS, for direct TLS and for browsers.
 type Ports = [u16; 3];
@@ -176,6 +181,10 @@ async fn run_all(clients: &[(&'static str, u64)], kind: Kind, way: Way) -> Resul
         }
         if *name == "console" {
             reconfigure(&servers, CONSOLE_CONFIG).await?;
+        }
+        let provider = (*name == "sso").then(OidcProvider::start).transpose()?;
+        if let Some(provider) = &provider {
+            reconfigure(&servers, &format!("{SSO_CONFIG}{}", provider.source())).await?;
         }
         outcomes.push(run(name, *seconds, server, ports).await?);
     }

@@ -36,6 +36,11 @@ impl ChannelBindings {
 }
 
 impl Client {
+    /// The connection's `tls-exporter` channel binding.
+    pub fn exporter(&self) -> &[u8] {
+        &self.bindings.exporter
+    }
+
     /// Takes the resource and the state of stream management from a `<success/>`.
     pub(super) fn note_sasl2_success(&mut self, node: &Node) {
         if !node.is("success", NS) {

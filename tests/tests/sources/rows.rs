@@ -8,8 +8,9 @@ use axum::http::{HeaderMap, StatusCode, Uri, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use eider_tests::harness::postgres::Postgres;
-use eider_tests::harness::{Slapd, free_port, repository, temporary_directory};
+use eider_tests::harness::{OidcProvider, Slapd, free_port, repository, temporary_directory};
 use rusqlite::Connection;
+use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -58,6 +59,7 @@ pub async fn all() -> Result<Vec<Box<dyn Row>>> {
         Box::new(SqliteTable::create()?),
         Box::new(Program::create()?),
         Box::new(WebService::start().await?),
+        Box::new(Provider(OidcProvider::start()?, State::Up)),
     ];
     Ok(rows)
 }
@@ -294,5 +296,45 @@ impl Row for WebService {
 
     fn when_disabled(&self) -> &'static str {
         "failure not-authorized"
+    }
+}
+
+/// Logins use OAUTHBEARER. `oidc/` has device passwords, and tokens that are checked without the provider.
+struct Provider(OidcProvider, State);
+
+impl Row for Provider {
+    fn host(&self) -> &'static str {
+        "oidc.localhost"
+    }
+
+    fn source(&self) -> String {
+        self.0.source()
+    }
+
+    fn set(&mut self, state: State) -> Result<()> {
+        self.1 = state;
+        let name = format!("{state:?}").to_lowercase();
+        self.0.command("state", json!(name)).map(drop)
+    }
+
+    fn when_disabled(&self) -> &'static str {
+        "failure not-authorized"
+    }
+
+    fn credentials(&self, user: &str, is_right: bool) -> (&'static str, Vec<u8>) {
+        let forge = |changes| self.0.command("forge", changes);
+        let token = match (user, is_right, self.1) {
+            // Her last token has expired, and she gets no other.
+            ("dora", ..) => forge(json!({ "sub": user, "preferred_username": user, "exp": 1_000 })),
+            (_, false, _) => forge(json!({ "next": true, "header": { "kid": "first" } })),
+            (_, _, State::Up) => self.0.token(user, 3_600),
+            // The provider is needed only for a key that the server has not seen.
+            _ => forge(json!({ "next": true })),
+        };
+        let token = token.expect("the control port always answers");
+        (
+            "OAUTHBEARER",
+            format!("n,,\x01auth=Bearer {token}\x01\x01").into_bytes(),
+        )
     }
 }

@@ -308,8 +308,7 @@ fn accounts(lines: &mut Lines) {
         is_mutual: true,
     };
     lines.add(message, [true]);
-    let message = messages::Kick { jid: jid("a@h/1") };
-    lines.add(message, [2]);
+    lines.add(messages::Kick { jid: jid("a@h/1") }, [2]);
     lines.add(messages::ResetSessions { jid: jid("a@h") }, [2]);
     lines.acked(messages::FactsChanged {
         account: bare("a@h"),

@@ -1,0 +1,210 @@
+//! Device passwords of local accounts and of accounts from a directory. `oidc/` has those of a provider's accounts.
+
+use anyhow::{Context, Result, ensure};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use eider_tests::harness::{Kind, Server, Slapd};
+use eider_tests::load::fast::initial_response;
+use eider_tests::load::scram::{Exchange, Hash, KeyCache};
+use eider_tests::scripts::client::{Client, PATIENCE, Received, SASL, SM, Way};
+use eider_tests::scripts::xml::{self, Node};
+
+use crate::fast::one_round_trip;
+use crate::pages::{act, log_in};
+
+const PASSWORD: &str = "first-password";
+const BINDING: &str = "p=tls-exporter,,";
+pub const REQUEST_TOKEN: &str =
+    "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>";
+
+/// Creates a device password on the account page, and returns it.
+pub async fn create(server: &Server, ticket: &str, name: &str) -> Result<String> {
+    let page = act(server, ticket, &format!("add_password&name={name}")).await?;
+    page.expect(200, &["shown only once", "<svg"]);
+    Ok(page.between("id='device-password'>", '<')?.to_owned())
+}
+
+/// Sends a SASL element with data in base64, and returns the answer or the stream error.
+pub async fn exchange(client: &mut Client, head: &str, data: &str) -> Result<Node> {
+    let name = head.split(' ').next().unwrap_or_default();
+    let element = format!("<{head} xmlns='{SASL}'>{data}</{name}>");
+    client.send(element.as_bytes()).await?;
+    let is_answer = |node: &Node| node.ns == SASL || node.is("error", xml::STREAMS);
+    client.until(is_answer).await
+}
+
+/// `success`, or the condition of a failure or a stream error.
+pub fn outcome(answer: &Node) -> String {
+    let condition = answer
+        .children()
+        .next()
+        .filter(|_| answer.name != "success");
+    condition.unwrap_or(answer).name.clone()
+}
+
+/// The outcome of anna's SCRAM login with channel binding.
+pub async fn scram(server: &Server, hash: Hash, password: &str) -> Result<String> {
+    let mut client = Client::connect(server, "anna", true).await?;
+    client.open().await?;
+    let (scram, first) = Exchange::begin_with(hash, BINDING, "anna")?;
+    let head = format!("auth mechanism='{}-PLUS'", hash.mechanism());
+    let challenge = exchange(&mut client, &head, &first).await?;
+    ensure!(challenge.name == "challenge", "{challenge}");
+    let (keys, bound) = (
+        KeyCache::of(password),
+        [BINDING.as_bytes(), client.exporter()].concat(),
+    );
+    let last = scram.answer_with(&challenge.text(), &keys, &bound, str::to_owned)?;
+    Ok(outcome(&exchange(&mut client, "response", &last).await?))
+}
+
+/// Logs in as anna with SASL2. Returns her client, and the response for a login with its token.
+pub async fn with_token(server: &Server, password: &str) -> Result<(Client, String)> {
+    let plain = BASE64_STANDARD.encode(format!("\0anna\0{password}"));
+    let (client, success) = one_round_trip(server, "PLAIN", &plain, REQUEST_TOKEN).await?;
+    let token = success.child("token", "urn:xmpp:fast:0");
+    let token = token.and_then(|token| token.attr("token"));
+    let token = token.with_context(|| format!("no token in {success}"))?;
+    Ok((client, initial_response("anna", token, b"")))
+}
+
+pub async fn by_token(server: &Server, response: &str, inline: &str) -> Result<(Client, Node)> {
+    let inline = format!("<fast xmlns='urn:xmpp:fast:0'/>{inline}");
+    one_round_trip(server, "HT-SHA-256-NONE", response, &inline).await
+}
+
+/// Waits for a stream error, and returns its condition.
+pub async fn ends(client: &mut Client) -> Result<String> {
+    loop {
+        let received = client.read(PATIENCE * 4).await?;
+        let Received::Node(node) = received else {
+            anyhow::bail!("{received:?} instead of a stream error");
+        };
+        if node.is("error", xml::STREAMS) {
+            return Ok(outcome(&node));
+        }
+    }
+}
+
+/// Revokes one of anna's device passwords as an administrator.
+pub fn revoke(server: &Server, name: &str) -> Result<()> {
+    let listed = server.told(&["client", "list", "anna@localhost"])?;
+    let mut passwords = listed.iter().filter(|one| one["device_password"] == true);
+    let found = passwords.find(|one| one["device"] == name);
+    let id = found.and_then(|one| one["id"].as_str());
+    let id = id.with_context(|| format!("no {name} in {listed:?}"))?;
+    let revoked = server.told(&["client", "revoke", "anna@localhost", id])?;
+    ensure!(revoked.len() == 1 && revoked[0]["id"] == id, "{revoked:?}");
+    Ok(())
+}
+
+async fn with_anna() -> Result<(Server, String)> {
+    let config = "login = { attempts_per_account = 0, attempts_per_address = 0 }\n\
+                  hosts = [{ name = 'localhost', admins = ['anna@localhost'] }]";
+    let server = Server::start(Kind::Eider, config)?;
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    let ticket = log_in(&server, "anna", PASSWORD)
+        .await?
+        .ticket()?
+        .to_owned();
+    Ok((server, ticket))
+}
+
+#[tokio::test]
+async fn one_is_revoked_with_its_session_and_token_and_the_others_stay() -> Result<()> {
+    let (server, ticket) = with_anna().await?;
+    let phone = create(&server, &ticket, "Phone").await?;
+    let laptop = create(&server, &ticket, "%3Ci%3ELaptop%00").await?;
+    let page = act(&server, &ticket, "show").await?;
+    page.expect(200, &["&lt;i&gt;Laptop<"]).lacks(&laptop);
+    for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
+        for password in [PASSWORD, phone.as_str(), laptop.as_str()] {
+            assert_eq!(scram(&server, hash, password).await?, "success");
+        }
+    }
+
+    // The same client had the account's password before, and must not get that one's token.
+    drop(with_token(&server, PASSWORD).await?);
+    let (client, token) = with_token(&server, &phone).await?;
+    let resume = format!(
+        "<resume xmlns='{SM}' previd='{}' h='0'/>",
+        client.management.id
+    );
+    server.terminate()?;
+    server.run()?;
+    let (mut client, success) = by_token(&server, &token, &resume).await?;
+    ensure!(success.child("resumed", SM).is_some(), "{success}");
+    let mut other = Client::log_in(Way::Direct, &server, ("anna", &laptop), "laptop").await?;
+
+    revoke(&server, "Phone")?;
+    assert_eq!(ends(&mut client).await?, "not-authorized");
+    let (_, refusal) = by_token(&server, &token, "").await?;
+    assert_eq!(outcome(&refusal), "credentials-expired");
+    assert_eq!(scram(&server, Hash::Sha1, &phone).await?, "not-authorized");
+    other.barrier().await?;
+
+    let passwd = ["user", "passwd", "anna@localhost"].map(str::to_owned);
+    server.command(&passwd, "second-password\n").await?;
+    assert_eq!(scram(&server, Hash::Sha1, &laptop).await?, "not-authorized");
+    let page = log_in(&server, "anna", "second-password").await?;
+    page.expect(200, &["Device passwords"]).lacks("Laptop");
+    Ok(())
+}
+
+#[tokio::test]
+async fn they_are_limited_and_lead_to_no_other_credentials() -> Result<()> {
+    let (server, ticket) = with_anna().await?;
+    let unnamed = act(&server, &ticket, "add_password&name=+%0a").await?;
+    unnamed.expect(422, &["Enter a name"]);
+    let mut password = String::new();
+    for _ in 0..20 {
+        password = create(&server, &ticket, "Phone").await?;
+    }
+    let full = act(&server, &ticket, "add_password&name=Phone").await?;
+    full.expect(422, &["limit of 20"]);
+
+    let page = log_in(&server, "anna", &password).await?;
+    page.expect(403, &["password is wrong"]);
+    let (_first, token) = with_token(&server, &password).await?;
+    let (mut device, _) = by_token(&server, &token, "").await?;
+    let mut owner = Client::log_in(Way::Direct, &server, ("anna", PASSWORD), "desk").await?;
+    for request in [
+        "<command xmlns='http://jabber.org/protocol/commands' node='http://jabber.org/protocol/admin#change-user-password'/>",
+        "<command xmlns='http://jabber.org/protocol/commands' node='http://jabber.org/protocol/admin#delete-user'/>",
+        "<query xmlns='jabber:iq:register'><username>anna</username><password>second-password</password></query>",
+    ] {
+        for (client, expected) in [(&mut device, "error"), (&mut owner, "result")] {
+            let iq = format!("<iq type='set' id='q' to='localhost'>{request}</iq>");
+            client.send(iq.as_bytes()).await?;
+            let answer = client.until(|node| node.attr("id") == Some("q")).await?;
+            assert_eq!(answer.attr("type"), Some(expected), "{answer}");
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn they_work_while_a_directory_is_down_and_end_when_it_disables_the_user() -> Result<()> {
+    let mut slapd = Slapd::start("")?;
+    slapd.add_user("anna", PASSWORD)?;
+    let config = format!(
+        "[[hosts]]\nname = 'localhost'\n[hosts.source]\nkind = 'ldap'\noffer_scram = 'always'\nrecheck_seconds = 1\n\
+         timeout_ms = 20000\n[hosts.source.ldap]\n{}",
+        slapd.options()
+    );
+    let server = Server::start(Kind::Eider, &config)?;
+    let page = log_in(&server, "anna", PASSWORD).await?;
+    let password = create(&server, page.ticket()?, "Phone").await?;
+    slapd.kill();
+    assert_eq!(scram(&server, Hash::Sha256, &password).await?, "success");
+    let (mut client, _) = with_token(&server, &password).await?;
+
+    slapd.run()?;
+    slapd.disable("anna", true)?;
+    assert_eq!(ends(&mut client).await?, "not-authorized");
+    assert_eq!(
+        scram(&server, Hash::Sha256, &password).await?,
+        "not-authorized"
+    );
+    Ok(())
+}

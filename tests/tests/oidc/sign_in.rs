@@ -1,0 +1,134 @@
+//! From the sign-in on the account page to the logout of somebody whom the provider has disabled.
+
+use anyhow::{Context, Result};
+use eider_tests::harness::{Cluster, Kind, OidcProvider, Server};
+use eider_tests::load::scram::Hash;
+use serde_json::json;
+
+use super::{config, grows, with_bearer};
+use crate::device_passwords::{by_token, create, ends, outcome, revoke, scram, with_token};
+use crate::pages::{Page, get, log_in};
+
+/// Begins a sign-in. Returns the path to which the provider sends the browser back, and the browser's `Cookie` header.
+async fn begin(
+    server: &Server,
+    provider: &OidcProvider,
+    subject: &str,
+) -> Result<(String, String)> {
+    let page = get(server, "/account?sign_in=localhost", "").await?;
+    page.expect(303, &["Secure; HttpOnly; SameSite=Lax"]);
+    let visit = json!({ "url": page.between("location: ", '\r')?, "subject": subject });
+    let back = provider.command("browse", visit)?;
+    let path = back.strip_prefix("https://localhost:5443");
+    let cookie = format!("Cookie: a=b; {}\r\n", page.between("set-cookie: ", ';')?);
+    Ok((path.context(back.clone())?.to_owned(), cookie))
+}
+
+async fn sign_in([a, b, _]: [&Server; 3], provider: &OidcProvider, subject: &str) -> Result<Page> {
+    let (path, cookie) = begin(a, provider, subject).await?;
+    get(b, &path, &cookie).await
+}
+
+/// Returns the ticket of anna's sign-in, after the ways in which its code must not work.
+async fn only_the_own_browser_signs_in(
+    servers: [&Server; 3],
+    provider: &OidcProvider,
+) -> Result<String> {
+    let [a, b, _] = servers;
+    let (path, cookie) = begin(a, provider, "anna").await?;
+    let (other_path, other_cookie) = begin(a, provider, "eve").await?;
+    for cookie in ["", other_cookie.as_str()] {
+        get(b, &path, cookie).await?.expect(403, &["has expired"]);
+    }
+    let mixed_up = path.replace("iss=http", "iss=https");
+    get(b, &mixed_up, &cookie).await?.expect(403, &["refused"]);
+    let page = get(b, &path, &cookie).await?;
+    page.expect(200, &["<h1>anna@localhost", "Max-Age=0"])
+        .lacks("Change password");
+
+    // PKCE: a code is of no use with the state and the cookie of another sign-in.
+    let (stolen, _) = begin(a, provider, "carl").await?;
+    let (code, _) = stolen.split_once("&state=").context("no state")?;
+    let (_, state) = other_path.split_once("&state=").context("no state")?;
+    let injected = get(b, &format!("{code}&state={state}"), &other_cookie).await?;
+    injected.expect(403, &["refused"]);
+    for subject in ["anna#2", "bot"] {
+        sign_in(servers, provider, subject)
+            .await?
+            .expect(403, &["may not log in"]);
+    }
+    Ok(page.ticket()?.to_owned())
+}
+
+/// The steps go to different servers, if there are several.
+async fn life_cycle(servers: [&Server; 3], provider: &OidcProvider) -> Result<()> {
+    let [a, b, c] = servers;
+    let ticket = only_the_own_browser_signs_in(servers, provider).await?;
+    let password = create(c, &ticket, "Phone").await?;
+    for (server, hash) in [(a, Hash::Sha1), (b, Hash::Sha256), (c, Hash::Sha512)] {
+        assert_eq!(scram(server, hash, &password).await?, "success");
+    }
+    log_in(a, "anna", &password)
+        .await?
+        .expect(403, &["password is wrong"]);
+    let (mut client, token) = with_token(a, &password).await?;
+
+    // Neither the rotation of refresh tokens nor an outage logs anybody out.
+    grows(provider, "refreshed").await?;
+    provider.command("state", json!("down"))?;
+    grows(provider, "failed").await?;
+    assert_eq!(scram(b, Hash::Sha256, &password).await?, "success");
+    provider.command("state", json!("up"))?;
+    grows(provider, "refreshed").await?;
+    client.barrier().await?;
+
+    provider.command("disable", json!("anna"))?;
+    assert_eq!(ends(&mut client).await?, "not-authorized");
+    assert_eq!(scram(b, Hash::Sha256, &password).await?, "account-disabled");
+    assert_eq!(
+        outcome(&by_token(c, &token, "").await?.1),
+        "credentials-expired"
+    );
+    let unexpired = provider.command("forge", json!({ "iat": 1_000 }))?;
+    assert!(
+        with_bearer(c, &unexpired)
+            .await?
+            .1
+            .starts_with("account-disabled")
+    );
+    sign_in(servers, provider, "anna")
+        .await?
+        .expect(403, &["refused"]);
+
+    provider.command("enable", json!("anna"))?;
+    sign_in(servers, provider, "anna")
+        .await?
+        .expect(200, &["Phone"]);
+    let (mut client, _) = with_token(b, &password).await?;
+    revoke(c, "Phone")?;
+    assert_eq!(ends(&mut client).await?, "not-authorized");
+
+    // Without a refresh token, a session lasts only as long as its access token.
+    for (server, name) in servers.into_iter().zip(["bert", "dora", "emil"]) {
+        let (mut client, told) = with_bearer(server, &provider.token(name, 1)?).await?;
+        assert_eq!(told, "success");
+        client.open().await?;
+        client.bind("desk").await?;
+        assert_eq!(ends(&mut client).await?, "reset");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn on_one_server() -> Result<()> {
+    let provider = OidcProvider::start()?;
+    let server = Server::start(Kind::Eider, &config(&provider))?;
+    life_cycle([&server; 3], &provider).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn on_three_members() -> Result<()> {
+    let provider = OidcProvider::start()?;
+    let cluster = Cluster::start(3, &config(&provider))?;
+    life_cycle([0, 1, 2].map(|at| &*cluster.members[at]), &provider).await
+}
