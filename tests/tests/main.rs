@@ -33,6 +33,7 @@ mod proxies;
 mod released;
 mod removal;
 mod routes;
+mod sourced;
 mod sources;
 mod spam;
 mod start;

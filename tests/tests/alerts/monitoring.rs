@@ -359,6 +359,26 @@ async fn faults_of_others(world: &mut World) -> Result<()> {
     };
     world.cycle("hook-failing", break_hook).await?;
 
+    let break_source = async |world: &World, on: bool| {
+        let source = match on {
+            true => ", source = { kind = 'command', command.program = ['false'] }",
+            false => "",
+        };
+        let hosts =
+            format!("hosts = [{{ name = 'localhost' }}, {{ name = 'second.localhost'{source} }}]");
+        // The periodic check asks the source about this account.
+        if on {
+            let add = ["user", "add", "u0@second.localhost"].map(str::to_owned);
+            world.cluster.members[0].command(&add, PASSWORD).await?;
+        }
+        for member in &world.cluster.members {
+            member.change_config(&hosts)?;
+            command(member, "reload").await?;
+        }
+        anyhow::Ok(())
+    };
+    world.cycle("source-failing", break_source).await?;
+
     let stage = world.stage("logins-failing").await?;
     let server = world.cluster.members[1].clone();
     let guessing = tokio::spawn(async move {

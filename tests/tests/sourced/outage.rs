@@ -1,0 +1,107 @@
+//! An outage of the source affects only logins with its passwords, and stanzas for people who have no account yet.
+
+use anyhow::{Result, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use eider_tests::harness::{Kind, Server, Slapd};
+use eider_tests::scripts::client::{Client, Door, Way};
+use eider_tests::scripts::run::PASSWORD;
+
+use super::first_contact::LATER;
+use super::{
+    config, directory, failure, gets, online, refusal, say, token_login, until, until_failing,
+    with_token,
+};
+use crate::commands::run;
+use crate::fast::one_round_trip;
+
+async fn log_in_to_the_second_host(server: &Server) -> Result<()> {
+    let door = Door {
+        address: server.address,
+        ports: server.ports(),
+        domain: "second.localhost".to_owned(),
+        tls: server.tls_config()?,
+    };
+    let mut client = Client::connect_to(Way::Direct, &door, "otto").await?;
+    client.open().await?;
+    client.authenticate(PASSWORD).await
+}
+
+fn is_stream_error(error: &str) -> bool {
+    error.contains("stream error") && error.contains("internal-server-error")
+}
+
+async fn failed_queries(members: [&Server; 3]) -> Result<f64> {
+    let series = "eider_source_queries_total{host=\"localhost\",outcome=\"failed\"} ";
+    let mut sum = 0.0;
+    for member in members {
+        let metrics = member.metrics().await?;
+        let value = metrics.lines().find_map(|line| line.strip_prefix(series));
+        sum += value.unwrap_or("0").parse::<f64>()?;
+    }
+    Ok(sum)
+}
+
+pub async fn scenario(slapd: &mut Slapd, members: [&Server; 3]) -> Result<()> {
+    let [first, second, third] = members;
+    for account in ["bot@localhost", "otto@second.localhost"] {
+        run(first, &format!("user add {account}"), PASSWORD).await?;
+    }
+    let (_phone, token) = with_token(first).await?;
+    let mut carl = online(second, "carl").await?;
+
+    slapd.kill();
+    // More than `login.attempts_per_account`, which would lock her out if these counted.
+    for _ in 0..21 {
+        let error = failure(third, "anna", PASSWORD).await?;
+        ensure!(is_stream_error(&error), "{error}");
+    }
+    let plain = BASE64.encode(format!("\0anna\0{PASSWORD}"));
+    let sasl2 = one_round_trip(third, "PLAIN", &plain, "").await;
+    ensure!(sasl2.is_err_and(|error| is_stream_error(&error.to_string())));
+    until_failing(third, true).await?;
+    assert_eq!(refusal(&mut carl, "idle").await?, LATER);
+    let before = failed_queries(members).await?;
+    until("the accounts are rechecked in vain", async || {
+        Ok(failed_queries(members).await? >= before + 15.0)
+    })
+    .await?;
+
+    assert_eq!(token_login(third, &token).await?, "success");
+    log_in_to_the_second_host(third).await?;
+    say(&mut online(first, "bot").await?, "carl").await?;
+    gets(&mut carl, "carl").await?;
+
+    slapd.run()?;
+    online(third, "anna").await?;
+    until_failing(third, false).await?;
+    say(&mut carl, "idle").await?;
+    gets(&mut online(first, "idle").await?, "idle").await
+}
+
+#[tokio::test]
+async fn sessions_tokens_and_other_hosts_outlast_an_outage() -> Result<()> {
+    let mut slapd = directory(&["anna", "carl", "idle"])?;
+    let server = Server::start(Kind::Eider, &config(&slapd, "recheck_seconds = 1"))?;
+    scenario(&mut slapd, [&server; 3]).await
+}
+
+#[tokio::test]
+async fn a_hung_source_delays_one_stanza_and_not_each() -> Result<()> {
+    let slapd = directory(&["anna", "bert"])?;
+    let impatient = config(&slapd, "recheck_seconds = 0").replace("= 20000", "= 5000");
+    let server = Server::start(Kind::Eider, &impatient)?;
+    let mut anna = online(&server, "anna").await?;
+    slapd.freeze(true)?;
+    // With a timeout for each, the last reply would come after more than four minutes.
+    for number in 0..50 {
+        say(&mut anna, &format!("random{number}")).await?;
+    }
+    assert_eq!(refusal(&mut anna, "bert").await?, LATER);
+    ensure!(failed_queries([&server; 3]).await? < 3.0 * 50.0);
+
+    slapd.freeze(false)?;
+    until_failing(&server, false).await?;
+    say(&mut anna, "bert").await?;
+    gets(&mut online(&server, "bert").await?, "bert").await
+}

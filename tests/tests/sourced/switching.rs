@@ -1,0 +1,90 @@
+//! A host with local accounts gets a source.
+
+use anyhow::{Context, Result, ensure};
+use eider_tests::harness::{Kind, Server};
+use eider_tests::scripts::client::{Client, SASL, Way};
+use eider_tests::scripts::run::PASSWORD;
+
+use super::{
+    config, directory, failure, gets, is_disabled, online, say, token_login, until, until_failing,
+    with_token,
+};
+use crate::commands::{refused, run};
+
+const IN_DIRECTORY: &str = "directory-password";
+
+async fn reload(server: &Server, config: &str) -> Result<()> {
+    server.change_config(config)?;
+    run(server, "reload", "").await.map(drop)
+}
+
+/// Whether a client is offered SCRAM if its stream header names this user.
+async fn is_offered_scram(server: &Server, user: Option<&str>) -> Result<bool> {
+    let mut client = Client::connect(server, user.unwrap_or_default(), true).await?;
+    client.sends_from = user.is_some();
+    client.open().await?;
+    let features = client.features.context("no features")?;
+    let offered = features.child("mechanisms", SASL).context("no SASL")?;
+    let names: Vec<_> = offered.children().map(|name| name.text()).collect();
+    ensure!(names.iter().any(|name| name == "PLAIN"), "{names:?}");
+    Ok(names.iter().any(|name| name.starts_with("SCRAM")))
+}
+
+async fn passwords_cannot_be_set(server: &Server, anna: &mut Client) -> Result<()> {
+    for command in ["user add new@localhost", "user passwd anna@localhost"] {
+        let error = run(server, command, PASSWORD).await.err();
+        let error = error.context(command)?.to_string();
+        ensure!(error.contains("source.local_accounts"), "{error}");
+    }
+    refused(server, "user reset anna@localhost", "account source").await?;
+    refused(server, "invite --host localhost", "account source").await?;
+    run(server, "user reset bot@localhost", "").await?;
+    let change = "<query xmlns='jabber:iq:register'><username>anna</username><password>a-new-password</password></query>";
+    let reply = anna.ask("set", "change", change).await?.to_string();
+    ensure!(reply.contains("not-allowed"), "{reply}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn people_keep_their_data_and_only_listed_accounts_keep_their_passwords() -> Result<()> {
+    let slapd = directory(&[])?;
+    slapd.add_user("anna", IN_DIRECTORY)?;
+    let server = Server::start(Kind::Eider, "[federation]")?;
+    let users = ["anna", "bot", "u1", "u2", "u3", "u4"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    let (mut phone, token) = with_token(&server).await?;
+    phone.close().await?;
+    let mut bot = online(&server, "bot").await?;
+    say(&mut bot, "anna").await?;
+    bot.barrier().await?;
+
+    // With a wrong base, the directory knows nobody.
+    let right = config(&slapd, "recheck_seconds = 1");
+    reload(&server, &right.replace("ou=people", "ou=groups")).await?;
+    until_failing(&server, true).await?;
+    ensure!(!is_disabled(&server, "u1").await?);
+
+    reload(&server, &right).await?;
+    until("u4 is disabled", async || is_disabled(&server, "u4").await).await?;
+    let old = failure(&server, "anna", PASSWORD).await?;
+    ensure!(old.contains("not-authorized"), "{old}");
+    let mut anna = Client::log_in(Way::Direct, &server, ("anna", IN_DIRECTORY), "desk").await?;
+    anna.send(b"<presence/>").await?;
+    gets(&mut anna, "anna").await?;
+    assert_eq!(token_login(&server, &token).await?, "success");
+    bot.barrier().await?;
+    passwords_cannot_be_set(&server, &mut anna).await?;
+
+    for (user, expected) in [(None, false), (Some("anna"), false), (Some("bot"), true)] {
+        assert_eq!(is_offered_scram(&server, user).await?, expected, "{user:?}");
+    }
+    let listed = right.replace("['bot']", "['bot', 'u4']\noffer_scram = 'always'");
+    reload(&server, &listed).await?;
+    ensure!(is_offered_scram(&server, None).await?);
+    until(
+        "u4 is back",
+        async || Ok(!is_disabled(&server, "u4").await?),
+    )
+    .await?;
+    online(&server, "u4").await.map(drop)
+}
