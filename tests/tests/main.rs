@@ -18,6 +18,7 @@ mod docs;
 mod fast;
 mod file_proxy;
 mod fuzz;
+mod groups;
 mod hooks;
 mod hostile;
 mod hosts;

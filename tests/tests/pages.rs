@@ -5,6 +5,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use eider_tests::harness::{Cluster, Kind, Server};
 use eider_tests::load::fast::initial_response;
+use eider_tests::scripts::client::{Client, Way};
 use eider_tests::scripts::{database, sasl2};
 
 use crate::fast::one_round_trip;
@@ -313,6 +314,26 @@ async fn a_scram_upgrade_does_not_end_a_login_to_the_account_page() -> Result<()
     client.until(|node| node.is("task-data", ns)).await?;
     client.until(|node| node.is("success", ns)).await?;
     act(&server, page.ticket()?, "").await?.expect(200, &[]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn users_choose_whether_a_search_finds_them() -> Result<()> {
+    let server = with_anna("").await?;
+    let mut client = Client::log_in(Way::Direct, &server, ("anna", PASSWORD), "phone").await?;
+    let page = log_in(&server, "anna", PASSWORD).await?;
+    page.expect(200, &["Let others find me"]);
+    for (listed, button) in [(true, "Hide me"), (false, "Let others find me")] {
+        let changed = act(&server, page.ticket()?, &format!("search&listed={listed}")).await?;
+        changed.expect(200, &[button]);
+        let search = "<iq type='set' id='s' to='localhost'><query xmlns='jabber:iq:search'/></iq>";
+        client.send(search.as_bytes()).await?;
+        let found = client.until(|node| node.attr("id") == Some("s")).await?;
+        let query = found
+            .child("query", "jabber:iq:search")
+            .context("no result")?;
+        ensure!(query.children().count() == usize::from(listed), "{found}");
+    }
     Ok(())
 }
 

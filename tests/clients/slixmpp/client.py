@@ -10,8 +10,9 @@ class Client(slixmpp.ClientXMPP):
         super().__init__(jid, PASSWORD, sasl_mech=mechanism)
         for plugin in ("xep_0030", "xep_0060", "xep_0092", "xep_0115", "xep_0163", "xep_0191", "xep_0198",
                        "xep_0199", "xep_0280", "xep_0313", "xep_0084", "xep_0172", "xep_0054", "xep_0363", "xep_0402",
-                       "xep_0045", "xep_0359", "xep_0410", "xep_0016", "xep_0186"):
+                       "xep_0045", "xep_0359", "xep_0410", "xep_0016", "xep_0186", "xep_0050"):
             self.register_plugin(plugin)
+        self.register_plugin("xep_0055", {"provide_search": False})
         self.enable_direct_tls = False
         self.entrance = HOST
         self.ca_certs = CA

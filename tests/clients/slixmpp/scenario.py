@@ -11,6 +11,7 @@ import contacts
 import encryption
 import privacy
 import rooms
+import search
 from client import Client, waiter
 from shared import *
 
@@ -152,7 +153,7 @@ async def main():
     await step("file", upload(romeo))
     await step("proxy", bytestreams.transfer(romeo, juliet))
     await step("resumption", resumption(romeo, juliet))
-    for name, part in (*privacy.parts, *rooms.parts, *encryption.parts):
+    for name, part in (*privacy.parts, *search.parts, *rooms.parts, *encryption.parts):
         await step(name, part(romeo, juliet))
     await step("direct TLS", offline(juliet))
     await step("TLS 1.2", older_tls())

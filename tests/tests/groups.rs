@@ -1,0 +1,220 @@
+//! Shared groups from a directory, at their limits, and across crashes. `tests/scripts/shared-groups*` show what clients see.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use eider_tests::harness::{Cluster, Kind, Server, Slapd};
+use eider_tests::scripts::client::{Client, PATIENCE, Way};
+use eider_tests::scripts::control;
+use tokio::task::block_in_place;
+
+const PASSWORD: &str = "first-password";
+const TEAM: &str = "cn=Team,ou=groups,dc=example,dc=org";
+
+async fn eider(server: &Server, command: &str) -> Result<String> {
+    let arguments: Vec<String> = command.split(' ').map(str::to_owned).collect();
+    server.command(&arguments, "").await
+}
+
+async fn fails(server: &Server, command: &str, reason: &str) -> Result<()> {
+    let error = eider(server, command).await.err();
+    let error = error.with_context(|| format!("{command} succeeds"))?;
+    ensure!(error.to_string().contains(reason), "{error}");
+    Ok(())
+}
+
+/// The names of the contacts with subscriptions in both directions.
+fn contacts(server: &Server, name: &str) -> Result<Vec<String>> {
+    let listed = server.told(&["roster", "list", &format!("{name}@localhost")])?;
+    let mutual = listed.iter().filter(|one| one["subscription"] == "both");
+    let jids = mutual.filter_map(|one| one["jid"].as_str());
+    Ok(jids.map(|jid| jid.replace("@localhost", "")).collect())
+}
+
+/// Waits until the last change of `Team` is applied to all its members. A large group may take long, but must make progress.
+async fn until_applied(server: &Server) -> Result<()> {
+    let (mut last, mut since) = (None, Instant::now());
+    loop {
+        let shown = server.told(&["group", "show", "Team@localhost"])?;
+        let pending = shown.first().and_then(|group| group["pending"].as_u64());
+        if pending == Some(0) {
+            return Ok(());
+        }
+        if pending.is_some() && pending != last {
+            (last, since) = (pending, Instant::now());
+        }
+        ensure!(since.elapsed() < 4 * PATIENCE, "{shown:?}");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+/// Creates accounts, and returns their names and the command that makes them a group with a room.
+async fn team(server: &Server, size: usize) -> Result<(Vec<String>, String)> {
+    let names: Vec<String> = (0..size).map(|number| format!("m{number:03}")).collect();
+    control::add_accounts(server, &names, PASSWORD).await?;
+    let members = names.join("@localhost ");
+    let room = "--room team@conference.localhost";
+    Ok((
+        names,
+        format!("group add Team@localhost {members}@localhost {room}"),
+    ))
+}
+
+#[tokio::test]
+async fn groups_follow_the_directory_but_not_its_faults() -> Result<()> {
+    let mut slapd = Slapd::start("sizelimit 4")?;
+    for name in ["anna", "bert", "carl"] {
+        slapd.add_user(name, PASSWORD)?;
+    }
+    let member = |name: &str| format!("member: {}\n", Slapd::dn(name));
+    let (anna, bert, carl) = (member("anna"), member("bert"), member("carl"));
+    slapd.change(&format!(
+        "dn: {TEAM}\nobjectClass: groupOfNames\n{anna}{bert}{}",
+        member("gone")
+    ))?;
+    let config = format!(
+        "[[hosts]]\nname = 'localhost'\nsource.kind = 'ldap'\n[hosts.source.ldap]\n{}group_base = 'ou=groups,dc=example,dc=org'\n",
+        slapd.options()
+    );
+    let server = Server::start(Kind::Eider, &config)?;
+    // Nobody has logged in, and no command has asked for this.
+    until_applied(&server).await?;
+    ensure!(contacts(&server, "anna")? == ["bert"]);
+    fails(
+        &server,
+        "group set Team@localhost --remove anna@localhost",
+        "come from the directory",
+    )
+    .await?;
+    eider(
+        &server,
+        "group set Team@localhost --room team@conference.localhost",
+    )
+    .await?;
+
+    slapd.change(&format!(
+        "dn: {TEAM}\nchangetype: modify\nreplace: member\n{anna}{carl}"
+    ))?;
+    eider(&server, "group sync localhost").await?;
+    until_applied(&server).await?;
+    ensure!(contacts(&server, "anna")? == ["carl"]);
+    let room = eider(&server, "room affiliations team@conference.localhost").await?;
+    ensure!(room.contains("carl@") && !room.contains("bert@"), "{room}");
+
+    slapd.kill();
+    fails(&server, "group sync localhost", "left unchanged").await?;
+    slapd.run()?;
+    slapd.change(&format!("dn: {TEAM}\nchangetype: delete\n"))?;
+    fails(&server, "group sync localhost", "no groups at all").await?;
+    let other = |number: u8| format!("dn: cn=g{number},ou=groups,dc=example,dc=org\n");
+    for number in 0..5 {
+        slapd.change(&format!(
+            "{}objectClass: groupOfNames\n{bert}",
+            other(number)
+        ))?;
+    }
+    fails(&server, "group sync localhost", "left unchanged").await?;
+    ensure!(contacts(&server, "anna")? == ["carl"]);
+
+    slapd.change(&format!("{}changetype: delete\n", other(4)))?;
+    slapd.change(&format!("{}changetype: delete\n", other(3)))?;
+    eider(&server, "group sync localhost").await?;
+    ensure!(contacts(&server, "anna")?.is_empty());
+    Ok(())
+}
+
+#[tokio::test]
+async fn bad_changes_are_refused_and_a_full_roster_takes_what_fits() -> Result<()> {
+    let config =
+        "hosts = [{ name = 'localhost' }, { name = 'other.test' }]\nlimits.roster_items = 2";
+    let server = Server::start(Kind::Eider, config)?;
+    let (_, add) = team(&server, 4).await?;
+    eider(&server, &add).await?;
+    until_applied(&server).await?;
+    ensure!(contacts(&server, "m000")? == ["m001", "m002"]);
+    for (command, reason) in [
+        ("add Team@localhost", "exists already"),
+        ("add Team", "not a group's name and host"),
+        ("add Team@far.example", "not a host"),
+        ("set Nobody@localhost", "there is no group"),
+        (
+            "set Team@localhost --add nobody@localhost",
+            "nobody@localhost",
+        ),
+        (
+            "set Team@localhost --add anna@other.test",
+            "the group's host",
+        ),
+        ("set Team@localhost --remove anna@localhost", "not a member"),
+        (
+            "set Team@localhost --room team@conference.other.test",
+            "team@conference.localhost",
+        ),
+    ] {
+        fails(&server, &format!("group {command}"), reason).await?;
+    }
+    eider(&server, "group set Team@localhost --remove m001@localhost").await?;
+    until_applied(&server).await?;
+    ensure!(contacts(&server, "m000")? == ["m002", "m003"]);
+    Ok(())
+}
+
+/// Kills `victim` when the first member gets a roster push, and returns the names of the members.
+async fn interrupt(server: &Server, victim: &Server, size: usize) -> Result<Vec<String>> {
+    let (names, add) = team(server, size).await?;
+    let mut first = Client::log_in(Way::Direct, server, (&names[0], PASSWORD), "phone").await?;
+    first
+        .ask("get", "r", "<query xmlns='jabber:iq:roster'/>")
+        .await?;
+    let killing = async {
+        let pushed = first
+            .until(|node| node.child("query", "jabber:iq:roster").is_some())
+            .await;
+        victim.kill();
+        pushed
+    };
+    let (_, pushed) = tokio::join!(eider(server, &add), killing);
+    pushed?;
+    Ok(names)
+}
+
+async fn is_complete(server: &Server, names: &[String]) -> Result<()> {
+    until_applied(server).await?;
+    for name in names.iter().step_by(names.len() / 6) {
+        let others = names.iter().filter(|other| *other != name);
+        ensure!(
+            contacts(server, name)?.iter().eq(others),
+            "the roster of {name}"
+        );
+    }
+    let room = server.told(&["room", "show", "team@conference.localhost"])?;
+    let members = room.first().and_then(|room| room["members"].as_array());
+    ensure!(members.map(Vec::len) == Some(names.len()), "{room:?}");
+    Ok(())
+}
+
+/// The long form uses the largest group.
+fn size() -> usize {
+    match std::env::var_os("EIDER_TESTS_LONG").is_some_and(|value| value == "1") {
+        true => 500,
+        false => 18,
+    }
+}
+
+#[tokio::test]
+async fn a_change_is_completed_after_a_crash() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let names = interrupt(&server, &server, size()).await?;
+    server.run()?;
+    is_complete(&server, &names).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_change_is_completed_after_the_keeper_fails() -> Result<()> {
+    let cluster = Cluster::start(3, "")?;
+    block_in_place(|| cluster.stands_a_death())?;
+    let keeper = block_in_place(|| cluster.agreed())?;
+    let other = &cluster.members[cluster.other_than(keeper)];
+    let names = interrupt(other, &cluster.members[keeper], size()).await?;
+    is_complete(other, &names).await
+}
