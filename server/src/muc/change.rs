@@ -104,7 +104,7 @@ impl Room {
                 if has_new_ids {
                     self.renew_occupant_ids();
                 }
-                self.rank(ranks, 322, out);
+                self.rank(ranks, if before.members_only { 321 } else { 322 }, out);
                 self.tell_config(&before, out);
                 if has_new_ids {
                     self.send_own_ids(out);
