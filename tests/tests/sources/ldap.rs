@@ -4,6 +4,7 @@ use anyhow::Result;
 use eider_tests::harness::{Server, Slapd, free_port};
 
 use super::{expect, findings, stopped};
+use crate::commands::run;
 
 const RIGHT: &str = "the password is right";
 const ABSENT: &str = "no such user";
@@ -121,4 +122,43 @@ fn the_next_server_is_used_if_one_is_down_or_hangs() -> Result<()> {
     let pem = std::fs::read_to_string(&working.authority)?;
     let server = server(&format!("{options}ca_pem = {pem:?}"))?;
     expect(&server, "anna", "pencil", RIGHT)
+}
+
+const GROUPS: &str = "\
+dn: cn=Outer,ou=groups,dc=example,dc=org
+objectClass: groupOfNames
+member: cn=Inner,ou=groups,dc=example,dc=org
+member: UID=Anna, ou=people,dc=example,dc=org
+member: uid=dora,ou=people,dc=example,dc=org
+
+dn: cn=Inner,ou=groups,dc=example,dc=org
+objectClass: groupOfUniqueNames
+uniqueMember: cn=Outer,ou=groups,dc=example,dc=org
+uniqueMember: cn=Unix,ou=groups,dc=example,dc=org
+
+dn: cn=Unix,ou=groups,dc=example,dc=org
+objectClass: posixGroup
+gidNumber: 1
+memberUid: bert
+memberUid: root
+";
+
+#[tokio::test]
+async fn nested_groups_have_only_users_who_may_log_in() -> Result<()> {
+    let slapd = Slapd::start("")?;
+    for name in ["anna", "bert", "carl", "dora"] {
+        slapd.add_user(name, "pencil")?;
+    }
+    slapd.disable("dora", true)?;
+    slapd.change(GROUPS)?;
+    let groups = "group_base = 'ou=groups,dc=example,dc=org'\ngroup_filter = '(cn=Outer)'\nnested_groups = true";
+    let server = server(&(slapd.options() + groups))?;
+    server.run()?;
+    run(&server, "group sync localhost", "").await?;
+    let shown = run(&server, "group show Outer@localhost", "").await?;
+    let members = shown
+        .lines()
+        .filter_map(|line| line.strip_suffix("@localhost"));
+    assert_eq!(Vec::from_iter(members), ["anna", "bert"], "{shown}");
+    Ok(())
 }
