@@ -42,7 +42,10 @@ pub(crate) async fn announce(
     let host = names.first().copied().unwrap_or("localhost");
     let add = format!("in another terminal: {program} user add anna@{host}");
     let core = without_accounts(core).await;
-    if let Some(core) = core.filter(|_| config.first_account.address.is_none()) {
+    let has_source = config
+        .host(host)
+        .is_some_and(|host| host.source.kind.is_some());
+    if let Some(core) = core.filter(|_| config.first_account.address.is_none() && !has_source) {
         text += &match first_link(config, core).await {
             Some(link) => format!("Create the first account within an hour: {link}\nOr, {add}\n"),
             None => format!("Next, {add}\n"),

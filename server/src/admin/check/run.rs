@@ -191,7 +191,7 @@ async fn database_findings(server: &impl Server, config: &Config) -> Vec<Finding
     let hosts = config
         .hosts
         .iter()
-        .filter(|h| !h.anonymous && count(&h.name) == 0);
+        .filter(|h| !h.anonymous && h.source.kind.is_none() && count(&h.name) == 0);
     let empty: Vec<_> = hosts.map(|h| h.name.clone()).collect();
     let disabled: Vec<_> = accounts
         .iter()

@@ -265,7 +265,7 @@ async fn use_password(
         WebRefusal::Forbidden(reason) => forbidden(&reason),
         WebRefusal::Unavailable(_) => Failure::new(
             FailureKind::Database,
-            "passwords cannot be checked right now. A link from eider console works without the database",
+            "passwords cannot be checked right now. A link from eider console works without the database or an account source",
         ),
     })?;
     if grant_of(parts, account, peer).is_none() {
