@@ -88,8 +88,10 @@ pub struct Disco {
     pub remote_domains: Arc<RemoteDomains>,
 }
 
-/// Features that are not offered while a member of the previous release runs, because a session could move there.
+/// The prefixes of features that are not offered while a member of the previous release runs, because it could be the home of a
+/// session or of a message's recipient.
 const AFTER_UPGRADE: &[&str] = &[
+    ns::AMP,
     ns::CAPS_OPTIMIZE,
     ns::INVISIBLE,
     ns::INVISIBLE_0,
@@ -98,12 +100,13 @@ const AFTER_UPGRADE: &[&str] = &[
 
 /// What a host says of itself.
 pub fn host_info(config: &Config, host: &Host, has_older_member: bool) -> Info {
+    let is_new = |feature: &str| AFTER_UPGRADE.iter().any(|new| feature.starts_with(new));
     Info {
         node: None,
         identities: vec![Identity::new("server", "im").named("Eider")],
         features: features(config, host, Target::Server)
             .into_iter()
-            .filter(|feature| !(has_older_member && AFTER_UPGRADE.contains(feature)))
+            .filter(|feature| !(has_older_member && is_new(feature)))
             .map(Into::into)
             .collect(),
         forms: contacts(host).into_iter().chain(software(host)).collect(),
