@@ -9,6 +9,7 @@ use futures_util::future::BoxFuture;
 
 use crate::account::cache::AccountCache;
 use crate::account::delivery::{LocalDelivery, Stored};
+use crate::sessions::SessionHandle;
 
 /// Messages read at once.
 const PAGE_MESSAGES: u32 = 100;
@@ -86,12 +87,14 @@ impl OwedMessages {
     }
 
     /// Whether an `expire-at` rule (XEP-0079) discards a message that is about to be delivered. Also tells the sender, if the rule
-    /// asks for that.
-    pub fn has_expired(&self, message: &Stanza) -> bool {
+    /// asks for that and `reader` does not hide from the sender.
+    pub fn has_expired(&self, message: &Stanza, reader: &SessionHandle) -> bool {
         let Some(rule) = amp::expired_rule(message, crate::clock::timestamp().0) else {
             return false;
         };
-        if let Some(reply) = message.to().and_then(|to| rule.reply(message, to.domain())) {
+        if message.from().is_some_and(|sender| reader.shows_to(sender))
+            && let Some(reply) = message.to().and_then(|to| rule.reply(message, to.domain()))
+        {
             self.delivery.reply(reply);
         }
         rule.discards()

@@ -220,7 +220,7 @@ impl Session {
             catch_up.has_denied |= has_denied;
         }
         let (expired, claimed): (Vec<Owed>, Vec<Owed>) = claimed.into_iter().partition(|owed| {
-            self.parts.catch_up.has_expired(&owed.stanza)
+            self.parts.catch_up.has_expired(&owed.stanza, &self.handle)
                 || (!has_active_list && self.handle.denies_message(&owed.stanza))
         });
         // Expired messages, and those that the default list now denies, are paid without being delivered.
