@@ -3,7 +3,6 @@
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::offline;
 use eider_xmpp::stanza::{Child, IqType, Kind, MessageType, PresenceType, Stanza};
 use smallvec::SmallVec;
 
@@ -55,11 +54,7 @@ pub fn addressees(
                 } else {
                     to.bare().to_jid()
                 };
-                let is_shown = !stanza.children().all(|child| is_silent(&child));
-                add(
-                    jid,
-                    is_shown || offline::storable(stanza, stanza.message_type()),
-                );
+                add(jid, !stanza.children().all(|child| is_silent(&child)));
             }
         }
         Kind::Presence if !is_room => {
@@ -91,9 +86,10 @@ fn is_in_room(from: &SessionHandle, to: &Jid) -> bool {
 
 /// Whether a message with only such elements shows nothing.
 fn is_silent(child: &Child<'_>) -> bool {
-    matches!(child.ns.as_ref(), ns::CHAT_STATES | ns::STANZA_ID)
-        || child.is("thread", ns::CLIENT)
-        || child.is("no-store", ns::HINTS)
+    matches!(
+        child.ns.as_ref(),
+        ns::CHAT_STATES | ns::STANZA_ID | ns::HINTS
+    ) || child.is("thread", ns::CLIENT)
 }
 
 /// The bare JIDs that a stanza asks a room or a pubsub service to write to: invitations (XEP-0045 §7.8.2), new affiliations
