@@ -55,6 +55,9 @@ pub fn addressees(
                     to.bare().to_jid()
                 };
                 add(jid, !stanza.children().all(|child| is_silent(&child)));
+            } else if is_forwarded && !is_room {
+                // A remote address may be a person's, whose client shows the invitation.
+                add(to.clone(), false);
             }
         }
         Kind::Presence if !is_room => {
