@@ -1,4 +1,4 @@
-//! Finds the people that a stanza puts text in front of, directly or through a room or a pubsub node.
+//! Finds the people that a stanza puts text in front of, directly or through a room.
 
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
@@ -95,8 +95,7 @@ fn is_silent(child: &Child<'_>) -> bool {
     ) || child.is("thread", ns::CLIENT)
 }
 
-/// The bare JIDs that a stanza asks a room or a pubsub service to write to: invitations (XEP-0045 §7.8.2), new affiliations
-/// (§9.3), and subscriptions made by a node's owner (XEP-0060 §8.8.2).
+/// The bare JIDs that a stanza asks a room to write to: invitations (XEP-0045 §7.8.2) and new affiliations (§9.3).
 fn named(stanza: &Stanza) -> Vec<Jid> {
     let address = |element: &Element, attribute: &str| {
         let jid = Jid::parse(element.attr(attribute)?).ok()?;
@@ -110,17 +109,11 @@ fn named(stanza: &Stanza) -> Vec<Jid> {
     if stanza.kind() != Kind::Iq || stanza.iq_type() != Ok(IqType::Set) {
         return Vec::new();
     }
-    let (query, pubsub) = (
-        stanza.child("query", ns::MUC_ADMIN),
-        stanza.child("pubsub", ns::PUBSUB_OWNER),
-    );
-    let lists = query
-        .iter()
-        .chain(pubsub.iter().flat_map(Element::children));
+    let query = stanza.child("query", ns::MUC_ADMIN);
     let grants = |item: &&Element| {
-        let granted = item.attr("affiliation").or(item.attr("subscription"));
+        let granted = item.attr("affiliation");
         granted.is_some_and(|granted| !matches!(granted, "none" | "outcast"))
     };
-    let items = lists.flat_map(Element::children).filter(grants);
+    let items = query.iter().flat_map(Element::children).filter(grants);
     items.filter_map(|item| address(item, "jid")).collect()
 }
