@@ -189,6 +189,12 @@ impl Registration {
         };
         let wanted = Wanted::parse(&request.payload).map_err(|error| error.to_error(false))?;
         match wanted {
+            // The next login would create it again, without the restrictions that an administrator has set.
+            Wanted::Remove if account.check_is_local(&request.config).is_err() => {
+                let text =
+                    "only an administrator can remove an account that your organisation manages";
+                Err(refuse(StanzaCondition::NotAllowed).text(text))
+            }
             Wanted::Remove => self.remove(request, session, account).await,
             Wanted::Set { username, password } => {
                 let named = BareJid::new(Some(&username), &account.host);

@@ -42,6 +42,9 @@ async fn passwords_cannot_be_set(server: &Server, anna: &mut Client) -> Result<(
     let change = "<query xmlns='jabber:iq:register'><username>anna</username><password>a-new-password</password></query>";
     let reply = anna.ask("set", "change", change).await?.to_string();
     ensure!(reply.contains("not-allowed"), "{reply}");
+    let remove = "<query xmlns='jabber:iq:register'><remove/></query>";
+    let reply = anna.ask("set", "remove", remove).await?.to_string();
+    ensure!(reply.contains("not-allowed"), "{reply}");
     Ok(())
 }
 
