@@ -1,6 +1,6 @@
 //! The rooms of shared groups: creates them, and gives members an affiliation and a bookmark, which they lose when they leave.
 
-use eider_storage::{AccountId, GroupProgress, RoomFound, SharedGroup, Storage};
+use eider_storage::{AccountId, GroupProgress, RoomAffiliation, RoomFound, SharedGroup, Storage};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::bookmarks::{Bookmark, List};
 use serde::{Deserialize, Serialize};
@@ -31,8 +31,11 @@ fn encode(grants: &[Grant]) -> String {
 
 /// The key of a group's room. A missing room is created: hidden, members-only, and showing addresses.
 ///
+/// A room that exists must be one of its own owners, as those created here are. Otherwise the right to change groups would admit
+/// anybody to any private room and its archive.
+///
 /// # Errors
-/// If the address is not one of the host's rooms, or the database fails.
+/// If the address is not one of the host's rooms, that room does not accept groups, or the database fails.
 pub async fn open(
     storage: &dyn Storage,
     config: &Config,
@@ -53,7 +56,13 @@ pub async fn open(
         return Err(Failure::new(FailureKind::Usage, what));
     };
     let now = clock::timestamp();
+    let is_itself = |one: &RoomAffiliation| one.jid == room.as_str() && one.affiliation == "owner";
     let id = match storage.room_find(&service, name, now).await? {
+        Some(RoomFound::Room(_, all, _)) if !all.iter().any(is_itself) => {
+            let what = format!("{room} exists already, and does not accept shared groups");
+            let hint = format!("to allow it, run: eider room set {room} --owner {room}");
+            return Err(Failure::new(FailureKind::Failed, what).hint(hint));
+        }
         Some(RoomFound::Room(found, ..)) if found.settings.persistent => found.id,
         Some(RoomFound::Room(..)) => {
             let hint = format!("eider room set {room} persistentroom=1");
