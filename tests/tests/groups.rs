@@ -104,6 +104,11 @@ async fn groups_follow_the_directory_but_not_its_faults() -> Result<()> {
     slapd.kill();
     fails(&server, "group sync localhost", "left unchanged").await?;
     slapd.run()?;
+    slapd.change(&format!(
+        "dn: {TEAM}\nchangetype: modify\nreplace: member\n{}",
+        member("gone")
+    ))?;
+    fails(&server, "group sync localhost", "no members in any group").await?;
     slapd.change(&format!("dn: {TEAM}\nchangetype: delete\n"))?;
     fails(&server, "group sync localhost", "no groups at all").await?;
     let other = |number: u8| format!("dn: cn=g{number},ou=groups,dc=example,dc=org\n");

@@ -12,7 +12,7 @@ use super::{
     require_upgraded,
 };
 use crate::admin::protocol::{Failure, FailureKind};
-use crate::sources::{HostSource, Steps};
+use crate::sources::{HostSource, SourceGroup, Steps};
 
 /// The longest time between two reads. A shorter `recheck_seconds` applies too.
 const INTERVAL_MAX: Duration = Duration::from_secs(300);
@@ -20,6 +20,22 @@ const INTERVAL_MAX: Duration = Duration::from_secs(300);
 fn unchanged(why: impl std::fmt::Display) -> Failure {
     let what = format!("the groups were left unchanged: {why}");
     Failure::new(FailureKind::Failed, what).hint("eider check")
+}
+
+/// Refuses the answers that a directory also gives when Eider has lost the right to read groups or their members.
+fn check_visible(found: &[SourceGroup], stored: &[SharedGroup]) -> Result<(), Failure> {
+    let missing = if found.is_empty() && !stored.is_empty() {
+        "no groups at all"
+    } else if found.iter().all(|group| group.members.is_empty())
+        && stored.iter().any(|group| !group.members.is_empty())
+    {
+        "no members in any group"
+    } else {
+        return Ok(());
+    };
+    Err(unchanged(format!(
+        "the directory shows {missing}; if that is right, use `eider group remove`"
+    )))
 }
 
 impl SharedGroups {
@@ -69,12 +85,7 @@ impl SharedGroups {
         let stored = list(&*self.storage, host, "", usize::MAX).await?;
         let (stored, managed): (Vec<_>, Vec<_>) =
             stored.into_iter().partition(|group| group.from_directory);
-        // A directory gives this answer too when Eider has lost the right to read groups.
-        if found.is_empty() && !stored.is_empty() {
-            return Err(unchanged(
-                "the directory shows no groups at all; if that is right, use `eider group remove`",
-            ));
-        }
+        check_visible(&found, &stored)?;
         if found.len() + managed.len() > GROUPS_MAX {
             return Err(unchanged(format!(
                 "the host would have more than {GROUPS_MAX} groups; narrow group_filter"
