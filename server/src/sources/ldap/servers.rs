@@ -152,8 +152,15 @@ impl Servers {
             (false, false) => format!("connect to {url} without encryption"),
         });
         let options = LdapConnSettings::new().set_config(self.tls.clone());
-        let (driver, ldap) =
-            LdapConnAsync::with_settings(options.set_starttls(starttls), url).await?;
+        let connected = LdapConnAsync::with_settings(options.set_starttls(starttls), url).await;
+        // StartTLS is the only request that has been sent so far.
+        if let Err(LdapError::LdapResult { result }) = &connected {
+            return Err(Fault(format!(
+                "the server refused StartTLS: {}; enable TLS there, or set `starttls = false`",
+                describe(result)
+            )));
+        }
+        let (driver, ldap) = connected?;
         // Requests report the errors of their connection.
         let driver = tokio::spawn(async move { drop(driver.drive().await) });
         let mut connection = Connection {
