@@ -78,20 +78,25 @@ const ADDED: &[(&str, &str, &str)] = &[
     ("account", "contact_policy", "NULL"),
     ("account", "last_login", "NULL"),
     ("account", "limited_at", "NULL"),
+    ("account", "device_passwords", "''"),
+    ("account", "oidc_grant", "''"),
+    ("account", "privacy_lists", "NULL"),
     ("pubsub_subscription", "since", "0"),
     ("pubsub_subscription", "ends_at", "NULL"),
     ("roster", "shared", "NULL"),
 ];
 
-/// A table's columns, as in a SELECT from what may be an older version's table with these alone.
-pub(crate) fn names_among(table: &Table, there: &[String]) -> String {
-    let column = |(name, _): &(&str, ColumnType)| {
+/// A table's columns, as in a SELECT from what may be an older version's table with these alone. `bytes` is the engine's type
+/// for binary data.
+pub(crate) fn names_among(table: &Table, there: &[String], bytes: &str) -> String {
+    let column = |(name, kind): &(&str, ColumnType)| {
         let mut added = ADDED.iter();
         let added = added.find(|(of, column, _)| of == &table.name && column == name);
         match added {
-            Some((.., instead)) if !there.iter().any(|one| one == name) => {
-                format!("{instead} AS {name}")
-            }
+            Some((.., instead)) if !there.iter().any(|one| one == name) => match kind {
+                ColumnType::Bytes => format!("CAST({instead} AS {bytes}) AS {name}"),
+                _ => format!("{instead} AS {name}"),
+            },
             _ => (*name).to_owned(),
         }
     };

@@ -92,7 +92,7 @@ pub(crate) async fn batch(
         "SELECT {selected} FROM (SELECT s.*, sum(batch_size) OVER (ORDER BY {key}) AS batch_total FROM
          (SELECT {}, 0::bigint {sizes} AS batch_size FROM {} {condition} ORDER BY {key} LIMIT {BATCH_ROWS}) s) w
          WHERE batch_total - batch_size < {BATCH_BYTES} ORDER BY {key}",
-        names_among(table, &there),
+        names_among(table, &there, "bytea"),
         table.name
     );
     let rows = lease

@@ -82,7 +82,7 @@ pub(crate) fn batch(
     let there = all(connection, there, [table.name], |row| row.get(0))?;
     let sql = format!(
         "SELECT {} FROM {} {condition} ORDER BY {key} LIMIT {BATCH_ROWS}",
-        names_among(table, &there),
+        names_among(table, &there, "BLOB"),
         table.name
     );
     rows(connection, &sql, values)

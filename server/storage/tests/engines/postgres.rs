@@ -15,11 +15,12 @@ pub const VERSION_5: &str = "DROP TABLE upload, outbox, abuse_report, session_re
     DROP TABLE shared_group, group_member, group_account, search_entry; ALTER TABLE roster DROP COLUMN shared;
     DROP TABLE stranger; DROP INDEX account_awaiting_approval;
     ALTER TABLE account DROP COLUMN source, DROP COLUMN subject, DROP COLUMN new_since, DROP COLUMN contact_policy, DROP COLUMN last_login, DROP COLUMN limited_at;
+    ALTER TABLE account DROP COLUMN device_passwords, DROP COLUMN oidc_grant, DROP COLUMN privacy_lists;
     DROP TABLE client, invitation;
     DROP TABLE api_token, console_logout, audit_entry;
     DROP TABLE stored_host, host_size; DROP FUNCTION host_size_more, host_size_less CASCADE;
     DROP TABLE push_registration, push_due;
-    DROP TABLE transfer, transfer_usage;
+    DROP TABLE transfer, transfer_usage, captcha_attempt;
     DROP TABLE metric_history, idempotency_key;
     DROP TABLE pubsub_child, pubsub_event, pubsub_expiry, pubsub_gone, pubsub_maker, pubsub_size;
     DROP FUNCTION pubsub_subscription_more CASCADE; DROP FUNCTION pubsub_subscription_less CASCADE; DROP FUNCTION pubsub_of_removed CASCADE; DROP FUNCTION pubsub_forget;
