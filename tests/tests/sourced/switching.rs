@@ -91,3 +91,15 @@ async fn people_keep_their_data_and_only_listed_accounts_keep_their_passwords() 
     .await?;
     online(&server, "u4").await.map(drop)
 }
+
+#[tokio::test]
+async fn a_wrong_base_spares_the_only_account_of_a_host() -> Result<()> {
+    let slapd = directory(&["anna"])?;
+    let right = config(&slapd, "recheck_seconds = 1");
+    let server = Server::start(Kind::Eider, &right)?;
+    let mut anna = online(&server, "anna").await?;
+    reload(&server, &right.replace("ou=people", "ou=groups")).await?;
+    until_failing(&server, true).await?;
+    ensure!(!is_disabled(&server, "anna").await?);
+    anna.barrier().await.map(drop)
+}

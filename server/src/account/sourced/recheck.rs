@@ -16,7 +16,7 @@ use super::{SourcedAccounts, stored_kind, welcome};
 use crate::account::changes::Change;
 use crate::config::Config;
 use crate::config::sources::SourceSettings;
-use crate::sources::{Fault, Found, HostSource, Steps};
+use crate::sources::{Fault, Found, HostSource, Source, Steps};
 
 /// The accounts that are read at once. A round ends after this many faults in a row.
 const PAGE: u32 = 50;
@@ -78,7 +78,10 @@ impl SourcedAccounts {
     async fn round(&self, source: &HostSource) -> Result<(), Fault> {
         let mut pass = Pass::default();
         self.pass(source, &mut pass).await?;
-        let is_doubted = !pass.is_believed && pass.spared >= IMPLAUSIBLE;
+        // A few accounts may all have left, but a wrong base or filter looks the same.
+        let is_doubted = !pass.is_believed
+            && pass.spared > 0
+            && (pass.spared >= IMPLAUSIBLE || !passes_test(source).await);
         source.set_doubted(is_doubted);
         if is_doubted {
             return Err(Fault::new(
@@ -140,6 +143,12 @@ impl SourcedAccounts {
             }
         }
     }
+}
+
+/// Whether the source passes the test of `eider check`.
+async fn passes_test(source: &HostSource) -> bool {
+    let probe = |source: Arc<dyn Source>| async move { source.probe(&Steps::default()).await };
+    source.ask(3, probe).await.is_ok()
 }
 
 fn checked_hosts(config: &Config) -> Vec<(String, SourceSettings)> {
