@@ -64,13 +64,13 @@ pub trait StoredHosts {
     /// Domains directly below a host that have rooms or pubsub nodes, at most `limit`. This reads both tables in full.
     async fn host_services(&self, host: &str, limit: u32) -> Result<Vec<String>, Error>;
 
-    /// Deletes a host's invitations, reports and transfers, its counter if that is 0, the reserved names of its destroyed rooms and the
-    /// pending notifications of its deleted nodes, at most `limit` of each. Returns the number of deleted rows.
+    /// Deletes a host's invitations, groups, strangers, reports and transfers, its counter if that is 0, the reserved names of its
+    /// destroyed rooms and the pending notifications of its deleted nodes, at most `limit` of each. Returns the number of deleted rows.
     async fn host_erase_step(&self, host: &str, limit: u32) -> Result<u64, Error>;
 }
 
 /// The statements of [`StoredHosts::host_erase_step`], for an engine's parameters and its function that finds a substring.
-pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> [String; 10] {
+pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> [String; 11] {
     let parent = |domain: &str| format!("substr({domain}, {find}({domain}, '.') + 1)");
     let (of_service, of_key) = (
         parent("service"),
@@ -86,6 +86,9 @@ pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> [String; 
         format!(
             "DELETE FROM group_member WHERE (host, name, localpart) IN
              (SELECT host, name, localpart FROM group_member WHERE host = {host} LIMIT {limit})"
+        ),
+        format!(
+            "DELETE FROM stranger WHERE (account, jid) IN (SELECT account, jid FROM stranger WHERE host = {host} LIMIT {limit})"
         ),
         format!(
             "DELETE FROM abuse_report WHERE id IN (SELECT id FROM abuse_report WHERE host = {host} LIMIT {limit})"

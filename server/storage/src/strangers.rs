@@ -94,8 +94,6 @@ pub(crate) const ADD_MESSAGE: &str =
     "UPDATE stranger SET messages = messages + 1 WHERE account = $1 AND jid = $2";
 /// Parameters: account, now.
 pub(crate) const MARK: &str = "UPDATE account SET limited_at = $2 WHERE id = $1";
-/// Parameter: [`Approach::expired`].
-pub(crate) const SWEEP: &str = "DELETE FROM stranger WHERE (account, jid) IN (SELECT account, jid FROM stranger WHERE at < $1 LIMIT 100)";
 /// Run before an account is removed; parameter: the account. Unless it was disabled, its strangers still count for its host,
 /// without their addresses. Otherwise a spammer could free the shared limit by removing each account after use.
 pub(crate) const ON_REMOVAL: [&str; 2] = [
@@ -126,7 +124,7 @@ pub(crate) struct Counts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Write {
     Nothing,
-    /// [`PUT`] with these values, and [`SWEEP`].
+    /// [`PUT`] with these values, and the deletion of some rows from before [`Approach::expired`].
     Put {
         state: i64,
         messages: i64,

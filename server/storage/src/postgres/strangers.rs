@@ -5,9 +5,13 @@ use sqlx::postgres::PgRow;
 
 use super::pool::{Lease, Statement};
 use super::{Postgres, get};
-use crate::strangers::{ADD_MESSAGE, COUNTS, Counts, LIST, MARK, PUT, SWEEP, Write};
+use crate::strangers::{ADD_MESSAGE, COUNTS, Counts, LIST, MARK, PUT, Write};
 use crate::tables::check_key;
 use crate::{AccountId, Approach, Approached, Error, Strangers};
+
+/// Without the order, the generic plan reads the whole table. Other hosts write meanwhile, so waiting for a row could deadlock.
+const SWEEP: &str = "DELETE FROM stranger WHERE (account, jid) IN
+    (SELECT account, jid FROM stranger WHERE at < $1 ORDER BY at LIMIT 100 FOR UPDATE SKIP LOCKED)";
 
 /// Starts a statement whose first parameters are the account and the stranger.
 fn about<'a>(sql: &'static str, approach: &'a Approach) -> Statement<'a> {

@@ -3,15 +3,13 @@
 use async_trait::async_trait;
 use rusqlite::{Connection, params};
 
+use super::groups::numbered;
 use super::{Sqlite, all, execute, optional};
-use crate::strangers::{ADD_MESSAGE, COUNTS, Counts, LIST, MARK, PUT, SWEEP, Write};
+use crate::strangers::{ADD_MESSAGE, COUNTS, Counts, LIST, MARK, PUT, Write};
 use crate::tables::check_key;
 use crate::{AccountId, Approach, Approached, Error, Strangers};
 
-/// A statement with SQLite's numbered parameters.
-fn numbered(sql: &str) -> String {
-    sql.replace('$', "?")
-}
+const SWEEP: &str = "DELETE FROM stranger WHERE (account, jid) IN (SELECT account, jid FROM stranger WHERE at < ?1 LIMIT 100)";
 
 fn decide(c: &Connection, approach: &Approach) -> Result<(Approached, Write), Error> {
     let (account, since) = (approach.account.0, approach.since());
@@ -37,7 +35,7 @@ fn count(c: &Connection, approach: &Approach) -> Result<Approached, Error> {
         Write::Put { state, messages } => {
             let params = params![account, jid, approach.host, now, state, messages];
             execute(c, &numbered(PUT), params)?;
-            execute(c, &numbered(SWEEP), [approach.expired()])?;
+            execute(c, SWEEP, [approach.expired()])?;
         }
         Write::AddMessage => {
             execute(c, &numbered(ADD_MESSAGE), params![account, jid])?;

@@ -137,6 +137,8 @@ pub async fn strangers_count_for_a_day(bench: &mut Bench) {
     assert_eq!(writes("a@x", DAY + 1).await, First);
     assert_eq!(writes("d@x", 7 * DAY + 1).await, First);
     assert_eq!(s.stranger_list(eve, "", 9).await.unwrap(), ["a@x", "d@x"]);
+    s.host_erase_step(HOST, 9).await.unwrap();
+    assert!(s.stranger_list(eve, "", 9).await.unwrap().is_empty());
 }
 
 pub async fn new_accounts_share_a_limit_in_a_race(bench: &mut Bench) {
