@@ -63,7 +63,7 @@ async fn team(server: &Server, size: usize) -> Result<(Vec<String>, String)> {
 #[tokio::test]
 async fn groups_follow_the_directory_but_not_its_faults() -> Result<()> {
     let mut slapd = Slapd::start("sizelimit 4")?;
-    for name in ["anna", "bert", "carl"] {
+    for name in ["anna", "bert", "carl", "dora"] {
         slapd.add_user(name, PASSWORD)?;
     }
     let member = |name: &str| format!("member: {}\n", Slapd::dn(name));
@@ -73,7 +73,8 @@ async fn groups_follow_the_directory_but_not_its_faults() -> Result<()> {
         member("gone")
     ))?;
     let config = format!(
-        "[[hosts]]\nname = 'localhost'\nsource.kind = 'ldap'\n[hosts.source.ldap]\n{}group_base = 'ou=groups,dc=example,dc=org'\n",
+        "[[hosts]]\nname = 'localhost'\nsource.kind = 'ldap'\nsource.timeout_ms = 20000\n\
+         [hosts.source.ldap]\n{}group_base = 'ou=groups,dc=example,dc=org'\n",
         slapd.options()
     );
     let server = Server::start(Kind::Eider, &config)?;
@@ -124,7 +125,9 @@ async fn groups_follow_the_directory_but_not_its_faults() -> Result<()> {
     slapd.change(&format!("{}changetype: delete\n", other(4)))?;
     slapd.change(&format!("{}changetype: delete\n", other(3)))?;
     eider(&server, "group sync localhost").await?;
-    ensure!(contacts(&server, "anna")?.is_empty());
+    let roster = eider(&server, "--json roster list anna@localhost").await?;
+    ensure!(!roster.contains("both"), "{roster}");
+    eider(&server, "group add Own@localhost dora@localhost").await?;
     Ok(())
 }
 

@@ -48,7 +48,8 @@ pub struct SharedGroups {
     storage: Arc<dyn Storage>,
     changes: AccountChanges,
     bookmarks: Arc<Bookmarks>,
-    sourced: Arc<SourcedAccounts>,
+    /// Creates the accounts of members who have never logged in.
+    pub sourced: Arc<SourcedAccounts>,
     /// One account at a time, so that an attempt of a former keeper cannot undo a newer one.
     turn: Mutex<()>,
     /// The number of requests for a round, and the number that a finished round has covered.

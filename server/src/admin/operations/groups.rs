@@ -1,10 +1,12 @@
 //! Operations on shared groups.
 
 use eider_storage::SharedGroup;
+use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement, host_of};
+use crate::account::changes::Account;
 use crate::admin::groups::{self, EDITING, GROUPS_MAX, MEMBERS_MAX, rooms};
 use crate::admin::paging::Page;
 use crate::admin::protocol::{Failure, FailureKind};
@@ -142,6 +144,19 @@ async fn existing<'a>(
     Ok((host, found.ok_or_else(missing)?))
 }
 
+/// Checks that an account exists. A running server creates it if the host's source knows the name.
+async fn require_account(context: &Context, account: &Account) -> Result<(), Failure> {
+    if let Some(live) = &context.commands.live
+        && let Ok(jid) = BareJid::new(Some(account.localpart.as_str()), &account.host)
+    {
+        live.groups.sourced.ensure(&jid).await.map_err(|fault| {
+            let what = format!("cannot look up {jid}: {fault}");
+            Failure::new(FailureKind::Failed, what)
+        })?;
+    }
+    context.account_id(account).await.map(drop)
+}
+
 /// Checks a change, and stores the group with it.
 async fn store(
     context: &Context,
@@ -177,7 +192,7 @@ async fn store(
         if group.members.len() >= MEMBERS_MAX {
             return refuse(format!("a group can have at most {MEMBERS_MAX} members"));
         }
-        context.account_id(&account).await?;
+        require_account(context, &account).await?;
         group.members.push(account.localpart);
     }
     let storage = context.storage();
