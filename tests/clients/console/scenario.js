@@ -94,6 +94,7 @@ async function populate() {
   await api("room-create", { room: ROOM, owner: ROMEO });
   await api("room-set", { room: ROOM, fields: [["roomname", HOSTILE]], affiliations: [[JULIET, "member"]] });
   await api("message-send", { from: JULIET, to: ROMEO, body: `${HOSTILE} ${"wherefore".repeat(30)}` });
+  await api("group-add", { group: `${MARKUP}@${HOST}`, members: [JULIET] });
   await api("motd-set", { host: HOST, text: "Maintenance on Sunday at 02:00 UTC." });
   await api("host-add", { host: "verona.test", no_dns: true });
   await api("hook-add", { name: "moderators", events: ["report", "alert"], jid: JULIET });
@@ -225,6 +226,8 @@ const PAGES = [
   ["contacts", `${account}&tab=contacts`, MARKUP],
   ["archive", `/accounts/archive?account=${ROMEO}&reason=report+17&with=${JULIET}`, MARKUP],
   ["sessions", "/sessions", JULIET],
+  ["groups", "/groups", MARKUP],
+  ["group", `/groups/show?group=${encodeURIComponent(`${MARKUP}@${HOST}`)}`, JULIET],
   ["invitations", "/invitations", `Any name at ${HOST}`],
   ["reports", "/reports", MARKUP],
   ["announcements", "/announcements", "Maintenance on Sunday"],
@@ -279,4 +282,6 @@ await step("no script has failed", async () => {
   if (errors.length) throw new Error(errors.join("; "));
 });
 await checkWindows();
+// Later clients use the same server, and would wait for a component that never connects.
+await api("component-remove", { name: `irc.${HOST}` });
 await finish();
