@@ -61,13 +61,21 @@ struct Stage {
 
 /// Keeps a user online and, if it has a partner, chatting. After a disconnect, it tries the next member.
 async fn chat(members: Vec<Arc<Server>>, user: &str, partner: Option<&str>, inbox: Inbox) {
+    let mut ids = BTreeSet::new();
     for attempt in 0.. {
         let server = &members[attempt % members.len()];
         let session = async {
             let mut client = online(server, user).await?;
             loop {
                 match client.receive(Duration::from_millis(200)).await? {
-                    Received::Node(node) => inbox.lock().extend(body(&node)),
+                    Received::Node(node) => {
+                        // A message that was delivered just before its home died can come again, with the same stanza-id.
+                        let id = node.child("stanza-id", "urn:xmpp:sid:0");
+                        let id = id.and_then(|id| id.attr("id"));
+                        if id.is_none_or(|id| ids.insert(id.to_owned())) {
+                            inbox.lock().extend(body(&node));
+                        }
+                    }
                     Received::Silence => {
                         let Some(to) = partner else { continue };
                         let stanzas = format!(
