@@ -2,26 +2,16 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use eider_tests::harness::{Cluster, Kind, Server, Slapd};
 use eider_tests::scripts::client::{Client, PATIENCE, Way};
 use eider_tests::scripts::control;
 use tokio::task::block_in_place;
 
+use crate::commands::{refused, run};
+
 const PASSWORD: &str = "first-password";
 const TEAM: &str = "cn=Team,ou=groups,dc=example,dc=org";
-
-async fn eider(server: &Server, command: &str) -> Result<String> {
-    let arguments: Vec<String> = command.split(' ').map(str::to_owned).collect();
-    server.command(&arguments, "").await
-}
-
-async fn fails(server: &Server, command: &str, reason: &str) -> Result<()> {
-    let error = eider(server, command).await.err();
-    let error = error.with_context(|| format!("{command} succeeds"))?;
-    ensure!(error.to_string().contains(reason), "{error}");
-    Ok(())
-}
 
 /// The names of the contacts with subscriptions in both directions.
 fn contacts(server: &Server, name: &str) -> Result<Vec<String>> {
@@ -81,37 +71,38 @@ async fn groups_follow_the_directory_but_not_its_faults() -> Result<()> {
     // Nobody has logged in, and no command has asked for this.
     until_applied(&server).await?;
     ensure!(contacts(&server, "anna")? == ["bert"]);
-    fails(
+    refused(
         &server,
         "group set Team@localhost --remove anna@localhost",
         "come from the directory",
     )
     .await?;
-    eider(
+    run(
         &server,
         "group set Team@localhost --room team@conference.localhost",
+        "",
     )
     .await?;
 
     slapd.change(&format!(
         "dn: {TEAM}\nchangetype: modify\nreplace: member\n{anna}{carl}"
     ))?;
-    eider(&server, "group sync localhost").await?;
+    run(&server, "group sync localhost", "").await?;
     until_applied(&server).await?;
     ensure!(contacts(&server, "anna")? == ["carl"]);
-    let room = eider(&server, "room affiliations team@conference.localhost").await?;
+    let room = run(&server, "room affiliations team@conference.localhost", "").await?;
     ensure!(room.contains("carl@") && !room.contains("bert@"), "{room}");
 
     slapd.kill();
-    fails(&server, "group sync localhost", "left unchanged").await?;
+    refused(&server, "group sync localhost", "left unchanged").await?;
     slapd.run()?;
     slapd.change(&format!(
         "dn: {TEAM}\nchangetype: modify\nreplace: member\n{}",
         member("gone")
     ))?;
-    fails(&server, "group sync localhost", "no members in any group").await?;
+    refused(&server, "group sync localhost", "no members in any group").await?;
     slapd.change(&format!("dn: {TEAM}\nchangetype: delete\n"))?;
-    fails(&server, "group sync localhost", "no groups at all").await?;
+    refused(&server, "group sync localhost", "no groups at all").await?;
     let other = |number: u8| format!("dn: cn=g{number},ou=groups,dc=example,dc=org\n");
     for number in 0..5 {
         slapd.change(&format!(
@@ -119,15 +110,15 @@ async fn groups_follow_the_directory_but_not_its_faults() -> Result<()> {
             other(number)
         ))?;
     }
-    fails(&server, "group sync localhost", "left unchanged").await?;
+    refused(&server, "group sync localhost", "left unchanged").await?;
     ensure!(contacts(&server, "anna")? == ["carl"]);
 
     slapd.change(&format!("{}changetype: delete\n", other(4)))?;
     slapd.change(&format!("{}changetype: delete\n", other(3)))?;
-    eider(&server, "group sync localhost").await?;
-    let roster = eider(&server, "--json roster list anna@localhost").await?;
+    run(&server, "group sync localhost", "").await?;
+    let roster = run(&server, "--json roster list anna@localhost", "").await?;
     ensure!(!roster.contains("both"), "{roster}");
-    eider(&server, "group add Own@localhost dora@localhost").await?;
+    run(&server, "group add Own@localhost dora@localhost", "").await?;
     Ok(())
 }
 
@@ -137,7 +128,7 @@ async fn bad_changes_are_refused_and_a_full_roster_takes_what_fits() -> Result<(
         "hosts = [{ name = 'localhost' }, { name = 'other.test' }]\nlimits.roster_items = 2";
     let server = Server::start(Kind::Eider, config)?;
     let (_, add) = team(&server, 4).await?;
-    eider(&server, &add).await?;
+    run(&server, &add, "").await?;
     until_applied(&server).await?;
     ensure!(contacts(&server, "m000")? == ["m001", "m002"]);
     for (command, reason) in [
@@ -159,9 +150,14 @@ async fn bad_changes_are_refused_and_a_full_roster_takes_what_fits() -> Result<(
             "team@conference.localhost",
         ),
     ] {
-        fails(&server, &format!("group {command}"), reason).await?;
+        refused(&server, &format!("group {command}"), reason).await?;
     }
-    eider(&server, "group set Team@localhost --remove m001@localhost").await?;
+    run(
+        &server,
+        "group set Team@localhost --remove m001@localhost",
+        "",
+    )
+    .await?;
     until_applied(&server).await?;
     ensure!(contacts(&server, "m000")? == ["m002", "m003"]);
     Ok(())
@@ -181,7 +177,7 @@ async fn interrupt(server: &Server, victim: &Server, size: usize) -> Result<Vec<
         victim.kill();
         pushed
     };
-    let (_, pushed) = tokio::join!(eider(server, &add), killing);
+    let (_, pushed) = tokio::join!(run(server, &add, ""), killing);
     pushed?;
     Ok(names)
 }
