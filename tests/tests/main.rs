@@ -41,4 +41,5 @@ mod start;
 mod tidy;
 mod upkeep;
 mod uploads;
+mod waiting;
 mod web;

@@ -5,8 +5,6 @@ mod filters;
 mod notifications;
 mod programs;
 
-use std::time::{Duration, Instant};
-
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::{Client, Way};
@@ -14,6 +12,7 @@ use eider_tests::scripts::run::PASSWORD;
 use serde_json::Value;
 
 use crate::commands::run;
+use crate::waiting::until;
 
 const JOIN: &str = "<presence to='team@conference.localhost/Anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>";
 
@@ -57,18 +56,6 @@ async fn listed(server: &Server, name: &str) -> Result<Value> {
     hooks
         .find(|hook| hook["name"] == name)
         .context(lines.clone())
-}
-
-async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
-    let began = Instant::now();
-    while !holds().await? {
-        ensure!(
-            began.elapsed() < Duration::from_secs(90),
-            "never happened: {what}"
-        );
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
-    Ok(())
 }
 
 async fn until_metric(server: &Server, line: &str) -> Result<()> {

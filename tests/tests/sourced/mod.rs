@@ -5,9 +5,7 @@ mod logout;
 mod outage;
 mod switching;
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use eider_tests::harness::{Cluster, Server, Slapd};
@@ -20,6 +18,7 @@ use tokio::task::block_in_place;
 
 use crate::commands::run;
 use crate::fast::one_round_trip;
+use crate::waiting::until;
 
 const FAST: &str = "urn:xmpp:fast:0";
 
@@ -129,16 +128,6 @@ async fn is_disabled(server: &Server, user: &str) -> Result<bool> {
     let shown = run(server, &format!("--json user show {user}@localhost"), "").await?;
     let account: Value = serde_json::from_str(&shown)?;
     Ok(!account["enabled"].as_bool().context(shown)?)
-}
-
-async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
-    let began = Instant::now();
-    while !holds().await? {
-        let is_early = began.elapsed() < Duration::from_secs(90);
-        ensure!(is_early, "never happened: {what}");
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
-    Ok(())
 }
 
 async fn until_failing(server: &Server, is_failing: bool) -> Result<()> {
