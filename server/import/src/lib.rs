@@ -1,0 +1,1 @@
+//! Reads the data of other XMPP servers into a neutral form.

@@ -1,0 +1,1 @@
+//! Reads sample data of each source.
