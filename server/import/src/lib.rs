@@ -1,1 +1,9 @@
 //! Reads the data of other XMPP servers into a neutral form.
+
+pub mod files;
+pub mod record;
+pub mod sink;
+pub mod values;
+
+pub use record::{Kind, Owner, Record};
+pub use sink::{Collected, Error, Place, Progress, Sink, Source};

@@ -1,0 +1,357 @@
+//! The neutral form: what every reader emits, whichever server the data came from.
+//!
+//! Readers pass names and addresses on as they find them. The command prepares the owners' names (RFC 7622), and the server
+//! validates everything else. XML is a complete element that declares its own namespace; for stanzas that is `jabber:client`.
+//! Times are microseconds since 1970. Records may come in any order.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+/// The account or room that a record belongs to.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Owner {
+    /// The account's host, or the room's service.
+    pub host: String,
+    /// The localpart. Empty for a [`Record::Group`], which belongs to the host.
+    pub name: String,
+    pub is_room: bool,
+}
+
+impl Owner {
+    pub fn account(name: &str, host: &str) -> Owner {
+        Owner {
+            host: host.to_owned(),
+            name: name.to_owned(),
+            is_room: false,
+        }
+    }
+
+    pub fn room(name: &str, service: &str) -> Owner {
+        Owner {
+            is_room: true,
+            ..Owner::account(name, service)
+        }
+    }
+
+    /// The owner of shared groups.
+    pub fn host(host: &str) -> Owner {
+        Owner::account("", host)
+    }
+}
+
+/// One thing that an account, a room or a host has. A later record replaces an earlier one with the same [`Record::key`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Record {
+    /// Several of these for one account are merged. Without one, the account's other records are skipped.
+    Account(Account),
+    Contact(Contact),
+    /// A subscription request that the account has not answered, with the `presence` if it was kept.
+    Request {
+        from: String,
+        xml: Option<String>,
+    },
+    /// The `vCard` element (XEP-0054) of an account or a room.
+    VCard {
+        xml: String,
+    },
+    /// One child of XEP-0049's `query`.
+    Private {
+        name: String,
+        namespace: String,
+        xml: String,
+    },
+    /// A PEP node. Items without one get a node that only the owner can read.
+    Node(Node),
+    Item(Item),
+    /// One entry of the block list (XEP-0191).
+    Blocked {
+        jid: String,
+    },
+    /// A `list` element in `jabber:iq:privacy` (XEP-0016).
+    PrivacyList {
+        name: String,
+        is_default: bool,
+        xml: String,
+    },
+    /// XEP-0441. `default` is `always`, `never` or `roster`.
+    ArchivePreferences {
+        default: String,
+        always: Vec<String>,
+        never: Vec<String>,
+    },
+    /// XEP-0012.
+    LastActivity {
+        at: i64,
+        status: String,
+    },
+    /// Without one, the room's other records are skipped.
+    Room(Room),
+    Affiliation(Affiliation),
+    /// A message in the archive of an account or a room.
+    Archived(Message),
+    /// A message that waits for the account. It may also be in the archive, with the same id.
+    Offline(Message),
+    Upload(Upload),
+    /// A shared group. Several of these with one name are merged. `members` are localparts.
+    Group {
+        name: String,
+        members: Vec<String>,
+    },
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Account {
+    /// The command replaces it with keys, so it never reaches the server.
+    pub password: Option<String>,
+    pub keys: Vec<Keys>,
+    pub disabled: bool,
+    pub created_at: Option<i64>,
+}
+
+/// SCRAM keys (RFC 5802 §3). See [`crate::values::key`] for their encodings.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Keys {
+    pub hash: Hash,
+    pub salt: Vec<u8>,
+    pub iterations: u32,
+    pub stored_key: Vec<u8>,
+    pub server_key: Vec<u8>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Hash {
+    Sha1,
+    Sha256,
+    Sha512,
+}
+
+impl Hash {
+    /// The hash whose keys have this many bytes.
+    pub fn of_length(bytes: usize) -> Option<Hash> {
+        match bytes {
+            20 => Some(Hash::Sha1),
+            32 => Some(Hash::Sha256),
+            64 => Some(Hash::Sha512),
+            _ => None,
+        }
+    }
+}
+
+/// A roster item.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Contact {
+    pub jid: String,
+    pub name: Option<String>,
+    pub groups: Vec<String>,
+    /// The account receives the contact's presence.
+    pub to: bool,
+    /// The contact receives the account's presence.
+    pub from: bool,
+    /// The account's own request is unanswered.
+    pub ask: bool,
+    /// RFC 6121 §3.4.
+    pub approved: bool,
+}
+
+/// The values of a configuration form by field name, for example `pubsub#access_model` or `muc#roomconfig_membersonly`.
+/// Booleans are `1` and `0`. Readers state the old server's defaults too, since a missing field gets Eider's default.
+pub type Fields = BTreeMap<String, Vec<String>>;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Node {
+    pub node: String,
+    /// XEP-0060 §16.4.4. An unknown access model is passed on; the server then lets only the owner read.
+    pub config: Fields,
+    /// Pairs of a JID and an affiliation as XEP-0060 spells it, without the owner.
+    pub affiliations: Vec<(String, String)>,
+    /// The JIDs with an explicit subscription.
+    pub subscribers: Vec<String>,
+}
+
+/// A PEP item.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Item {
+    pub node: String,
+    pub id: String,
+    pub publisher: Option<String>,
+    pub at: Option<i64>,
+    /// The payload; empty if there is none.
+    pub xml: String,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Room {
+    /// XEP-0045 §16.5.3.
+    pub config: Fields,
+    pub subject: Option<Subject>,
+    pub created_at: Option<i64>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Subject {
+    pub text: String,
+    /// The nick of the occupant who set it.
+    pub nick: Option<String>,
+    pub at: Option<i64>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Affiliation {
+    pub jid: String,
+    /// `owner`, `admin`, `member` or `outcast`.
+    pub affiliation: String,
+    /// The reserved nick.
+    pub nick: Option<String>,
+    pub reason: Option<String>,
+}
+
+/// Messages are stored in the order of their times, and those with equal times in the order in which they were read.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Message {
+    /// The stanza-id that clients know (XEP-0359).
+    pub id: Option<String>,
+    pub at: i64,
+    /// In an account's archive, the other party. In a room's, the sender's real JID, if it is known.
+    pub peer: Option<String>,
+    /// The `message`. In a room's archive, its `from` is the occupant's address in the room.
+    pub xml: String,
+}
+
+/// An uploaded file (XEP-0363).
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Upload {
+    /// The path of its old URL, not percent-encoded, for example `/file_share/SLOT/photo.jpg`.
+    pub url_path: String,
+    pub name: String,
+    pub content_type: Option<String>,
+    pub size: u64,
+    pub at: i64,
+    /// The file, as returned by [`crate::files::inside`].
+    pub file: PathBuf,
+}
+
+/// The rows of the report, in the order in which an owner's records are stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kind {
+    Account,
+    Room,
+    Affiliation,
+    Contact,
+    Request,
+    #[serde(rename = "vcard")]
+    VCard,
+    Private,
+    Node,
+    Item,
+    Blocked,
+    PrivacyList,
+    ArchivePreferences,
+    LastActivity,
+    Archived,
+    Offline,
+    Upload,
+    Group,
+    /// Data that has no record, or that could not be read far enough to tell.
+    Other,
+}
+
+impl Kind {
+    /// In the order of declaration, so that `kind as usize` is an index.
+    pub const ALL: [Kind; 18] = [
+        Kind::Account,
+        Kind::Room,
+        Kind::Affiliation,
+        Kind::Contact,
+        Kind::Request,
+        Kind::VCard,
+        Kind::Private,
+        Kind::Node,
+        Kind::Item,
+        Kind::Blocked,
+        Kind::PrivacyList,
+        Kind::ArchivePreferences,
+        Kind::LastActivity,
+        Kind::Archived,
+        Kind::Offline,
+        Kind::Upload,
+        Kind::Group,
+        Kind::Other,
+    ];
+
+    /// The plural that the report prints.
+    pub fn label(self) -> &'static str {
+        match self {
+            Kind::Account => "accounts",
+            Kind::Room => "rooms",
+            Kind::Affiliation => "room affiliations",
+            Kind::Contact => "contacts",
+            Kind::Request => "subscription requests",
+            Kind::VCard => "vCards",
+            Kind::Private => "private XML",
+            Kind::Node => "PEP nodes",
+            Kind::Item => "PEP items",
+            Kind::Blocked => "blocked addresses",
+            Kind::PrivacyList => "privacy lists",
+            Kind::ArchivePreferences => "archive preferences",
+            Kind::LastActivity => "last activity",
+            Kind::Archived => "archived messages",
+            Kind::Offline => "offline messages",
+            Kind::Upload => "uploads",
+            Kind::Group => "shared groups",
+            Kind::Other => "other data",
+        }
+    }
+}
+
+impl Record {
+    pub fn kind(&self) -> Kind {
+        match self {
+            Record::Account(_) => Kind::Account,
+            Record::Contact(_) => Kind::Contact,
+            Record::Request { .. } => Kind::Request,
+            Record::VCard { .. } => Kind::VCard,
+            Record::Private { .. } => Kind::Private,
+            Record::Node(_) => Kind::Node,
+            Record::Item(_) => Kind::Item,
+            Record::Blocked { .. } => Kind::Blocked,
+            Record::PrivacyList { .. } => Kind::PrivacyList,
+            Record::ArchivePreferences { .. } => Kind::ArchivePreferences,
+            Record::LastActivity { .. } => Kind::LastActivity,
+            Record::Room(_) => Kind::Room,
+            Record::Affiliation(_) => Kind::Affiliation,
+            Record::Archived(_) => Kind::Archived,
+            Record::Offline(_) => Kind::Offline,
+            Record::Upload(_) => Kind::Upload,
+            Record::Group { .. } => Kind::Group,
+        }
+    }
+
+    /// What identifies the record among those of its owner and kind. `None` for a message without an id.
+    pub fn key(&self) -> Option<String> {
+        Some(match self {
+            Record::Account(_)
+            | Record::Room(_)
+            | Record::VCard { .. }
+            | Record::ArchivePreferences { .. }
+            | Record::LastActivity { .. } => String::new(),
+            Record::Contact(Contact { jid: key, .. })
+            | Record::Affiliation(Affiliation { jid: key, .. })
+            | Record::Node(Node { node: key, .. })
+            | Record::Request { from: key, .. }
+            | Record::Blocked { jid: key }
+            | Record::PrivacyList { name: key, .. }
+            | Record::Group { name: key, .. } => key.clone(),
+            Record::Private {
+                name, namespace, ..
+            } => format!("{name} {namespace}"),
+            Record::Item(item) => format!("{}\n{}", item.node, item.id),
+            Record::Archived(message) | Record::Offline(message) => return message.id.clone(),
+            Record::Upload(upload) => upload.url_path.clone(),
+        })
+    }
+}

@@ -1,0 +1,145 @@
+//! What a reader is given, and where it puts what it finds.
+//!
+//! Each reader has an entry point `read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error>`.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::{fmt, io};
+
+use crate::record::{Kind, Owner, Record};
+
+/// The data to read.
+#[derive(Debug, Clone, Default)]
+pub struct Source {
+    /// A file or a directory.
+    pub path: PathBuf,
+    /// The value of `--host`: the host of data that does not name one. The command leaves out other hosts, not the reader.
+    pub host: Option<String>,
+    pub progress: Progress,
+}
+
+impl Source {
+    pub fn new(path: impl Into<PathBuf>, host: Option<&str>) -> Source {
+        Source {
+            path: path.into(),
+            host: host.map(str::to_owned),
+            progress: Progress::default(),
+        }
+    }
+}
+
+/// Counts the bytes that have been read from disk. [`crate::files::open`] does so by itself.
+#[derive(Debug, Clone, Default)]
+pub struct Progress(Arc<AtomicU64>);
+
+impl Progress {
+    pub fn add(&self, bytes: u64) {
+        self.0.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+/// Where a record was found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Place<'a> {
+    pub file: &'a Path,
+    /// From 1; in a database file, the row id. 0 stands for the whole file.
+    pub line: u64,
+}
+
+impl fmt::Display for Place<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.line {
+            0 => write!(f, "{}", self.file.display()),
+            line => write!(f, "{}:{line}", self.file.display()),
+        }
+    }
+}
+
+/// Why reading cannot go on. A bad row or a bad file among many is not an error, but a [`Sink::skip`].
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("cannot read {}: {source}", path.display())]
+    Read { path: PathBuf, source: io::Error },
+    /// The input is truncated, malformed or refused. Nothing is imported from it.
+    #[error("{place}: {reason}")]
+    Invalid { place: String, reason: String },
+    #[error("the data does not name its host: add --host NAME")]
+    HostNeeded,
+    /// The sink failed, for example because the disk is full.
+    #[error("cannot write the temporary file: {0}")]
+    Sink(String),
+}
+
+impl Error {
+    pub fn read(path: &Path, source: io::Error) -> Error {
+        Error::Read {
+            path: path.to_owned(),
+            source,
+        }
+    }
+
+    pub fn invalid(place: Place<'_>, reason: impl fmt::Display) -> Error {
+        Error::Invalid {
+            place: place.to_string(),
+            reason: reason.to_string(),
+        }
+    }
+}
+
+/// Receives what a reader finds. Reasons and warnings are printed, so they must not contain passwords, keys or messages.
+pub trait Sink {
+    fn record(&mut self, place: Place<'_>, owner: &Owner, record: Record) -> Result<(), Error>;
+
+    /// Reports something that was found and is left out, which sets the exit code. `host` is empty if it is unknown.
+    fn skip(&mut self, place: Place<'_>, host: &str, kind: Kind, reason: &str)
+    -> Result<(), Error>;
+
+    /// Reports something that loses no record, such as an unknown field. Equal texts are printed once, with their number.
+    fn warn(&mut self, place: Place<'_>, text: &str) -> Result<(), Error>;
+}
+
+/// A sink that keeps everything in memory, for tests.
+#[derive(Debug, Default)]
+pub struct Collected {
+    pub records: Vec<(Owner, Record)>,
+    /// Each with the text `FILE:LINE: REASON`.
+    pub skips: Vec<(Kind, String)>,
+    /// `FILE:LINE: TEXT`.
+    pub warnings: Vec<String>,
+}
+
+impl Collected {
+    /// The records of one kind that belong to `address`, which is `NAME@HOST`.
+    pub fn of(&self, address: &str, kind: Kind) -> Vec<&Record> {
+        let wanted = address.rsplit_once('@').unwrap_or(("", address));
+        self.records
+            .iter()
+            .filter(|(owner, record)| {
+                (&*owner.name, &*owner.host) == wanted && record.kind() == kind
+            })
+            .map(|(_, record)| record)
+            .collect()
+    }
+}
+
+impl Sink for Collected {
+    fn record(&mut self, _: Place<'_>, owner: &Owner, record: Record) -> Result<(), Error> {
+        self.records.push((owner.clone(), record));
+        Ok(())
+    }
+
+    fn skip(&mut self, place: Place<'_>, _: &str, kind: Kind, reason: &str) -> Result<(), Error> {
+        self.skips.push((kind, format!("{place}: {reason}")));
+        Ok(())
+    }
+
+    fn warn(&mut self, place: Place<'_>, text: &str) -> Result<(), Error> {
+        self.warnings.push(format!("{place}: {text}"));
+        Ok(())
+    }
+}
