@@ -1,5 +1,6 @@
 //! Reads the data of other XMPP servers into a neutral form.
 
+pub mod batch;
 pub mod files;
 pub mod record;
 pub mod sink;
