@@ -30,6 +30,7 @@ pub mod metric;
 pub mod output;
 pub mod page;
 pub mod password;
+pub mod progress_bar;
 pub mod pubsub;
 pub mod push;
 pub mod remote;
