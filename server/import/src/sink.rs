@@ -16,6 +16,10 @@ pub struct Source {
     pub path: PathBuf,
     /// The value of `--host`: the host of data that does not name one. The command leaves out other hosts, not the reader.
     pub host: Option<String>,
+    /// The value of `--uploads`: ejabberd's `docroot`, which its database does not mention.
+    pub uploads: Option<PathBuf>,
+    /// The value of `--upload-url`: ejabberd's `get_url` or `put_url`. Only its path counts, which is `/upload` by default.
+    pub upload_url: Option<String>,
     pub progress: Progress,
 }
 
@@ -24,7 +28,7 @@ impl Source {
         Source {
             path: path.into(),
             host: host.map(str::to_owned),
-            progress: Progress::default(),
+            ..Source::default()
         }
     }
 }
