@@ -100,6 +100,7 @@ pub(crate) struct Begun {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) calls: Arc<Calls>,
     alerts: Arc<alerts::Board>,
+    withheld: Arc<stream::Withheld>,
     pub(crate) tracer: Tracer,
     pub(crate) log: LogControl,
     pub(crate) program: String,
@@ -150,6 +151,7 @@ async fn begin(start: Start) -> Result<Begun, Error> {
         metrics,
         calls: Arc::default(),
         alerts: Arc::default(),
+        withheld: Arc::default(),
         tracer: Tracer::new(),
         log,
         program: start.program,
@@ -230,11 +232,15 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
 }
 
 /// Loads the hosts that were added by command, and keeps them up to date. Certificates and access rules depend on them.
+/// Does the same for the mechanisms that each host withholds.
 pub(crate) async fn follow_hosts(begun: &Begun, storage: &Arc<dyn Storage>) -> Result<(), Error> {
     crate::admin::hosts::load(&**storage, &begun.reloader).await?;
     let polling = crate::admin::hosts::poll(storage.clone(), begun.reloader.clone());
     let stop = begun.lifecycle.soft_stop().clone();
-    tokio::spawn(stop.run_until_cancelled_owned(polling));
+    tokio::spawn(stop.clone().run_until_cancelled_owned(polling));
+    let withheld = begun.withheld.clone();
+    let polling = withheld.follow(storage.clone(), begun.reloader.watch());
+    tokio::spawn(stop.run_until_cancelled_owned(polling.await?));
     Ok(())
 }
 

@@ -6,7 +6,7 @@ use base64::prelude::BASE64_STANDARD;
 use eider_tests::harness::{Cluster, Kind, Server};
 use eider_tests::load::fast::initial_response;
 use eider_tests::scripts::client::{Client, Way};
-use eider_tests::scripts::{database, sasl2};
+use eider_tests::scripts::database;
 
 use crate::fast::one_round_trip;
 use crate::web::says;
@@ -298,21 +298,10 @@ async fn users_see_and_revoke_only_their_own_devices() -> Result<()> {
 #[tokio::test]
 async fn a_scram_upgrade_does_not_end_a_login_to_the_account_page() -> Result<()> {
     let server = with_anna("").await?;
-    database::keep_only_sha1(&server, "anna").await?;
     let page = log_in(&server, "anna", PASSWORD).await?;
-
-    let plain = BASE64_STANDARD.encode(format!("\0anna\0{PASSWORD}"));
-    let upgrade = "<upgrade xmlns='urn:xmpp:sasl:upgrade:0'>UPGR-SCRAM-SHA-512</upgrade>";
-    let (mut client, _) = one_round_trip(&server, "PLAIN", &plain, upgrade).await?;
-    // The server cannot check the hash, and this test does not log in with it.
-    let (ns, hash) = (sasl2::NS, BASE64_STANDARD.encode([0_u8; 64]));
-    let task = format!(
-        "<next xmlns='{ns}' task='UPGR-SCRAM-SHA-512'/>\
-         <task-data xmlns='{ns}'><hash xmlns='urn:xmpp:scram-upgrade:0'>{hash}</hash></task-data>"
-    );
-    client.send(task.as_bytes()).await?;
-    client.until(|node| node.is("task-data", ns)).await?;
-    client.until(|node| node.is("success", ns)).await?;
+    // Only now, because a login on the page adds missing keys. So does one with PLAIN, with other salts than they had.
+    database::keep_only_sha1(&server, "anna").await?;
+    Client::log_in(Way::Direct, &server, ("anna", PASSWORD), "phone").await?;
     act(&server, page.ticket()?, "").await?.expect(200, &[]);
     Ok(())
 }

@@ -92,7 +92,13 @@ pub enum User {
     /// Block logins to an account and close its sessions; its data is kept
     Disable(Accounts),
     /// Allow logins to a disabled account again
-    Enable(Accounts),
+    Enable {
+        #[command(flatten)]
+        accounts: Accounts,
+        /// Enable it even if its host must stop offering SCRAM mechanisms for which the account has no keys
+        #[arg(long)]
+        withdraw_mechanisms: bool,
+    },
 }
 
 /// Runs the subcommand.
@@ -122,17 +128,7 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
                 )
             })
         }
-        User::Reset { account, valid_for } => {
-            let valid_seconds = valid_for.map(|time| time.as_secs());
-            invite::create(
-                global,
-                InvitationReset {
-                    account,
-                    valid_seconds,
-                },
-            )
-            .await
-        }
+        User::Reset { account, valid_for } => reset(global, account, valid_for).await,
         User::Remove { accounts, retract } => remove(global, accounts, retract).await,
         User::List(list) => list::run(global, *list).await,
         User::Set {
@@ -160,9 +156,20 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
             show(global, &info);
             Ok(())
         }
-        User::Disable(accounts) => enable(global, accounts, false).await,
-        User::Enable(accounts) => enable(global, accounts, true).await,
+        User::Disable(accounts) => enable(global, accounts, false, false).await,
+        User::Enable {
+            accounts,
+            withdraw_mechanisms,
+        } => enable(global, accounts, true, withdraw_mechanisms).await,
     }
+}
+
+async fn reset(global: &Global, account: String, valid: Option<Duration>) -> Result<(), Failure> {
+    let request = InvitationReset {
+        account,
+        valid_seconds: valid.map(|time| time.as_secs()),
+    };
+    invite::create(global, request).await
 }
 
 async fn set(global: &Global, request: UserSet) -> Result<(), Failure> {
@@ -193,6 +200,7 @@ async fn retract_in_rooms(global: &Global, account: &str) -> Result<(), Failure>
     let disable = UserEnable {
         account: account.to_owned(),
         enabled: false,
+        withdraw_mechanisms: None,
     };
     ask(global, disable).await?;
     let request = |host: Option<&str>| RoomRetract {
@@ -216,12 +224,24 @@ async fn retract_in_rooms(global: &Global, account: &str) -> Result<(), Failure>
     Ok(())
 }
 
-async fn enable(global: &Global, accounts: Accounts, enabled: bool) -> Result<(), Failure> {
+async fn enable(
+    global: &Global,
+    accounts: Accounts,
+    enabled: bool,
+    withdraw: bool,
+) -> Result<(), Failure> {
     let done = |count: u64| match enabled {
         true => "is enabled and can log in".to_owned(),
         false => format!("is disabled; sessions closed: {count}"),
     };
-    let change = async |account: String| ask(global, UserEnable { account, enabled }).await;
+    let change = async |account: String| {
+        let request = UserEnable {
+            account,
+            enabled,
+            withdraw_mechanisms: withdraw.then_some(true),
+        };
+        ask(global, request).await
+    };
     accounts.each(global, done, change).await
 }
 

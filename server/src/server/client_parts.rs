@@ -81,6 +81,7 @@ impl Begun {
             metrics: self.metrics.clone(),
             passwords,
             keys,
+            withheld: self.withheld.clone(),
             all_have_sasl2: None,
             random: Arc::new(SystemRandom::new()),
             features: self.host_features(Peers::default()),

@@ -138,9 +138,17 @@ impl Negotiation<'_> {
         let account = BareJid::new(Some(&plain.username), &host.name)
             .map_err(|_| Refusal::malformed(Failure::NotAuthorized))?;
         self.check_authzid(plain.authzid.as_deref(), &account)?;
-        let (login, device) = self.check(&account).password(plain.password).await?;
+        let (login, device) = self
+            .check(&account)
+            .password(plain.password.clone())
+            .await?;
         let mut proven = self.admit(account, Mechanism::Plain, Some(login))?;
         proven.device_password = device;
+        // Not before the login is admitted: the time that this takes would reveal a right password.
+        if let Some(login) = proven.login.as_mut().filter(|_| device.is_none()) {
+            let mut check = self.check(&proven.identity.account);
+            check.complete_keys(login, plain.password).await;
+        }
         Ok(proven)
     }
 

@@ -4,8 +4,9 @@ use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::sasl::{BindingKind, ChannelBindings, Mechanism, ScramHash};
 
+use super::withheld::configured_hashes;
 use crate::config::sources::SourceKind;
-use crate::config::{self, Config, Feature, Host};
+use crate::config::{Config, Feature, Host};
 
 /// The features before TLS: only STARTTLS, which is required.
 pub fn before_tls() -> String {
@@ -22,6 +23,8 @@ pub struct Offer {
     pub sasl2: bool,
     /// The mechanisms for FAST tokens, which only SASL2 can use.
     pub tokens: Vec<Mechanism>,
+    /// The hashes for which a client can supply keys (XEP-0480), including those that are not offered yet.
+    pub upgrades: Vec<ScramHash>,
 }
 
 impl Offer {
@@ -38,18 +41,12 @@ impl Offer {
         if host.external && external {
             mechanisms.push(Mechanism::External);
         }
+        let mut hashes = configured_hashes(config);
+        hashes.retain(|hash| usable.contains(hash));
         let scram = |plus| {
-            let hashes = config
-                .login
-                .mechanisms
+            hashes
                 .iter()
-                .map(|mechanism| match mechanism {
-                    config::Mechanism::ScramSha512 => ScramHash::Sha512,
-                    config::Mechanism::ScramSha256 => ScramHash::Sha256,
-                    config::Mechanism::ScramSha1 => ScramHash::Sha1,
-                });
-            let hashes = hashes.filter(move |hash| usable.contains(hash));
-            hashes.map(move |hash| Mechanism::Scram { hash, plus })
+                .map(move |&hash| Mechanism::Scram { hash, plus })
         };
         let wanted = config.login.channel_binding;
         let bindings: Vec<_> = bindings.kinds().filter(|_| wanted).collect();
@@ -77,6 +74,18 @@ impl Offer {
             tokens: tokens.filter(|_| config.login.tokens).collect(),
             mechanisms,
             bindings: if any_plus { bindings } else { Vec::new() },
+            upgrades: hashes,
+        }
+    }
+
+    /// Removes the SCRAM mechanisms of all other hashes.
+    pub fn keep_scram(&mut self, hashes: &[ScramHash]) {
+        self.mechanisms.retain(|mechanism| match mechanism {
+            Mechanism::Scram { hash, .. } => hashes.contains(hash),
+            _ => true,
+        });
+        if !self.has_plus() {
+            self.bindings.clear();
         }
     }
 
@@ -174,6 +183,7 @@ fn wrap(features: impl IntoIterator<Item = Element>, more: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config;
 
     fn names(offer: &Offer) -> Vec<&'static str> {
         offer

@@ -28,6 +28,7 @@ pub(crate) mod tests;
 mod transport;
 mod web_login;
 pub mod wire;
+mod withheld;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -63,6 +64,7 @@ pub use secret::LoginKeys;
 pub use source_login::{NoAccount, SourceAccounts};
 pub use transport::{Bytes, MaySpeak, Relayed, Secured, Transport};
 pub use web_login::{MAX_PASSWORD_BYTES, WebLogin, WebRefusal};
+pub use withheld::{Withheld, configured_hashes, hashes_in, lacking_keys, offered_hashes};
 
 /// The owner of a stream. It is fixed when SASL succeeds, and never derived again.
 #[derive(Debug, Clone)]
@@ -197,6 +199,8 @@ pub struct StreamParts {
     pub passwords: PasswordWorkers,
     /// The secrets for decoys and tokens.
     pub keys: LoginKeys,
+    /// The SCRAM keys that the accounts of each host lack.
+    pub withheld: Arc<Withheld>,
     /// Whether all members of the cluster support SASL2. `None` on a single server.
     pub all_have_sasl2: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// Generates nonces, stream ids and anonymous names.

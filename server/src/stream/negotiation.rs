@@ -195,6 +195,10 @@ impl<'a> Negotiation<'a> {
             &self.bindings,
             self.has_certificate_for(host),
         );
+        let missing = self.parts.withheld.of(&host.name);
+        if !missing.is_empty() {
+            offer.keep_scram(&super::offered_hashes(&config, missing));
+        }
         offer.sasl2 &= self.parts.all_have_sasl2.as_ref().is_none_or(|all| all());
         let register = self.offers_registration(host);
         self.connection

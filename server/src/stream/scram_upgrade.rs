@@ -1,29 +1,26 @@
-//! XEP-0480: after a login with its password, a client supplies the SCRAM keys that its account lacks.
+//! Adds the SCRAM keys that an account lacks. The client supplies them (XEP-0480), or they are derived from a password that was
+//! sent with PLAIN or entered on a web page.
 
 use std::num::NonZeroU32;
 
-use eider_storage::LoginRecord;
+use eider_storage::{LoginRecord, MissingKeys, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::sasl::scram::SALT_BYTES;
-use eider_xmpp::sasl::{self, Failure, Mechanism, ScramHash, ScramKeys};
+use eider_xmpp::sasl::{self, Failure, Mechanism, Password, ScramHash, ScramKeys};
 
 use super::authenticate::Proven;
-use super::check::stored_keys;
+use super::check::{LoginCheck, stored_keys};
 use super::features::Offer;
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Refusal};
+use super::withheld::hashes_in;
 use crate::metrics::LoginOutcome;
 
-/// The hashes of the offered SCRAM mechanisms, with the names of their upgrade tasks.
+/// The hashes that a client can upgrade to, with the names of their tasks.
 fn tasks(offer: &Offer) -> impl Iterator<Item = (ScramHash, String)> {
-    offer
-        .mechanisms
-        .iter()
-        .filter_map(|mechanism| match mechanism {
-            Mechanism::Scram { hash, plus: false } => Some((*hash, format!("UPGR-{mechanism}"))),
-            _ => None,
-        })
+    let name = |hash: &ScramHash| (*hash, format!("UPGR-SCRAM-{}", hash.as_str()));
+    offer.upgrades.iter().map(name)
 }
 
 /// The `<upgrade/>` elements of the stream feature (XEP-0480 §2.1).
@@ -66,7 +63,7 @@ impl Negotiation<'_> {
             .collect();
         for (hash, task) in wanted {
             let keys = self.run_task(hash, &task, data.take()).await?;
-            self.store_keys(login, keys).await;
+            store_keys(&*self.parts.storage, login, vec![keys]).await;
         }
         Ok(())
     }
@@ -106,10 +103,43 @@ impl Negotiation<'_> {
             salted.ok_or_else(|| malformed("the hash is missing or has the wrong length"))?;
         Ok(ScramKeys::from_salted(hash, &salted, &salt, iterations))
     }
+}
 
-    /// Adds the keys to the account, unless its password has changed meanwhile. The login is valid without them.
-    async fn store_keys(&self, login: &mut LoginRecord, keys: ScramKeys) {
-        let mut upgraded = login.credentials.clone();
+impl LoginCheck<'_> {
+    /// Derives the keys that a local account lacks from its own password, which has just been accepted.
+    pub async fn complete_keys(&mut self, login: &mut LoginRecord, password: Password) {
+        let missing = MissingKeys::of(&login.credentials);
+        if missing.is_empty() || !matches!(self.source(), Ok(None)) {
+            return;
+        }
+        // These have the salts that device passwords use, so those stay valid.
+        let mut likes: Vec<ScramKeys> = Vec::new();
+        for hash in hashes_in(missing) {
+            likes.push(self.all_keys(Some(&*login), hash));
+        }
+        let derive_all = move || {
+            for keys in &mut likes {
+                (keys.stored_key, keys.server_key) = (Vec::new(), Vec::new());
+                // The account's other clients may normalise the password differently.
+                for form in password.forms() {
+                    let one = ScramKeys::derive(keys.hash, form, &keys.salt, keys.iterations);
+                    keys.stored_key.extend(one.stored_key);
+                    keys.server_key.extend(one.server_key);
+                }
+            }
+            likes
+        };
+        // If the server is busy, a later login does it.
+        if let Ok(keys) = self.parts.passwords.run(derive_all).await {
+            store_keys(&*self.parts.storage, login, keys).await;
+        }
+    }
+}
+
+/// Adds keys to the account, unless its password has changed meanwhile. The login is valid without them.
+async fn store_keys(storage: &dyn Storage, login: &mut LoginRecord, added: Vec<ScramKeys>) {
+    let mut upgraded = login.credentials.clone();
+    for keys in added {
         let place = match keys.hash {
             ScramHash::Sha1 => &mut upgraded.sha1,
             ScramHash::Sha256 => &mut upgraded.sha256,
@@ -121,14 +151,13 @@ impl Negotiation<'_> {
             stored_key: keys.stored_key,
             server_key: keys.server_key,
         });
-        let storage = &self.parts.storage;
-        match storage
-            .account_upgrade_keys(login.id, &login.credentials, &upgraded)
-            .await
-        {
-            Ok(true) => login.credentials = upgraded,
-            Ok(false) => {}
-            Err(error) => tracing::warn!(%error, "cannot store the keys from a SCRAM upgrade"),
-        }
+    }
+    match storage
+        .account_upgrade_keys(login.id, &login.credentials, &upgraded)
+        .await
+    {
+        Ok(true) => login.credentials = upgraded,
+        Ok(false) => {}
+        Err(error) => tracing::warn!(%error, "cannot store the keys from a SCRAM upgrade"),
     }
 }

@@ -144,7 +144,7 @@ impl WebLogin<'_> {
         }
         let password = prepare_password(password).map_err(|_| WebRefusal::Wrong)?;
         let mut check = self.check(&config, &mut attempt);
-        let login = match check.password(password).await {
+        let mut login = match check.password(password.clone()).await {
             Ok((login, _)) => login,
             Err(Failed::Refused(refusal)) => return Err((*refusal).into()),
             // Only a stream can end.
@@ -152,6 +152,7 @@ impl WebLogin<'_> {
         };
         check.allow(Mechanism::Plain, Some(&login))?;
         check.succeeded();
+        check.complete_keys(&mut login, password).await;
         Ok(login)
     }
 

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 
 use crate::{
     AccountFilter, AccountId, AccountOrigin, AccountStatus, ArchivePreferences, BlockList, Error,
-    HookEvent, StatusUpdate, Timestamp, Watermark,
+    HookEvent, KeyGap, StatusUpdate, Timestamp, Watermark,
 };
 
 /// The text of [`Error::Full`] if a host has its maximum number of accounts.
@@ -173,6 +173,9 @@ pub trait Accounts: Sync {
 
     /// The number of accounts of a host. It is read from a counter.
     async fn account_count(&self, host: &str) -> Result<u64, Error>;
+
+    /// The enabled accounts that lack SCRAM keys, in at most six groups per host. They are read from counters.
+    async fn account_key_gaps(&self) -> Result<Vec<KeyGap>, Error>;
 
     /// Writes when the account's last session ended and its status text.
     async fn account_set_last_activity(

@@ -28,6 +28,7 @@ mod invitations;
 mod ledger;
 mod maintenance;
 mod metric_history;
+mod missing_keys;
 mod outbox;
 mod password;
 mod postgres;
@@ -84,6 +85,7 @@ pub use maintenance::{
     Description, Finding, Maintenance, PoolState, Progress, TableCount, UpkeepTurn,
 };
 pub use metric_history::{MetricRow, MetricRows};
+pub use missing_keys::{KeyGap, MissingKeys};
 pub use outbox::{Outbox, OutboxCleared, OutboxKept, OutboxRow};
 pub use password::Password;
 pub use postgres::members::{Founded, Members};

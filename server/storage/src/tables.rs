@@ -81,6 +81,7 @@ const ADDED: &[(&str, &str, &str)] = &[
     ("account", "device_passwords", "''"),
     ("account", "oidc_grant", "''"),
     ("account", "privacy_lists", "NULL"),
+    ("account", "missing_keys", "0"),
     ("pubsub_subscription", "since", "0"),
     ("pubsub_subscription", "ends_at", "NULL"),
     ("roster", "shared", "NULL"),

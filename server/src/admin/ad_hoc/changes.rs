@@ -80,7 +80,15 @@ impl Submission<'_> {
         for jid in &users {
             let account = jid.as_str().to_owned();
             match enabled {
-                Some(enabled) => self.client.ask(UserEnable { account, enabled }).await?,
+                Some(enabled) => {
+                    self.client
+                        .ask(UserEnable {
+                            account,
+                            enabled,
+                            withdraw_mechanisms: None,
+                        })
+                        .await?
+                }
                 None => {
                     self.client
                         .ask(UserRemove {

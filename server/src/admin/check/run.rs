@@ -12,6 +12,7 @@ use crate::admin::operations::Operation;
 use crate::admin::operations::certificates::CertificateList;
 use crate::admin::operations::cluster::ClusterShow;
 use crate::admin::operations::hooks::HookList;
+use crate::admin::operations::mechanisms::MechanismList;
 use crate::admin::operations::server::{CallsShow, DatabaseShow, ServerStatus};
 use crate::admin::operations::uploads::UploadSlot;
 use crate::admin::operations::users::UserList;
@@ -199,5 +200,8 @@ async fn database_findings(server: &impl Server, config: &Config) -> Vec<Finding
         .map(|a| a.account.clone())
         .collect();
     findings.extend(database::check_accounts(&empty, &disabled));
+    // Without an answer, the server has just stopped, or is of an older version.
+    let hosts = server.ask(MechanismList { host: None }).await;
+    findings.extend(hosts.iter().flatten().filter_map(logins::check_keys));
     findings
 }

@@ -48,6 +48,7 @@ pub mod groups;
 pub mod hooks;
 pub mod hosts;
 pub mod invitations;
+pub mod mechanisms;
 pub mod messages;
 pub mod metrics;
 pub mod notices;
@@ -99,6 +100,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         hosts::OPERATIONS,
         hooks::OPERATIONS,
         invitations::OPERATIONS,
+        mechanisms::OPERATIONS,
         messages::OPERATIONS,
         metrics::OPERATIONS,
         notices::OPERATIONS,

@@ -30,6 +30,7 @@ user-test {"request":"user-test","account":"a@localhost","password":"hunter2"}
 source-test {"request":"source-test","host":"one.example"}
 user-set {"request":"user-set","account":"a@one.example","trust":"new","talks_to":"host"}
 user-find {"request":"user-find","account":"a@one.example"}
+mechanism-list {"request":"mechanism-list","host":"one.example"}
 user-count {"request":"user-count","host":"one.example"}
 disabled-users {"request":"disabled-users","host":"one.example","limit":5}
 online-users {"request":"online-users","host":"one.example","active":true,"limit":5}

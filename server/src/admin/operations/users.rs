@@ -56,6 +56,8 @@ inputs! {
         pub account: String,
         /// Whether it may log in.
         pub enabled: bool,
+        /// Enables it even if its host must stop offering SCRAM mechanisms for which it has no keys.
+        pub withdraw_mechanisms: Option<bool>,
     }
 
     /// Changes an account's trust, or whom it may talk to.
@@ -243,11 +245,18 @@ impl Operation for UserEnable {
     }
 
     fn audit(&self) -> Value {
-        json!({ "account": self.account, "enabled": self.enabled })
+        let mut arguments = json!({ "account": self.account, "enabled": self.enabled });
+        if self.withdraw_mechanisms == Some(true) {
+            arguments["withdraw_mechanisms"] = true.into();
+        }
+        arguments
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
+        if self.enabled && self.withdraw_mechanisms != Some(true) {
+            super::mechanisms::check_enabling(context, &account).await?;
+        }
         apply(context, &account, Change::Enable(self.enabled)).await
     }
 }

@@ -100,6 +100,7 @@ impl Server {
             metrics: Arc::new(Metrics::new()),
             passwords: PasswordWorkers::new(2),
             keys: LoginKeys::in_directory(&directory, &*random).expect("written"),
+            withheld: Arc::default(),
             all_have_sasl2: None,
             random,
             features: Arc::new(|host| format!("<c host='{host}'/>")),

@@ -13,8 +13,8 @@ use crate::codec::{
 };
 use crate::{
     AccountFilter, AccountId, AccountOrigin, AccountStatus, AccountSummary, Accounts, BlockList,
-    Credentials, Error, HOST_ACCOUNTS, HookEvent, LastActivity, LoginRecord, PosRange,
-    StatusUpdate, Timestamp,
+    Credentials, Error, HOST_ACCOUNTS, HookEvent, KeyGap, LastActivity, LoginRecord, MissingKeys,
+    PosRange, StatusUpdate, Timestamp,
 };
 
 /// Archive rows of a removed account deleted in one transaction.
@@ -250,6 +250,18 @@ impl Accounts for Postgres {
         Ok(scalar::<i64>(row)?.unwrap_or(0) as u64)
     }
 
+    async fn account_key_gaps(&self) -> Result<Vec<KeyGap>, Error> {
+        let rows = self.all(sqlx::query(crate::missing_keys::KEY_GAPS)).await?;
+        let gap = |row: &PgRow| -> Result<KeyGap, Error> {
+            Ok(KeyGap {
+                host: get(row, 0)?,
+                missing: MissingKeys(get(row, 1)?),
+                accounts: get::<i64>(row, 2)?.unsigned_abs(),
+            })
+        };
+        rows.iter().map(gap).collect()
+    }
+
     async fn account_set_last_activity(
         &self,
         id: AccountId,
@@ -277,8 +289,8 @@ pub(super) fn create<'a>(
 ) -> Statement<'a> {
     let id = ids::next("account");
     let sql = format!(
-        "WITH a AS (INSERT INTO account (id, host, localpart, credentials, created_at, source, subject, new_since, disabled)
-         VALUES ({id}, $1, $2, $3, $4, $5, $6, $7, $8) ON CONFLICT DO NOTHING RETURNING id)
+        "WITH a AS (INSERT INTO account (id, host, localpart, credentials, created_at, source, subject, new_since, disabled, missing_keys)
+         VALUES ({id}, $1, $2, $3, $4, $5, $6, $7, $8, $9) ON CONFLICT DO NOTHING RETURNING id)
          INSERT INTO archive_owner (owner) SELECT id FROM a RETURNING owner"
     );
     sqlx::query(AssertSqlSafe(sql))
@@ -290,6 +302,7 @@ pub(super) fn create<'a>(
         .bind(origin.subject.clone())
         .bind(origin.trust.encode())
         .bind(origin.disabled())
+        .bind(MissingKeys::of(credentials).bits())
 }
 
 /// Creates an account in a transaction, which must be rolled back after an error. The insert locks the host's counter, so
@@ -318,10 +331,10 @@ fn created(row: Option<PgRow>) -> Result<AccountId, Error> {
 /// The statement that replaces an account's keys. It returns a row if the account exists.
 pub(super) fn set_keys(id: AccountId, credentials: &Credentials) -> Statement<'static> {
     sqlx::query(
-        "UPDATE account SET credentials = $2, device_passwords = '' WHERE id = $1 RETURNING id",
+        "UPDATE account SET credentials = $2, missing_keys = $3, device_passwords = '' WHERE id = $1 RETURNING id",
     )
     .bind(id.0)
-    .bind(encode_credentials(credentials))
+    .bind(encode_credentials(credentials)).bind(MissingKeys::of(credentials).bits())
 }
 
 async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {

@@ -153,12 +153,12 @@ impl Clients for Postgres {
         old: &Credentials,
         new: &Credentials,
     ) -> Result<bool, Error> {
-        let sql =
-            "UPDATE account SET credentials = $3 WHERE id = $1 AND credentials = $2 RETURNING id";
+        let sql = "UPDATE account SET credentials = $3, missing_keys = missing_keys & $4 WHERE id = $1 AND credentials = $2 RETURNING id";
         let statement = sqlx::query(sql)
             .bind(account.0)
             .bind(encode_credentials(old))
-            .bind(encode_credentials(new));
+            .bind(encode_credentials(new))
+            .bind(crate::MissingKeys::of(new).bits());
         Ok(!self.write(statement).await?.is_empty())
     }
 

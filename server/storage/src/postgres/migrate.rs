@@ -35,6 +35,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0026_transfers.sql"),
     include_str!("../../migrations/postgres/0027_groups.sql"),
     include_str!("../../migrations/postgres/0028_moderation.sql"),
+    include_str!("../../migrations/postgres/0029_missing_keys_and_erasures.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.
@@ -65,6 +66,7 @@ const LOCKS: &[(i64, &str)] = &[
          LOCK TABLE roster IN ACCESS EXCLUSIVE MODE;",
     ),
     (28, "LOCK TABLE abuse_report IN ACCESS EXCLUSIVE MODE;"),
+    (29, "LOCK TABLE account IN ACCESS EXCLUSIVE MODE;"),
 ];
 
 /// The newest migration known.

@@ -13,8 +13,8 @@ use crate::codec::{
 };
 use crate::{
     AccountFilter, AccountId, AccountOrigin, AccountStatus, AccountSummary, Accounts, BlockList,
-    Credentials, Error, HOST_ACCOUNTS, HookEvent, LastActivity, LoginRecord, Position,
-    StatusUpdate, Timestamp,
+    Credentials, Error, HOST_ACCOUNTS, HookEvent, KeyGap, LastActivity, LoginRecord, MissingKeys,
+    Position, StatusUpdate, Timestamp,
 };
 
 /// Archive rows of a removed account deleted in one transaction.
@@ -273,6 +273,19 @@ impl Accounts for Sqlite {
         self.read(move |c| count(c, &host)).await
     }
 
+    async fn account_key_gaps(&self) -> Result<Vec<KeyGap>, Error> {
+        self.read(|c| {
+            all(c, crate::missing_keys::KEY_GAPS, [], |row| {
+                Ok(KeyGap {
+                    host: row.get(0)?,
+                    missing: MissingKeys(row.get(1)?),
+                    accounts: row.get::<_, i64>(2)?.unsigned_abs(),
+                })
+            })
+        })
+        .await
+    }
+
     async fn account_set_last_activity(
         &self,
         id: AccountId,
@@ -298,11 +311,12 @@ pub(super) fn create(
     now: Timestamp,
     accounts_max: Option<u32>,
 ) -> Result<AccountId, Error> {
+    let missing = MissingKeys::of(&decode_credentials(keys)?).bits();
     let id: Option<i64> = optional(
         connection,
-        "INSERT INTO account (host, localpart, credentials, created_at, source, subject, new_since, disabled)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8) ON CONFLICT DO NOTHING RETURNING id",
-        params![host, localpart, keys, now.0, origin.source as i16, origin.subject, origin.trust.encode(), origin.disabled()],
+        "INSERT INTO account (host, localpart, credentials, created_at, source, subject, new_since, disabled, missing_keys)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9) ON CONFLICT DO NOTHING RETURNING id",
+        params![host, localpart, keys, now.0, origin.source as i16, origin.subject, origin.trust.encode(), origin.disabled(), missing],
         |row| row.get(0),
     )?;
     let id = id.ok_or(Error::Conflict("the account already exists"))?;
@@ -317,8 +331,9 @@ pub(super) fn create(
 }
 
 pub(super) fn set_keys(connection: &Connection, id: AccountId, keys: &[u8]) -> Result<bool, Error> {
-    let sql = "UPDATE account SET credentials = ?2, device_passwords = x'' WHERE id = ?1";
-    Ok(execute(connection, sql, params![id.0, keys])? > 0)
+    let missing = MissingKeys::of(&decode_credentials(keys)?).bits();
+    let sql = "UPDATE account SET credentials = ?2, missing_keys = ?3, device_passwords = x'' WHERE id = ?1";
+    Ok(execute(connection, sql, params![id.0, keys, missing])? > 0)
 }
 
 fn remove(connection: &Connection, id: AccountId) -> Result<bool, Error> {

@@ -143,9 +143,10 @@ impl Clients for Sqlite {
         old: &Credentials,
         new: &Credentials,
     ) -> Result<bool, Error> {
+        let missing = crate::MissingKeys::of(new).bits();
         let (old, new) = (encode_credentials(old), encode_credentials(new));
-        let sql = "UPDATE account SET credentials = ?3 WHERE id = ?1 AND credentials = ?2";
-        self.write(move |c| Ok(execute(c, sql, params![account.0, old, new])? > 0))
+        let sql = "UPDATE account SET credentials = ?3, missing_keys = missing_keys & ?4 WHERE id = ?1 AND credentials = ?2";
+        self.write(move |c| Ok(execute(c, sql, params![account.0, old, new, missing])? > 0))
             .await
     }
 

@@ -34,6 +34,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0026_transfers.sql"),
     include_str!("../../migrations/sqlite/0027_groups.sql"),
     include_str!("../../migrations/sqlite/0028_moderation.sql"),
+    include_str!("../../migrations/sqlite/0029_missing_keys_and_erasures.sql"),
 ];
 
 /// The newest migration known.

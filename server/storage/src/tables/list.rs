@@ -3,9 +3,9 @@
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;
 
-/// All tables but those made from others (`message_words`, `pubsub_size`, `host_size`), the engine's own, and a cluster's
-/// (`member_fence`, `cluster_founding`, `member_address`): a copy of a database is no member's until one founds a cluster on it,
-/// and whoever starts there must not be led to the members of the first.
+/// All tables but those made from others (`message_words`, `pubsub_size`, `host_size`, `key_gap`), the engine's own, and a
+/// cluster's (`member_fence`, `cluster_founding`, `member_address`): a copy of a database is no member's until one founds a cluster
+/// on it, and whoever starts there must not be led to the members of the first.
 pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "meta",
@@ -43,6 +43,7 @@ pub(crate) const TABLES: &[Table] = &[
             ("device_passwords", Bytes),
             ("oidc_grant", Bytes),
             ("privacy_lists", Text),
+            ("missing_keys", Integer),
         ],
     },
     Table {
@@ -56,6 +57,11 @@ pub(crate) const TABLES: &[Table] = &[
             ("state", Integer),
             ("messages", Integer),
         ],
+    },
+    Table {
+        name: "erasure",
+        key: 1,
+        columns: &[("entry", Text), ("is_due", Integer)],
     },
     Table {
         name: "removed_account",

@@ -21,6 +21,7 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("stranger_list", "an administrator's"),
     ("account_show", "an administrator's"),
     ("account_count", "an administrator's"),
+    ("account_key_gaps", "the server's own"),
     ("idempotency_begin", "an administrator's"),
     ("idempotency_finish", "an administrator's"),
     ("idempotency_sweep", "the server's own"),
