@@ -35,7 +35,7 @@ use crate::admin::http::Internal;
 use crate::admin::log::LogControl;
 use crate::admin::metrics::host_limits;
 use crate::admin::reload::Reloader;
-use crate::admin::{alerts, components, health, maintenance, socket};
+use crate::admin::{alerts, components, erasure, health, maintenance, socket};
 use crate::c2s::bind;
 use crate::calls::Calls;
 use crate::cluster::member;
@@ -232,12 +232,16 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
 }
 
 /// Loads the hosts that were added by command, and keeps them up to date. Certificates and access rules depend on them.
-/// Does the same for the mechanisms that each host withholds.
+/// Does the same for the mechanisms that each host withholds, and for the list of erased accounts.
 pub(crate) async fn follow_hosts(begun: &Begun, storage: &Arc<dyn Storage>) -> Result<(), Error> {
     crate::admin::hosts::load(&**storage, &begun.reloader).await?;
     let polling = crate::admin::hosts::poll(storage.clone(), begun.reloader.clone());
     let stop = begun.lifecycle.soft_stop().clone();
     tokio::spawn(stop.clone().run_until_cancelled_owned(polling));
+    let config = begun.reloader.current();
+    lifecycle::patiently(erasure::disable_returned(&**storage, &config)).await;
+    let copying = erasure::keep_copy(storage.clone(), config.data_directory.clone());
+    tokio::spawn(stop.clone().run_until_cancelled_owned(copying));
     let withheld = begun.withheld.clone();
     let polling = withheld.follow(storage.clone(), begun.reloader.watch());
     tokio::spawn(stop.run_until_cancelled_owned(polling.await?));
@@ -374,6 +378,13 @@ pub(crate) fn start_maintenance(
         crate::clock::timestamp(),
     );
     tokio::spawn(stop.clone().run_until_cancelled_owned(transfers));
+    let eraser = erasure::Eraser {
+        storage: storage.clone(),
+        changes: core.extensions.changes.clone(),
+        rooms: Some(core.parts.router.rooms().clone()),
+    };
+    let erasing = eraser.run(reloader.watch());
+    tokio::spawn(stop.clone().run_until_cancelled_owned(erasing));
     let groups = core.extensions.groups.clone().run();
     tokio::spawn(stop.clone().run_until_cancelled_owned(groups));
     let expiring = core.extensions.registration.clone().expire_pending();

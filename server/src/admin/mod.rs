@@ -19,6 +19,7 @@ pub mod components;
 pub mod console;
 pub mod console_links;
 pub(crate) mod courier;
+pub mod erasure;
 pub mod federation;
 pub mod grant;
 pub mod groups;

@@ -9,11 +9,12 @@ use clap::Args;
 use eider_xmpp::payload::vcard::hex;
 use parking_lot::Mutex;
 
-use super::Global;
 use super::backup::{STREAM, Summary, archive, not_empty, rotation, stopped};
 use super::locate::announce_if_new;
 use super::output::Progress;
 use super::request::own_data_directory;
+use super::{Global, output};
+use crate::admin::erasure;
 use crate::admin::protocol::{Failure, FailureKind, Tables};
 use crate::config::{Config, UploadPlace};
 use crate::lifecycle::patiently;
@@ -53,6 +54,23 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     progress.lock().end();
     let tables = Tables::from(restored.map_err(|e| not_empty(e, &config))?);
     Summary { tables, uploads }.print(global, "restored and verified against the backup");
+    keep_erasures(&config).await
+}
+
+/// Adds the erasures that are newer than the backup to the database, so that any server that starts on it applies them.
+async fn keep_erasures(config: &Config) -> Result<(), Failure> {
+    if !config.data_directory.join(erasure::list::FILE).exists() {
+        return Ok(());
+    }
+    let storage = eider_storage::open(&config.storage_config()).await?;
+    let merged = erasure::list::merge(&*storage, &config.data_directory).await;
+    storage.close().await;
+    let newer = merged?;
+    if newer > 0 {
+        output::warn(format_args!(
+            "erasures since this backup: {newer}; the server erases these accounts again when it starts"
+        ));
+    }
     Ok(())
 }
 

@@ -1,5 +1,6 @@
 //! `eider user`: creates, changes, lists and removes accounts.
 
+mod erase;
 mod list;
 mod many;
 
@@ -57,6 +58,10 @@ pub enum User {
         #[arg(long)]
         retract: bool,
     },
+    /// Erase an account for good, and show what is gone and what remains
+    ///
+    /// This deletes what `eider user remove` does. In addition, the account is erased again if a backup that has it is restored.
+    Erase(erase::Erase),
     /// List accounts
     ///
     /// A TIME is an age such as 2h or 30d, or a time in UTC such as 2026-03-01 or 2026-03-01T12:00:00Z.
@@ -130,6 +135,7 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
         }
         User::Reset { account, valid_for } => reset(global, account, valid_for).await,
         User::Remove { accounts, retract } => remove(global, accounts, retract).await,
+        User::Erase(erase) => erase::run(global, erase).await,
         User::List(list) => list::run(global, *list).await,
         User::Set {
             account,

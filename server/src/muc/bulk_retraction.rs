@@ -41,12 +41,13 @@ fn has_content(message: &Stanza) -> bool {
 
 impl Rooms {
     /// Retracts the messages of `sender` in a room on any member, and adds their number to `count`. Returns false if it was
-    /// interrupted.
+    /// interrupted. With `erase`, nothing is announced, and the sender is removed from all its rows.
     pub async fn retract_all(
         &self,
         room: &BareJid,
         sender: &BareJid,
         reason: Option<&str>,
+        erase: bool,
         count: &mut u64,
     ) -> bool {
         let (peers, mut next) = (&self.0.sessions.peers, Some(0));
@@ -56,6 +57,7 @@ impl Rooms {
                 sender: sender.clone(),
                 reason: reason.map(str::to_owned),
                 after,
+                erase,
             };
             let outcome = match peers.remote_slot(&room.to_jid()) {
                 Some(slot) => peers.ask(slot, &page).get().await,
@@ -97,6 +99,12 @@ impl Task {
         let Ok(rows) = self.rows(room.id(), &filter, PAGE_ROWS).await else {
             return;
         };
+        if page.erase {
+            if self.erase_rows(&page.sender, &rows).await.is_some() {
+                let _ = reply.send((rows.len() as u32, rows.last().map(|row| row.pos.0)));
+            }
+            return;
+        }
         let (occupant_id, is_kept) = (room.occupant_id(&room.jid), room.may_keep());
         let moderated = Moderated {
             by: room.jid.as_str(),

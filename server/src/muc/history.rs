@@ -100,6 +100,22 @@ impl History {
         }
     }
 
+    /// Forgets the message that has this id of the room.
+    pub fn remove(&mut self, room: &BareJid, id: &str) {
+        let is_it =
+            |said: &Said| stanza_id::id_by(&said.stanza, room.as_str()).as_deref() == Some(id);
+        let Some(place) = self.said.iter().position(is_it) else {
+            return;
+        };
+        if let Some(gone) = self.said.remove(place) {
+            self.bytes -= gone.stanza.as_bytes().len();
+            // Its rows are still in the archive.
+            if let Some(earlier) = place.checked_sub(1).and_then(|at| self.said.get_mut(at)) {
+                earlier.rows += gone.rows;
+            }
+        }
+    }
+
     /// The newest that fit all of what is wanted, oldest first.
     pub fn wanted(&self, wanted: &HistoryWanted, now: Timestamp) -> Vec<Stanza> {
         let since = wanted.since.unwrap_or(i64::MIN);

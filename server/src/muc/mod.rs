@@ -18,6 +18,7 @@ mod config;
 mod creating;
 mod delivery;
 mod duplicates;
+mod erasure;
 mod granted_roles;
 mod hats;
 mod history;

@@ -19,8 +19,9 @@ use left_out::LeftOut;
 /// Where the target remembers, until the copy is done, what it is a copy of. No server opens a database that has it.
 pub(crate) const MARK: &str = "copied_from";
 
-/// Every server that has run writes to this table. A target counts as empty nevertheless, and a copy replaces these rows.
+/// A server writes to these tables by itself. A target counts as empty nevertheless, and a copy replaces these rows.
 const HISTORY: &str = "metric_history";
+const ERASURES: &str = "erasure";
 
 /// Versions whose tables are those of [`TABLES`], as far as they had them.
 const READABLE: std::ops::RangeInclusive<i64> = 2..=postgres_migrate::NEWEST;
@@ -369,7 +370,9 @@ async fn check_target(target: &mut Side, from: Option<&str>) -> Result<(), Error
         None => {}
     }
     for table in TABLES {
-        if !["meta", HISTORY].contains(&table.name) && target.last_key(table).await?.is_some() {
+        if !["meta", HISTORY, ERASURES].contains(&table.name)
+            && target.last_key(table).await?.is_some()
+        {
             return Err(Error::Conflict("the target is not empty"));
         }
     }
@@ -387,6 +390,7 @@ async fn run(
     // What a server wrote while it ran on the empty target, such as the state of its alerts, would fail the final comparison.
     let clear = vec![
         format!("DELETE FROM {HISTORY}"),
+        format!("DELETE FROM {ERASURES}"),
         format!("DELETE FROM meta WHERE key <> '{MARK}'"),
     ];
     target.transaction(clear).await?;

@@ -19,6 +19,7 @@ mod config;
 mod copy;
 mod device_passwords;
 mod dsn;
+mod erasures;
 mod error;
 mod groups;
 mod heads;
@@ -76,6 +77,7 @@ pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
 pub use copy::{check_restorable, copy, restore};
 pub use device_passwords::DevicePassword;
 pub use dsn::split_dsn;
+pub use erasures::Erasures;
 pub use error::Error;
 pub use groups::{GroupProgress, Groups, SharedGroup};
 pub use hooks::{HookBacklog, HookEvent, HookEvents};
@@ -132,6 +134,7 @@ pub trait Storage:
     + Groups
     + UserSearch
     + Captchas
+    + Erasures
     + HookEvents
     + Idempotency
     + Invitations
@@ -166,6 +169,7 @@ impl<T> Storage for T where
         + Groups
         + UserSearch
         + Captchas
+        + Erasures
         + HookEvents
         + Idempotency
         + Invitations

@@ -54,6 +54,7 @@ const TEXTS: &[(&str, &str, &str)] = &[
     ("user-add", "Add account", "The account was created."),
     ("user-disable", "Disable account", "The account was disabled."),
     ("user-enable", "Enable account", "The account was changed."),
+    ("user-erase", "Erase account", ""),
     ("user-passwd", "Set password", "The password was changed."),
     ("user-remove", "Remove account", "The account was removed."),
     ("user-test", "Test account source", ""),
@@ -82,6 +83,7 @@ const WARNINGS: &[(&str, &str)] = &[
     ("token-remove", "Programs that use this token, or one that it has created, lose their access."),
     ("upload-delete", "Links to this file stop working. This cannot be undone."),
     ("user-disable", "Its sessions are closed, and it cannot log in until you enable it."),
+    ("user-erase", "Its contacts, messages and files are deleted. Not even a backup can undo this."),
     ("user-remove", "Its contacts, messages and files are deleted. This cannot be undone."),
 ];
 

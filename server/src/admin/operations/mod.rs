@@ -43,6 +43,7 @@ mod context;
 pub mod custom;
 mod declaration;
 pub mod devices;
+pub mod erasure;
 pub mod federation;
 pub mod groups;
 pub mod hooks;
@@ -95,6 +96,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         components::OPERATIONS,
         custom::OPERATIONS,
         devices::OPERATIONS,
+        erasure::OPERATIONS,
         federation::OPERATIONS,
         groups::OPERATIONS,
         hosts::OPERATIONS,

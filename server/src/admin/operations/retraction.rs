@@ -1,11 +1,14 @@
 //! The operation that retracts all messages of one sender in rooms.
 
+use eider_storage::Storage;
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation};
 use crate::admin::protocol::{Failure, FailureKind};
+use crate::config::Config;
+use crate::muc::Rooms;
 use crate::text::is_printable;
 
 pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<RoomRetract>()];
@@ -79,19 +82,48 @@ impl Operation for RoomRetract {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let (sender, reason) = (self.check(context)?, self.reason.as_deref());
-        let (rooms, storage) = (&context.live()?.rooms, context.storage());
+        let sender = self.check(context)?;
+        let messages = Retraction {
+            rooms: &context.live()?.rooms,
+            storage: context.storage(),
+            config: &context.config,
+            sender: &sender,
+            host: self.host.as_deref(),
+        };
+        let done = messages.run(self.reason.as_deref(), false).await?;
+        tracing::info!(%sender, messages = done.messages, "room messages retracted by command");
+        Ok(done)
+    }
+}
+
+/// The messages of one sender in the rooms of one host, or of all hosts.
+pub(crate) struct Retraction<'a> {
+    pub rooms: &'a Rooms,
+    pub storage: &'a dyn Storage,
+    pub config: &'a Config,
+    pub sender: &'a BareJid,
+    pub host: Option<&'a str>,
+}
+
+impl Retraction<'_> {
+    /// Retracts them. With `erase`, it also removes the sender from what is left of them.
+    pub(crate) async fn run(
+        &self,
+        reason: Option<&str>,
+        erase: bool,
+    ) -> Result<Retracted, Failure> {
+        let (rooms, sender) = (self.rooms, self.sender);
         let mut done = Retracted {
             sender: sender.as_str().to_owned(),
             ..Retracted::default()
         };
-        for host in &context.config.hosts {
-            if self.host.as_ref().is_some_and(|only| *only != host.name) {
+        for host in &self.config.hosts {
+            if self.host.is_some_and(|only| only != host.name) {
                 continue;
             }
             let (service, mut after) = (host.rooms_domain(), String::new());
             loop {
-                let found = storage.room_list_with_sender(
+                let found = self.storage.room_list_with_sender(
                     &service,
                     sender.as_str(),
                     &after,
@@ -106,11 +138,19 @@ impl Operation for RoomRetract {
                     let Ok(room) = BareJid::new(Some(&after), &service) else {
                         continue;
                     };
-                    let before = done.messages;
-                    if !rooms
-                        .retract_all(&room, &sender, reason, &mut done.messages)
-                        .await
-                    {
+                    let (mut retracted, mut erased) = (0_u64, 0_u64);
+                    let mut is_done = rooms
+                        .retract_all(&room, sender, reason, false, &mut retracted)
+                        .await;
+                    if is_done && erase {
+                        is_done = rooms
+                            .retract_all(&room, sender, None, true, &mut erased)
+                            .await;
+                    }
+                    // The erased rows include those that have just been retracted.
+                    let messages = retracted.max(erased);
+                    done.messages += messages;
+                    if !is_done {
                         let what = format!(
                             "the retraction was interrupted in {room} after {} messages",
                             done.messages
@@ -118,11 +158,10 @@ impl Operation for RoomRetract {
                         let failure = Failure::new(FailureKind::OutcomeUnknown, what);
                         return Err(failure.hint("run the command again to retract the rest"));
                     }
-                    done.rooms += u64::from(done.messages > before);
+                    done.rooms += u64::from(messages > 0);
                 }
             }
         }
-        tracing::info!(%sender, messages = done.messages, "room messages retracted by command");
         Ok(done)
     }
 }

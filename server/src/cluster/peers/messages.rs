@@ -333,8 +333,9 @@ protocol::messages! {
     58 => OccupantCounts { service: String } -> Json<Vec<(String, u32)>>;
 
     /// An administrator retracts the next messages of `sender` after a position of a room's archive. The reply is their number, and
-    /// the position to continue after, unless the archive has ended.
-    59 => RetractPage { room: BareJid, sender: BareJid, reason: Option<String>, after: i64 } -> Json<(u32, Option<i64>)>;
+    /// the position to continue after, unless the archive has ended. With `erase`, the sender is removed from them instead.
+    59 => RetractPage { room: BareJid, sender: BareJid, reason: Option<String>, after: i64, erase: bool }
+        -> Json<(u32, Option<i64>)>;
 
     /// The access tokens of an account have expired, so its clients must log in again. The reply is their number.
     60 => ResetSessions { jid: Jid } -> Json<usize>;

@@ -232,6 +232,7 @@ fn rooms(lines: &mut Lines) {
         sender: bare("a@h"),
         reason: None,
         after: 1,
+        erase: false,
     };
     lines.add(page, [(2, Some(3))]);
     lines.acked(messages::Back {

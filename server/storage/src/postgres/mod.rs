@@ -10,6 +10,7 @@ mod captchas;
 mod clients;
 pub(crate) mod connection;
 mod describe;
+mod erasures;
 mod fence;
 mod groups;
 mod hooks;

@@ -8,6 +8,7 @@ mod archive_query;
 mod audit;
 mod captchas;
 mod clients;
+mod erasures;
 mod groups;
 mod hooks;
 mod idempotency;

@@ -181,6 +181,7 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
         .action(visit.action("Change trust or policy", "user-set", &own))
         .action(toggle(&visit, &account))
         .action(visit.action("Retract messages", "room-retract", &[("sender", name)]))
+        .action(visit.action("Erase", "user-erase", &[own[0], ("back", &list)]))
         .action(visit.action("Remove", "user-remove", &[own[0], ("back", &list)]));
     let tabs = TABS.iter().filter(|tab| visit.may(tab.2));
     let tabs: Vec<(&str, &str)> = tabs.map(|tab| (tab.0, tab.1)).collect();

@@ -25,6 +25,7 @@ const TRAITS: &[&str] = &[
     include_str!("../../../src/archive.rs"),
     include_str!("../../../src/captchas.rs"),
     include_str!("../../../src/clients.rs"),
+    include_str!("../../../src/erasures.rs"),
     include_str!("../../../src/groups.rs"),
     include_str!("../../../src/user_search.rs"),
     include_str!("../../../src/hooks.rs"),
