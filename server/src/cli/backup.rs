@@ -12,15 +12,17 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use eider_storage::BackupFile;
+use eider_storage::{BackupFile, PERMILLE};
+use parking_lot::Mutex;
 use serde::Serialize;
 
-use super::request::ask;
+use super::progress_bar::ProgressBar;
+use super::request::{ask_with, parse_reply};
 use super::{Global, output};
 use crate::admin::commands::{new_file, running};
 use crate::admin::operations::Request;
 use crate::admin::operations::server::{BackupWrite, ServerStatus};
-use crate::admin::protocol::{Failure, FailureKind, Table, Tables};
+use crate::admin::protocol::{Failure, FailureKind, Reply, Table, Tables};
 use crate::admin::socket::ControlClient;
 use crate::config::{Config, Engine, UploadPlace};
 use crate::uploads::store::{BlobStore as _, Folder, new_id};
@@ -75,7 +77,7 @@ pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
         summary
     } else {
         let target = target.clone();
-        Summary::from(ask(global, BackupWrite { target }).await?)
+        Summary::from(write_database(global, target).await?)
     };
     let done = format!("{} written and verified", target.display());
     summary.print(global, &done);
@@ -124,7 +126,7 @@ async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary
     remove_leftovers(directory, |name| name.starts_with(TEMPORARY));
     let temporary = new_file(&directory.join(format!("{TEMPORARY}{}", new_id())))?;
     let target = temporary.clone();
-    let tables = ask(global, BackupWrite { target }).await?;
+    let tables = write_database(global, target).await?;
     let opened = File::open(&temporary);
     let _ = std::fs::remove_file(&temporary);
     if let Some(uploads) = &uploads {
@@ -140,6 +142,27 @@ async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary
     };
     let uploads = tokio::task::block_in_place(copy).map_err(|e| cannot_write(&backup.file, &e))?;
     Ok(Summary { tables, uploads })
+}
+
+async fn write_database(global: &Global, target: PathBuf) -> Result<Tables, Failure> {
+    let show = progress_bar(global, "Backing up");
+    let request = Request::new(BackupWrite { target });
+    let written = ask_with(global, request, |reply| {
+        if let Reply::Progress { what, done, .. } = reply {
+            show(&what, done);
+        }
+    });
+    parse_reply(written.await?)
+}
+
+/// Shows the progress of a backup, a restore or a copy, until it is dropped.
+pub fn progress_bar(global: &Global, work: &str) -> impl Fn(&str, u64) + Send + Sync + use<> {
+    let bar = Mutex::new(ProgressBar::new(global, work, 1000));
+    move |what: &str, done: u64| {
+        if what == PERMILLE {
+            bar.lock().show(done);
+        }
+    }
 }
 
 fn upload_folder(config: &Config) -> Result<Folder, Failure> {

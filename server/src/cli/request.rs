@@ -46,7 +46,15 @@ pub async fn ask<O: Operation>(global: &Global, operation: O) -> Result<O::Outpu
     });
     let value = result.await;
     progress.end();
-    serde_json::from_value(value?).map_err(|e| {
+    parse_reply(value?)
+}
+
+/// Converts the result of [`ask_with`] to its type.
+///
+/// # Errors
+/// If it has another type.
+pub fn parse_reply<T: serde::de::DeserializeOwned>(value: Value) -> Result<T, Failure> {
+    serde_json::from_value(value).map_err(|e| {
         Failure::new(
             FailureKind::Failed,
             format!("cannot parse the server's reply: {e}"),

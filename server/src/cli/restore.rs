@@ -7,11 +7,9 @@ use std::path::{Path, PathBuf};
 use aws_lc_rs::digest;
 use clap::Args;
 use eider_xmpp::payload::vcard::hex;
-use parking_lot::Mutex;
 
-use super::backup::{STREAM, Summary, archive, not_empty, rotation, stopped};
+use super::backup::{STREAM, Summary, archive, not_empty, progress_bar, rotation, stopped};
 use super::locate::announce_if_new;
-use super::output::Progress;
 use super::request::own_data_directory;
 use super::{Global, output};
 use crate::admin::erasure;
@@ -48,10 +46,9 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     let scratch = Scratch::new(parent, &config);
     let (file, uploads) = tokio::task::block_in_place(|| input.unpack(&config, &scratch))?;
     announce_if_new(&config).await?;
-    let progress = Mutex::new(Progress::new(global));
-    let show = |table: &str, rows: u64| progress.lock().show(table, rows);
+    let show = progress_bar(global, "Restoring");
     let restored = patiently(eider_storage::restore(&file, &database, &show)).await;
-    progress.lock().end();
+    drop(show);
     let tables = Tables::from(restored.map_err(|e| not_empty(e, &config))?);
     Summary { tables, uploads }.print(global, "restored and verified against the backup");
     keep_erasures(&config).await

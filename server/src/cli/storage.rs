@@ -3,12 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use parking_lot::Mutex;
 
 use super::Global;
-use super::backup::{Summary, not_empty, stopped};
+use super::backup::{Summary, not_empty, progress_bar, stopped};
 use super::locate::{announce_if_new, require_database};
-use super::output::Progress;
 use super::request::own_data_directory;
 use crate::admin::protocol::{Failure, FailureKind, Tables};
 use crate::config::{Engine, Sources};
@@ -66,11 +64,10 @@ pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
         true => None,
         false => Some(own_data_directory(&from.data_directory).await?),
     };
-    let progress = Mutex::new(Progress::new(global));
-    let show = |table: &str, rows: u64| progress.lock().show(table, rows);
+    let show = progress_bar(global, "Copying");
     let (source, copy) = (from.storage_config(), target.storage_config());
     let copied = patiently(eider_storage::copy(&source, &copy, &show)).await;
-    progress.lock().end();
+    drop(show);
     let tables = Tables::from(copied.map_err(|e| not_empty(e, &target))?);
     Summary::from(tables).print(global, "copied and verified");
     Ok(())

@@ -1,6 +1,7 @@
 //! Copies a whole database between engines, table by table in key order, so that an interrupted copy can resume. A backup of
 //! PostgreSQL is a copy into an SQLite file, and a restore is a copy out of one.
 
+mod bulk_load;
 mod left_out;
 
 use std::path::Path;
@@ -8,6 +9,7 @@ use std::path::Path;
 use rusqlite::Connection;
 
 use crate::backup_file::{self, BackupFile};
+use crate::meter::Meter;
 use crate::postgres::pool::Lease;
 use crate::postgres::{NOW_US, Postgres, migrate as postgres_migrate, tables as postgres_tables};
 use crate::sqlite::maintenance::open_to_read;
@@ -108,19 +110,22 @@ pub(crate) async fn to_file(
     // Nothing of it counts before it is whole, and then it is flushed at once.
     config.synchronous = Synchronous::Off;
     let mut file = Side::target(&Config::Sqlite(config)).await?;
+    // The rows are copied, and then counted on both sides.
+    let meter = Meter::new(progress, 3 * postgres_tables::row_total(source).await?);
+    let report = |table: &str, rows: u64| meter.report(table, rows);
     for table in TABLES {
         let (mut last, mut copied) = (None, 0);
         while let Some(rows) = postgres_next(source, table, &mut last).await? {
             copied += rows.len() as u64;
             file.write(table, rows).await?;
-            progress(table.name, copied);
+            meter.report(table.name, copied);
         }
     }
     let sequences = postgres_tables::sequences(source).await?;
     file.set_sequences(sequences).await?;
-    let counts = file.counts(progress).await?;
+    let counts = file.counts(&meter).await?;
     file.close()?;
-    if counts != postgres_tables::counts(source, progress).await? {
+    if counts != postgres_tables::counts(source, &report).await? {
         return Err(Error::Corrupt(
             "the backup differs from the source database".into(),
         ));
@@ -251,7 +256,11 @@ impl Side {
             Side::Sqlite(side) => on(side, move |c| sqlite_tables::write(c, table, &rows)).await,
             Side::Postgres(lease) => {
                 lease.begin().await?;
-                let result = postgres_tables::write(lease, table, &rows).await;
+                let hurried = sqlx::query("SET LOCAL synchronous_commit = off");
+                let result = match lease.execute(hurried).await {
+                    Ok(_) => postgres_tables::write(lease, table, &rows).await,
+                    Err(error) => Err(error),
+                };
                 lease.end(result).await
             }
         }
@@ -273,17 +282,29 @@ impl Side {
         }
     }
 
-    async fn counts(&mut self, progress: Progress<'_>) -> Result<Vec<TableCount>, Error> {
+    async fn row_total(&mut self) -> Result<u64, Error> {
         match self {
-            Side::Sqlite(side) => {
-                let counts = on(side, |c| sqlite_tables::counts(c, &|_, _| {})).await?;
-                counts
-                    .iter()
-                    .for_each(|count| progress(&count.table, count.rows));
-                Ok(counts)
-            }
-            Side::Postgres(lease) => postgres_tables::counts(lease, progress).await,
+            Side::Sqlite(side) => on(side, sqlite_tables::row_total).await,
+            Side::Postgres(lease) => postgres_tables::row_total(lease).await,
         }
+    }
+
+    async fn counts(&mut self, meter: &Meter<'_>) -> Result<Vec<TableCount>, Error> {
+        let mut counts = Vec::new();
+        for table in TABLES {
+            let (mut count, mut last) = (no_rows(table), None);
+            loop {
+                let mut rows = self.batch(table, last).await?;
+                add_rows(&mut count, &rows);
+                last = rows.pop();
+                if last.is_none() {
+                    break;
+                }
+                meter.report(table.name, count.rows);
+            }
+            counts.push(count);
+        }
+        Ok(counts)
     }
 
     async fn set_mark(&mut self, mark: &str) -> Result<(), Error> {
@@ -328,6 +349,22 @@ impl Side {
                 .map_err(crate::sqlite::error),
             _ => Ok(()),
         }
+    }
+}
+
+fn no_rows(table: &Table) -> TableCount {
+    TableCount {
+        table: table.name.into(),
+        rows: 0,
+        checksum: 0,
+        left_out: Vec::new(),
+    }
+}
+
+fn add_rows(count: &mut TableCount, rows: &[Vec<Cell>]) {
+    count.rows += rows.len() as u64;
+    for row in rows {
+        count.checksum = count.checksum.wrapping_add(row_digest(row));
     }
 }
 
@@ -394,44 +431,18 @@ async fn run(
         format!("DELETE FROM meta WHERE key <> '{MARK}'"),
     ];
     target.transaction(clear).await?;
-    let mut left_out = LeftOut::default();
+    target.begin_bulk_load().await?;
+    // The rows are copied, and then counted in the target.
+    let meter = Meter::new(progress, 2 * source.row_total().await?);
+    let (mut left_out, mut read) = (LeftOut::default(), Vec::new());
     for table in TABLES {
-        // The server's own values are few and may be there already: they are written again.
-        let written = if table.name == "meta" {
-            None
-        } else {
-            target.last_key(table).await?
-        };
-        let (mut last, mut copied) = (None, 0);
-        loop {
-            let mut rows = source.batch(table, last.take()).await?;
-            if rows.is_empty() {
-                break;
-            }
-            copied += rows.len() as u64;
-            last = rows.last().cloned();
-            // Also what an earlier, interrupted run has copied is looked at, for what it left out.
-            let doubtful = match target {
-                Side::Postgres(_) => left_out.sift(table, &mut rows),
-                Side::Sqlite(_) => Vec::new(),
-            };
-            rows.retain(|row| {
-                written
-                    .as_ref()
-                    .is_none_or(|key| row[..table.key] > key[..])
-            });
-            if !rows.is_empty() {
-                target.write(table, rows).await?;
-            }
-            // Behind the others: a copy that was interrupted goes on after the greatest key, and looks again at these alone.
-            left_out.write(source, target, table, doubtful).await?;
-            progress(table.name, copied);
-        }
+        read.push(copy_table(source, target, table, &mut left_out, &meter).await?);
     }
+    target.end_bulk_load().await?;
     let sequences = source.sequences().await?;
     target.set_sequences(sequences).await?;
-    let there = left_out.without(source.counts(progress).await?);
-    let here = without_mark(target.counts(progress).await?, from);
+    let there = left_out.without(read);
+    let here = without_mark(target.counts(&meter).await?, from);
     if there != here {
         let wrong: Vec<_> = there
             .iter()
@@ -445,4 +456,45 @@ async fn run(
         )));
     }
     Ok(left_out.named(here))
+}
+
+/// Copies the rows that the target lacks. Returns the count of all rows in the source.
+async fn copy_table(
+    source: &mut Side,
+    target: &mut Side,
+    table: &'static Table,
+    left_out: &mut LeftOut,
+    meter: &Meter<'_>,
+) -> Result<TableCount, Error> {
+    // The server's own values are few and may be there already: they are written again.
+    let written = match table.name {
+        "meta" => None,
+        _ => target.last_key(table).await?,
+    };
+    let mut count = no_rows(table);
+    let mut rows = source.batch(table, None).await?;
+    while let Some(last) = rows.last().cloned() {
+        add_rows(&mut count, &rows);
+        // Also what an earlier, interrupted run has copied is looked at, for what it left out.
+        let doubtful = match target {
+            Side::Postgres(_) => left_out.sift(table, &mut rows),
+            Side::Sqlite(_) => Vec::new(),
+        };
+        if let Some(key) = &written {
+            rows.retain(|row| row[..table.key] > key[..]);
+        }
+        let writing = async {
+            match rows.is_empty() {
+                true => Ok(()),
+                false => target.write(table, rows).await,
+            }
+        };
+        let (stored, next) = tokio::join!(writing, source.batch(table, Some(last)));
+        stored?;
+        rows = next?;
+        // Behind the others: a copy that was interrupted goes on after the greatest key, and looks again at these alone.
+        left_out.write(source, target, table, doubtful).await?;
+        meter.report(table.name, count.rows);
+    }
+    Ok(count)
 }

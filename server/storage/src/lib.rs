@@ -28,6 +28,7 @@ mod idempotency;
 mod invitations;
 mod ledger;
 mod maintenance;
+mod meter;
 mod metric_history;
 mod missing_keys;
 mod outbox;
@@ -86,6 +87,7 @@ pub use invitations::{InvitationKind, InvitationRecord, Invitations, PendingCont
 pub use maintenance::{
     Description, Finding, Maintenance, PoolState, Progress, TableCount, UpkeepTurn,
 };
+pub use meter::PERMILLE;
 pub use metric_history::{MetricRow, MetricRows};
 pub use missing_keys::{KeyGap, MissingKeys};
 pub use outbox::{Outbox, OutboxCleared, OutboxKept, OutboxRow};

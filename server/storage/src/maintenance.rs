@@ -84,7 +84,8 @@ pub struct UpkeepTurn {
     pub(crate) _lock: Option<Box<dyn Send>>,
 }
 
-/// Told while a long work goes on: (table, rows done so far in it).
+/// Told while a long work goes on: (table, rows done so far in it). Backups, restores and copies also report
+/// [`crate::PERMILLE`].
 pub type Progress<'a> = &'a (dyn Fn(&str, u64) + Send + Sync);
 
 /// Everything that is not a user's.

@@ -251,6 +251,20 @@ pub(crate) async fn set_sequences(lease: &mut Lease, greatest: &[i64]) -> Result
         .map(drop)
 }
 
+/// The number of rows in all tables.
+pub(crate) async fn row_total(lease: &mut Lease) -> Result<u64, Error> {
+    let mut total = 0;
+    for table in TABLES {
+        let there = sqlx::query("SELECT to_regclass($1) IS NOT NULL").bind(table.name);
+        if scalar::<bool>(lease.optional(there).await?)? == Some(true) {
+            let sql = format!("SELECT count(*) FROM {}", table.name);
+            let row = lease.optional(sqlx::query(AssertSqlSafe(sql))).await?;
+            total += scalar::<i64>(row)?.unwrap_or(0).unsigned_abs();
+        }
+    }
+    Ok(total)
+}
+
 /// Counts and checksums of all tables.
 pub(crate) async fn counts(
     lease: &mut Lease,

@@ -10,6 +10,7 @@ use super::accounts::remove_step;
 use super::pubsub_changes::remove_node_step;
 use super::{Sqlite, all, error, execute, migrate, optional, tables};
 use crate::backup_file::BackupFile;
+use crate::meter::Meter;
 use crate::{
     AccountId, Description, Error, Finding, Maintenance, PoolState, Progress, TableCount,
     Timestamp, UpkeepTurn,
@@ -232,21 +233,23 @@ fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<Tabl
     source
         .execute_batch("BEGIN; SELECT count(*) FROM meta")
         .map_err(error)?;
+    // The copy and its integrity check each take about as long as one of the two comparisons.
+    let rows = tables::row_total(&source)?;
+    let meter = Meter::new(progress, 4 * rows);
     let mut copy = Connection::open(file.path()).map_err(error)?;
     {
         let backup = rusqlite::backup::Backup::new(&source, &mut copy).map_err(error)?;
         loop {
             let step = backup.step(BACKUP_STEP_PAGES).map_err(error)?;
             let pages = backup.progress();
-            progress(
-                "pages",
-                u64::from(
-                    pages
-                        .pagecount
-                        .saturating_sub(pages.remaining)
-                        .unsigned_abs(),
-                ),
-            );
+            let done = pages
+                .pagecount
+                .saturating_sub(pages.remaining)
+                .unsigned_abs();
+            let all = pages.pagecount.unsigned_abs().max(1);
+            if done > 0 {
+                meter.report("copy", rows * u64::from(done) / u64::from(all));
+            }
             if step == rusqlite::backup::StepResult::Done {
                 break;
             }
@@ -264,8 +267,10 @@ fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<Tabl
         )));
     }
     drop(copy);
-    let written = counts_of(file.path(), progress)?;
-    let original = tables::counts(&source, progress)?;
+    meter.report("integrity check", rows);
+    let report = |table: &str, rows: u64| meter.report(table, rows);
+    let written = counts_of(file.path(), &report)?;
+    let original = tables::counts(&source, &report)?;
     if written != original {
         return Err(Error::Corrupt(
             "the backup differs from the source database".into(),

@@ -1,6 +1,6 @@
 //! Reads, writes and counts the rows of whole SQLite tables, for copies and backups.
 
-use rusqlite::types::{Value, ValueRef};
+use rusqlite::types::{ToSqlOutput, Value, ValueRef};
 use rusqlite::{Connection, params, params_from_iter};
 
 use super::{all, error, execute, optional};
@@ -31,6 +31,16 @@ fn value(cell: &Cell) -> Value {
         Cell::Text(value) => Value::Text(value.clone()),
         Cell::Bytes(value) => Value::Blob(value.clone()),
     }
+}
+
+/// The same without a copy.
+fn borrowed(cell: &Cell) -> ToSqlOutput<'_> {
+    ToSqlOutput::Borrowed(match cell {
+        Cell::Null => ValueRef::Null,
+        Cell::Integer(value) => ValueRef::Integer(*value),
+        Cell::Text(value) => ValueRef::Text(value.as_bytes()),
+        Cell::Bytes(value) => ValueRef::Blob(value.as_slice()),
+    })
 }
 
 fn places(count: usize) -> String {
@@ -119,8 +129,11 @@ fn write_rows(connection: &Connection, table: &Table, rows: &[Vec<Cell>]) -> Res
         names(table),
         places(table.columns.len())
     );
+    let mut statement = connection.prepare_cached(&sql).map_err(error)?;
     for row in rows {
-        execute(connection, &sql, params_from_iter(row.iter().map(value)))?;
+        statement
+            .execute(params_from_iter(row.iter().map(borrowed)))
+            .map_err(error)?;
     }
     Ok(())
 }
@@ -147,6 +160,19 @@ pub(crate) fn set_sequences(connection: &Connection, greatest: &[i64]) -> Result
         }
     }
     Ok(())
+}
+
+/// The number of rows in all tables.
+pub(crate) fn row_total(connection: &Connection) -> Result<u64, Error> {
+    let mut total = 0;
+    for table in TABLES {
+        if connection.table_exists(None, table.name).map_err(error)? {
+            let sql = format!("SELECT count(*) FROM {}", table.name);
+            let rows: Option<i64> = optional(connection, &sql, [], |row| row.get(0))?;
+            total += rows.unwrap_or(0).unsigned_abs();
+        }
+    }
+    Ok(total)
 }
 
 /// Counts and checksums of all tables.
