@@ -1,6 +1,7 @@
 //! Reads the data of other XMPP servers into a neutral form.
 
 pub mod batch;
+pub mod dump;
 pub mod files;
 pub mod record;
 pub mod sink;

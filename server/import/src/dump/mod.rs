@@ -1,0 +1,278 @@
+//! Reads the rows of an SQL dump or an SQLite file, by table and column name.
+//!
+//! A dump is parsed as data and never executed. Memory is bounded by the size of one row, so a
+//! reader that has to join tables makes several passes.
+
+mod charset;
+mod copy;
+mod input;
+mod lexer;
+mod literal;
+mod row;
+mod sqlite;
+mod statements;
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
+
+use crate::sink::{self, Place};
+use charset::Charset;
+use lexer::Dialect;
+pub use row::Row;
+use statements::Statements;
+
+/// A larger row is returned as damaged.
+pub const MAX_ROW_BYTES: usize = 16 << 20;
+const MAX_COLUMNS: usize = 1_000;
+const MAX_TABLES: usize = 2_000;
+/// How much text is examined for what a dump does not declare.
+const SURVEY_BYTES: u64 = 16 << 20;
+
+/// Why a dump cannot be read any further.
+#[derive(Debug)]
+pub struct Error {
+    /// The dump.
+    pub path: PathBuf,
+    /// Zero if the error concerns the whole file.
+    pub line: u64,
+    /// The cause, and what to do about it.
+    pub reason: String,
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.line {
+            0 => write!(f, "{}: {}", self.path.display(), self.reason),
+            line => write!(f, "{}:{line}: {}", self.path.display(), self.reason),
+        }
+    }
+}
+
+impl std::error::Error for Error {}
+
+impl From<Error> for sink::Error {
+    fn from(error: Error) -> Self {
+        let (file, line) = (&error.path, error.line);
+        Self::invalid(Place { file, line }, &error.reason)
+    }
+}
+
+/// Whether the path starts like a dump or an SQLite file. This includes formats for which
+/// [`Dump::open`] only explains how to convert them.
+pub fn is_dump(path: &Path) -> bool {
+    input::looks_like_dump(path)
+}
+
+/// An SQL dump, plain or compressed with gzip, or an SQLite file.
+pub struct Dump {
+    path: PathBuf,
+    size: u64,
+    is_sqlite: bool,
+    survey: OnceLock<Survey>,
+    charset: Arc<Charset>,
+}
+
+/// What only the values of a dump reveal.
+#[derive(Clone, Copy, Default)]
+struct Survey {
+    /// `export2sql` escapes with backslashes unless ejabberd's `sql_type` is `sqlite`.
+    plain_strings: bool,
+    doubly_encoded: bool,
+}
+
+impl Dump {
+    /// Checks the file's format.
+    ///
+    /// # Errors
+    /// The file cannot be read, or has to be converted first.
+    pub fn open(path: &Path) -> Result<Self, Error> {
+        let error = |reason| Error {
+            path: path.to_owned(),
+            line: 0,
+            reason,
+        };
+        let is_sqlite = input::is_sqlite(path);
+        if !is_sqlite {
+            input::Input::open(path).map_err(error)?;
+        }
+        let metadata = path.metadata().map_err(|e| error(e.to_string()))?;
+        Ok(Self {
+            path: path.to_owned(),
+            size: metadata.len(),
+            is_sqlite,
+            survey: OnceLock::new(),
+            charset: Arc::default(),
+        })
+    }
+
+    /// The path that was opened.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The first of these tables that the dump has. It reads no further than that table.
+    ///
+    /// # Errors
+    /// The dump is unreadable or truncated before any of them.
+    pub fn find_table(&self, names: &[&str]) -> Result<Option<String>, Error> {
+        let mut rows = self.pass(Some(Vec::new()), Survey::default())?;
+        loop {
+            let step = rows.step();
+            let known = |name: &&&str| rows.tables().contains(**name);
+            if let Some(name) = names.iter().find(known) {
+                return Ok(Some((*name).to_owned()));
+            }
+            if matches!(step?, Step::End) {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// One pass over the rows of these tables, or of all if none is named, in the file's order.
+    /// Names are in lower case, without a schema.
+    ///
+    /// # Errors
+    /// The file cannot be opened.
+    pub fn rows(&self, tables: &[&str]) -> Result<Rows, Error> {
+        let wanted = tables.iter().map(|name| name.to_lowercase()).collect();
+        let survey = *self.survey.get_or_init(|| self.run_survey());
+        self.pass((!tables.is_empty()).then_some(wanted), survey)
+    }
+
+    /// What the operator should know about the text that all passes have read so far.
+    pub fn warnings(&self) -> Vec<String> {
+        self.charset.warnings()
+    }
+
+    fn pass(&self, wanted: Option<Vec<String>>, survey: Survey) -> Result<Rows, Error> {
+        let charset = Arc::clone(&self.charset);
+        let source = if self.is_sqlite {
+            sqlite::Tables::open(&self.path, self.size, wanted.as_deref(), charset)
+                .map(|tables| Source::Sqlite(Box::new(tables)))
+        } else {
+            Statements::open(&self.path, wanted, survey, charset)
+                .map(|statements| Source::Text(Box::new(statements)))
+        };
+        let path = self.path.clone();
+        match source {
+            Ok(source) => Ok(Rows {
+                path,
+                source,
+                ended: false,
+            }),
+            Err(reason) => Err(Error {
+                path,
+                line: 0,
+                reason,
+            }),
+        }
+    }
+
+    /// Errors are left for the real pass to report.
+    fn run_survey(&self) -> Survey {
+        let mut survey = Survey::default();
+        if self.is_sqlite {
+            return survey;
+        }
+        let as_written = Survey {
+            plain_strings: true,
+            doubly_encoded: false,
+        };
+        let Ok(mut dump) = Statements::open(&self.path, None, as_written, Arc::default()) else {
+            return survey;
+        };
+        let (mut doubly, mut singly) = (0_u32, 0_u32);
+        while dump.consumed() < SURVEY_BYTES {
+            let row = match dump.step() {
+                Ok(Step::Row(row)) => row,
+                Ok(Step::Other) => continue,
+                Ok(Step::End) | Err(_) => break,
+            };
+            let is_ejabberd = dump.dialect() == Dialect::Ejabberd;
+            for text in row.texts() {
+                survey.plain_strings |= is_ejabberd && !lexer::could_be_escaped(text);
+                if charset::decode_again(text).is_some() {
+                    doubly += 1;
+                } else if !text.is_ascii() {
+                    singly += 1;
+                }
+            }
+            if doubly + singly >= 200 && !is_ejabberd {
+                break;
+            }
+        }
+        // One value proves nothing: "Gruß…" is also valid UTF-8 when written as Windows-1252.
+        survey.doubly_encoded = doubly > 1 && doubly > singly;
+        survey
+    }
+}
+
+enum Source {
+    Text(Box<Statements>),
+    Sqlite(Box<sqlite::Tables>),
+}
+
+enum Step {
+    Row(Row),
+    /// Something other than a wanted row was read.
+    Other,
+    End,
+}
+
+/// One pass over a dump. It ends after the first error.
+pub struct Rows {
+    path: PathBuf,
+    source: Source,
+    ended: bool,
+}
+
+impl Rows {
+    /// How many bytes of the file have been read. For an SQLite file this is an estimate.
+    pub fn position(&self) -> u64 {
+        match &self.source {
+            Source::Text(statements) => statements.position(),
+            Source::Sqlite(tables) => tables.position(),
+        }
+    }
+
+    /// The tables seen so far, including those that this pass skips.
+    pub fn tables(&self) -> &BTreeSet<String> {
+        match &self.source {
+            Source::Text(statements) => &statements.seen,
+            Source::Sqlite(tables) => &tables.all,
+        }
+    }
+
+    fn step(&mut self) -> Result<Step, Error> {
+        let (step, line) = match &mut self.source {
+            Source::Text(statements) => (statements.step(), statements.line()),
+            Source::Sqlite(tables) => (tables.step(), 0),
+        };
+        step.map_err(|reason| Error {
+            path: self.path.clone(),
+            line,
+            reason,
+        })
+    }
+}
+
+impl Iterator for Rows {
+    type Item = Result<Row, Error>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        while !self.ended {
+            match self.step() {
+                Ok(Step::Row(row)) => return Some(Ok(row)),
+                Ok(Step::Other) => {}
+                Ok(Step::End) => self.ended = true,
+                Err(error) => {
+                    self.ended = true;
+                    return Some(Err(error));
+                }
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,458 @@
+//! Finds the tables and rows among the statements of a dump, and skips everything else.
+
+use std::collections::{BTreeSet, HashMap};
+use std::path::Path;
+use std::sync::Arc;
+
+use super::charset::{Charset, Sign};
+use super::input::{Input, TRUNCATED};
+use super::lexer::{Dialect, Lexer, Token};
+use super::literal::{self, Literal, Literals};
+use super::row::{Row, Table, Value};
+use super::{MAX_COLUMNS, MAX_ROW_BYTES, MAX_TABLES, Step, Survey, copy};
+
+enum State {
+    BetweenStatements,
+    /// Before a row of an `INSERT`.
+    Values(Arc<Table>),
+    /// After a row of an `INSERT`.
+    AfterRow(Arc<Table>),
+    /// In the data of a `COPY`, without a table if it is skipped.
+    Copy(Option<Arc<Table>>),
+}
+
+pub(super) struct Statements {
+    lexer: Lexer,
+    state: State,
+    /// `None` stands for all tables.
+    wanted: Option<Vec<String>>,
+    survey: Survey,
+    charset: Arc<Charset>,
+    defined: HashMap<String, Arc<Table>>,
+    pub seen: BTreeSet<String>,
+    /// The tool's first line was read, and its last line not yet.
+    awaits_trailer: bool,
+}
+
+impl Statements {
+    pub fn open(
+        path: &Path,
+        wanted: Option<Vec<String>>,
+        survey: Survey,
+        charset: Arc<Charset>,
+    ) -> Result<Self, String> {
+        Ok(Self {
+            lexer: Lexer::new(Input::open(path)?),
+            state: State::BetweenStatements,
+            wanted,
+            survey,
+            charset,
+            defined: HashMap::new(),
+            seen: BTreeSet::new(),
+            awaits_trailer: false,
+        })
+    }
+
+    pub fn position(&self) -> u64 {
+        self.lexer.input.position()
+    }
+
+    pub fn consumed(&self) -> u64 {
+        self.lexer.input.consumed
+    }
+
+    pub fn line(&self) -> u64 {
+        self.lexer.line
+    }
+
+    pub fn dialect(&self) -> Dialect {
+        self.lexer.dialect
+    }
+
+    pub fn step(&mut self) -> Result<Step, String> {
+        match std::mem::replace(&mut self.state, State::BetweenStatements) {
+            State::BetweenStatements => self.statement(),
+            State::Copy(table) => self.copy_row(table),
+            State::Values(table) => {
+                if self.lexer.required()? != Token::Symbol(b'(') {
+                    return Err(format!("an INSERT into {} lacks its values", table.name));
+                }
+                let line = self.lexer.line;
+                let values = literal::row(&mut self.lexer)?;
+                let row = self.row(&table, line, values);
+                self.state = State::AfterRow(table);
+                Ok(Step::Row(row))
+            }
+            State::AfterRow(table) => {
+                if self.lexer.take_symbol(b',')? {
+                    self.state = State::Values(table);
+                } else if self.dialect() == Dialect::Hsqldb {
+                    // The statement ends with its row.
+                } else if self.ends_at_line() || self.lexer.take_word(&["on"])? {
+                    self.skip_statement()?;
+                } else if self.lexer.required()? != Token::Symbol(b';') {
+                    // Skipping to the next semicolon could drop any number of rows unnoticed.
+                    return Err(format!("an INSERT into {} is malformed", table.name));
+                }
+                Ok(Step::Other)
+            }
+        }
+    }
+
+    fn statement(&mut self) -> Result<Step, String> {
+        match self.lexer.token_or_comment()? {
+            Token::End if self.awaits_trailer => return Err(TRUNCATED.to_owned()),
+            Token::End => return Ok(Step::End),
+            Token::Comment => self.comment()?,
+            Token::Word => match self.lexer.name().as_str() {
+                "insert" | "replace" => self.insert()?,
+                "copy" => self.copy()?,
+                "create" => self.create()?,
+                "set" => self.set()?,
+                "delimiter" => self.skip_routines()?,
+                // A message that `2>&1` or a terminal has put into the dump.
+                "mysqldump" | "pg_dump" | "mariadb" => {
+                    self.lexer.input.rest_of_line(&mut Vec::new(), 0)?;
+                }
+                // Its partitions can have `VALUES`.
+                "alter" => self.skip_statement()?,
+                word => {
+                    match word {
+                        "pragma" => self.lexer.recognise(Dialect::Sqlite, false),
+                        "begin" | "commit" if self.dialect() == Dialect::Sqlite => {
+                            self.awaits_trailer = word == "begin";
+                        }
+                        _ => {}
+                    }
+                    self.skip_unknown()?;
+                }
+            },
+            _ => {}
+        }
+        Ok(Step::Other)
+    }
+
+    fn comment(&mut self) -> Result<(), String> {
+        let comment = self.lexer.name();
+        let comment = comment.trim();
+        let starts = |prefixes: &[&str]| prefixes.iter().any(|start| comment.starts_with(start));
+        if starts(&["postgresql database"]) {
+            self.lexer.recognise(Dialect::Postgres, false);
+            self.awaits_trailer = !comment.ends_with("complete");
+        } else if starts(&["mysql dump", "mariadb dump"]) {
+            self.lexer.recognise(Dialect::Mysql, true);
+            self.awaits_trailer = true;
+        } else if starts(&["dump completed"]) {
+            self.awaits_trailer = false;
+        } else if starts(&["mnesia table"]) {
+            self.lexer
+                .recognise(Dialect::Ejabberd, !self.survey.plain_strings);
+        } else if starts(&["!", "m!"]) {
+            self.lexer.recognise(Dialect::Mysql, true);
+            if let Some((_, rest)) = comment.split_once(" set names ") {
+                let name = rest.split_whitespace().next().unwrap_or_default();
+                self.charset.declare(name, true, self.line())?;
+            }
+        }
+        Ok(())
+    }
+
+    fn set(&mut self) -> Result<(), String> {
+        self.lexer.required()?;
+        let setting = self.lexer.name();
+        match setting.as_str() {
+            "database" | "files" => self.lexer.recognise(Dialect::Hsqldb, false),
+            "names" | "client_encoding" | "standard_conforming_strings" => {
+                self.lexer.take_symbol(b'=')?;
+                self.lexer.take_word(&["to"])?;
+                self.lexer.required()?;
+                let value = self.lexer.name();
+                if setting == "standard_conforming_strings" {
+                    self.lexer.recognise(Dialect::Postgres, false);
+                    self.lexer.backslashes = value == "off";
+                } else {
+                    self.charset
+                        .declare(&value, setting == "names", self.line())?;
+                }
+            }
+            _ => {}
+        }
+        self.skip_statement()
+    }
+
+    fn ends_at_line(&self) -> bool {
+        matches!(self.dialect(), Dialect::Hsqldb | Dialect::Ejabberd)
+    }
+
+    fn skip_statement(&mut self) -> Result<(), String> {
+        self.skip_unless(&[]).map(drop)
+    }
+
+    /// A damaged `INSERT` or `COPY`, or stray text before one, must not lose its rows unnoticed.
+    fn skip_unknown(&mut self) -> Result<(), String> {
+        // With no-break spaces, the start of the statement is one word.
+        if !self.lexer.name().starts_with("insert") && self.skip_unless(&["values", "stdin"])? {
+            return Ok(());
+        }
+        Err("the start of this INSERT or COPY is damaged. Remove the text before it, or make the dump again".to_owned())
+    }
+
+    /// Skips the rest of a statement. False if it stops at one of these words.
+    fn skip_unless(&mut self, words: &[&str]) -> Result<bool, String> {
+        loop {
+            let token = self.lexer.token()?;
+            let is_end = token == Token::End;
+            if self.ends_at_line() && self.lexer.starts_line {
+                self.lexer.unread(token);
+                return Ok(true);
+            }
+            if is_end {
+                return Err(TRUNCATED.to_owned());
+            }
+            if token == Token::Symbol(b';') {
+                return Ok(true);
+            }
+            if token == Token::Word && self.lexer.is_any(words) {
+                return Ok(false);
+            }
+        }
+    }
+
+    /// Skips MySQL's triggers and procedures, whose `INSERT` statements are not data.
+    fn skip_routines(&mut self) -> Result<(), String> {
+        let mut line = Vec::new();
+        self.lexer.input.rest_of_line(&mut line, 80)?;
+        let mut done = line.trim_ascii() == b";";
+        while !done {
+            let complete = self.lexer.input.rest_of_line(&mut line, 80)?;
+            done = line.trim_ascii().eq_ignore_ascii_case(b"delimiter ;");
+            if !done && !complete {
+                return Err(TRUNCATED.to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads a name, drops its schema, and notes that the dump has this table.
+    fn table_name(&mut self) -> Result<String, String> {
+        loop {
+            self.lexer.required()?;
+            let name = self.lexer.name();
+            if self.lexer.take_symbol(b'.')? {
+                continue;
+            }
+            if !self.seen.contains(&name) {
+                self.seen.insert(name.clone());
+            }
+            if self.seen.len() > MAX_TABLES {
+                return Err(format!(
+                    "the dump has more than {MAX_TABLES} tables. Dump only the XMPP server's database"
+                ));
+            }
+            return Ok(name);
+        }
+    }
+
+    fn is_wanted(&self, name: &String) -> bool {
+        self.wanted
+            .as_ref()
+            .is_none_or(|names| names.contains(name))
+    }
+
+    fn create(&mut self) -> Result<(), String> {
+        let is_cached = self.lexer.take_word(&["cached"])?;
+        self.lexer.take_word(&["memory", "unlogged"])?;
+        if self.dialect() == Dialect::Sqlite && self.lexer.take_word(&["trigger"])? {
+            self.skip_statement()?;
+            while !self.lexer.take_word(&["end"])? {
+                self.skip_statement()?;
+            }
+        } else if self.lexer.take_word(&["table"])? {
+            while self.lexer.take_word(&["if", "not", "exists"])? {}
+            let line = self.line();
+            let name = self.table_name()?;
+            if self.is_wanted(&name) && self.lexer.take_symbol(b'(')? {
+                let table = Arc::new(self.columns(name.clone())?);
+                if self.defined.insert(name, table).is_some() {
+                    self.charset.note(Sign::TableDefinedTwice, line);
+                }
+                if is_cached {
+                    self.charset.note(Sign::CachedTable, line);
+                }
+            }
+        }
+        self.skip_statement()
+    }
+
+    /// Reads a list of columns or their definitions, from after its opening parenthesis.
+    fn columns(&mut self, name: String) -> Result<Table, String> {
+        const CONSTRAINTS: [&str; 5] = ["constraint", "primary", "unique", "foreign", "check"];
+        // Other engines do not reserve these, and Prosody has a column named `key`.
+        const INDEXES: [&str; 4] = ["key", "index", "fulltext", "spatial"];
+        const BINARY: [&str; 7] = [
+            "bytea",
+            "blob",
+            "tinyblob",
+            "mediumblob",
+            "longblob",
+            "binary",
+            "varbinary",
+        ];
+        let mut table = Table {
+            name,
+            ..Table::default()
+        };
+        let (mut depth, mut starts_entry) = (1_usize, true);
+        while depth > 0 {
+            let token = self.lexer.required()?;
+            let is_keyword = token == Token::Word
+                && (self.lexer.is_any(&CONSTRAINTS)
+                    || self.dialect() == Dialect::Mysql && self.lexer.is_any(&INDEXES));
+            match token {
+                Token::Symbol(b'(') => depth += 1,
+                Token::Symbol(b')') => depth -= 1,
+                Token::Symbol(b';') => {
+                    return Err(format!("the columns of {} are malformed", table.name));
+                }
+                Token::Symbol(_) => {}
+                _ if starts_entry && !is_keyword => {
+                    let column = self.lexer.name();
+                    if self.lexer.take_word(&BINARY)? {
+                        table.binary.push(column.clone());
+                    }
+                    table.columns.push(column);
+                }
+                _ => {}
+            }
+            starts_entry = depth == 1 && token == Token::Symbol(b',');
+            if table.columns.len() > MAX_COLUMNS {
+                return Err(format!(
+                    "{} has more than {MAX_COLUMNS} columns",
+                    table.name
+                ));
+            }
+        }
+        Ok(table)
+    }
+
+    /// The table of an `INSERT` or `COPY` with the columns that follow, if it is wanted.
+    fn target(&mut self) -> Result<Option<Arc<Table>>, String> {
+        let name = self.table_name()?;
+        if !self.is_wanted(&name) {
+            return Ok(None);
+        }
+        let defined = self.defined.get(&name).cloned();
+        if self.lexer.take_symbol(b'(')? {
+            let mut table = self.columns(name)?;
+            table.binary = defined
+                .map(|known| known.binary.clone())
+                .unwrap_or_default();
+            return Ok(Some(Arc::new(table)));
+        }
+        // The schema tables of SQLite and HSQLDB are filled without being created.
+        if defined.is_none() && self.wanted.is_none() && self.has_internal_tables() {
+            return Ok(None);
+        }
+        let defined = defined.or_else(|| self.internal_table(&name));
+        defined.map(Some).ok_or_else(|| {
+            format!(
+                "the dump does not name the columns of {name}. Make it again with the CREATE TABLE \
+                 statements, that is without --data-only or --no-create-info"
+            )
+        })
+    }
+
+    fn has_internal_tables(&self) -> bool {
+        matches!(self.dialect(), Dialect::Sqlite | Dialect::Hsqldb)
+    }
+
+    /// The tables in which HSQLDB records where the values of `CLOB` columns are.
+    fn internal_table(&self, name: &str) -> Option<Arc<Table>> {
+        let columns = match (self.dialect(), name) {
+            (Dialect::Hsqldb, "lobs") => ["block_addr", "block_count", "block_offset", "lob_id"],
+            (Dialect::Hsqldb, "lob_ids") => ["lob_id", "lob_length", "lob_usage_count", "lob_type"],
+            _ => return None,
+        };
+        Some(Arc::new(Table {
+            name: name.to_owned(),
+            columns: columns.map(String::from).into(),
+            binary: Vec::new(),
+        }))
+    }
+
+    fn insert(&mut self) -> Result<(), String> {
+        while self
+            .lexer
+            .take_word(&["or", "replace", "ignore", "delayed", "into"])?
+        {}
+        let Some(table) = self.target()? else {
+            return self.skip_statement();
+        };
+        while self.lexer.take_word(&["overriding", "system", "value"])? {}
+        if self.lexer.required()? != Token::Word || !self.lexer.is("values") {
+            self.lexer.required()?;
+            return Err(format!("an INSERT into {} lacks its values", table.name));
+        }
+        self.state = State::Values(table);
+        Ok(())
+    }
+
+    fn copy(&mut self) -> Result<(), String> {
+        self.lexer.recognise(Dialect::Postgres, false);
+        let table = self.target()?;
+        self.skip_statement()?;
+        self.lexer.input.rest_of_line(&mut Vec::new(), 0)?;
+        self.state = State::Copy(table);
+        Ok(())
+    }
+
+    fn copy_row(&mut self, table: Option<Arc<Table>>) -> Result<Step, String> {
+        let Lexer {
+            input, text, line, ..
+        } = &mut self.lexer;
+        *line = input.line;
+        let limit = if table.is_some() { MAX_ROW_BYTES } else { 3 };
+        let complete = input.rest_of_line(text, limit)?;
+        if text == b"\\." {
+            return Ok(Step::Other);
+        }
+        // A backslash in a value is doubled, so this is no row.
+        if text.starts_with(b"\\.") {
+            let reason = "the end of the COPY data has trailing characters, so an editor may have changed the rows too. Make or copy the dump again";
+            return Err(reason.to_owned());
+        }
+        if !complete {
+            return Err(TRUNCATED.to_owned());
+        }
+        let step = table.as_ref().map_or(Step::Other, |table| {
+            Step::Row(self.row(table, self.line(), copy::row(&self.lexer.text)))
+        });
+        self.state = State::Copy(table);
+        Ok(step)
+    }
+
+    fn row(&self, table: &Arc<Table>, line: u64, literals: Literals) -> Row {
+        let value = |(at, literal): (usize, Literal)| {
+            let is_binary = table
+                .columns
+                .get(at)
+                .is_some_and(|name| table.binary.contains(name));
+            match literal {
+                Literal::Null => Value::Null,
+                Literal::Text(text) if is_binary && self.dialect() == Dialect::Postgres => {
+                    let hex = text.strip_prefix(b"\\x").and_then(literal::hex);
+                    Value::Binary(hex.unwrap_or_else(|| copy::unescape(&text)))
+                }
+                Literal::Text(text) if is_binary && self.dialect() == Dialect::Hsqldb => {
+                    Value::Binary(literal::hex(&text).unwrap_or(text))
+                }
+                Literal::Text(bytes) if !is_binary => {
+                    self.charset.value(bytes, self.survey.doubly_encoded, line)
+                }
+                Literal::Text(bytes) | Literal::Binary(bytes) => Value::Binary(bytes),
+            }
+        };
+        let values = literals.map(|all| all.into_iter().enumerate().map(value).collect());
+        Row::new(table, line, values)
+    }
+}
