@@ -26,6 +26,9 @@ pub struct Restore {
     /// Where to keep the database's backup while reading standard input or a backup with uploads [default: the data directory]
     #[arg(long, value_name = "DIR")]
     temp_dir: Option<PathBuf>,
+    /// The file erased-accounts from the previous data directory, so that accounts erased since the backup do not come back
+    #[arg(long, value_name = "FILE")]
+    erased_accounts: Option<PathBuf>,
 }
 
 /// Fills the configured database, which must be empty, and compares it with the backup. An interrupted restore continues where
@@ -42,6 +45,10 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     // Before unpacking, which writes the uploaded files.
     let checked = patiently(eider_storage::check_restorable(&database)).await;
     checked.map_err(|e| not_empty(e, &config))?;
+    if let Some(file) = &restore.erased_accounts {
+        erasure::list::adopt(file, &config.data_directory)
+            .map_err(|e| Failure::usage(format!("--erased-accounts {}: {e}", file.display())))?;
+    }
     let parent = restore.temp_dir.as_ref().unwrap_or(&config.data_directory);
     let scratch = Scratch::new(parent, &config);
     let (file, uploads) = tokio::task::block_in_place(|| input.unpack(&config, &scratch))?;
@@ -51,12 +58,19 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     drop(show);
     let tables = Tables::from(restored.map_err(|e| not_empty(e, &config))?);
     Summary { tables, uploads }.print(global, "restored and verified against the backup");
-    keep_erasures(&config).await
+    keep_erasures(global, &config).await
 }
 
 /// Adds the erasures that are newer than the backup to the database, so that any server that starts on it applies them.
-async fn keep_erasures(config: &Config) -> Result<(), Failure> {
-    if !config.data_directory.join(erasure::list::FILE).exists() {
+async fn keep_erasures(global: &Global, config: &Config) -> Result<(), Failure> {
+    let list = config.data_directory.join(erasure::list::FILE);
+    if !list.exists() {
+        if !global.json {
+            eprintln!(
+                "eider: if you have erased accounts since this backup, copy the previous data directory's list to {}",
+                list.display()
+            );
+        }
         return Ok(());
     }
     let storage = eider_storage::open(&config.storage_config()).await?;

@@ -156,6 +156,18 @@ pub async fn merge(storage: &dyn Storage, directory: &Path) -> Result<u64, Failu
     Ok(added)
 }
 
+/// Adds the entries of another copy, which must exist, to the copy in `directory`. No server may be running.
+///
+/// # Errors
+/// If a file is damaged, or cannot be read or written.
+pub fn adopt(other: &Path, directory: &Path) -> io::Result<()> {
+    File::open(other)?;
+    let path = directory.join(FILE);
+    let mut all = read_file(&path)?;
+    all.extend(read_file(other)?);
+    write_file(&path, &all)
+}
+
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
