@@ -2,9 +2,9 @@
 
 use super::client::PATIENCE;
 use crate::harness::Server;
-use anyhow::{Context, Result, ensure};
-use eider_storage::{Config, PostgresConfig, SqliteConfig};
+use anyhow::{Result, ensure};
 use rusqlite::{Connection, OpenFlags};
+use sqlx::Connection as _;
 use std::time::{Duration, Instant};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -24,23 +24,28 @@ pub async fn wait_for_row(server: &Server, query: &str) -> Result<()> {
     Ok(())
 }
 
-/// Removes an account's keys for all mechanisms except SCRAM-SHA-1.
+/// Removes an account's keys for all mechanisms except SCRAM-SHA-1. The row does not record that, so the host's offer stays the
+/// same for the other scripts on this server.
 pub async fn keep_only_sha1(server: &Server, user: &str) -> Result<()> {
     let config: toml::Table = std::fs::read_to_string(server.config_file())?.parse()?;
     let dsn = config.get("storage").and_then(|storage| storage.get("dsn"));
-    let config = match dsn.and_then(toml::Value::as_str) {
-        Some(dsn) => Config::Postgres(PostgresConfig::new(dsn.to_owned())),
-        None => Config::Sqlite(SqliteConfig::new(
-            server.directory.join("data/eider.sqlite"),
-        )),
+    // The format's version and the SHA-1 keys take 68 bytes, and each absent hash is a zero.
+    let changed = match dsn.and_then(toml::Value::as_str) {
+        Some(dsn) => {
+            let sql = "UPDATE account SET credentials = substr(credentials, 1, 68) || decode('0000', 'hex') WHERE localpart = $1";
+            let mut database = sqlx::PgConnection::connect(dsn).await?;
+            sqlx::query(sql)
+                .bind(user)
+                .execute(&mut database)
+                .await?
+                .rows_affected()
+        }
+        None => {
+            let sql = "UPDATE account SET credentials = CAST(substr(credentials, 1, 68) || x'0000' AS BLOB) WHERE localpart = ?1";
+            let database = Connection::open(server.directory.join("data/eider.sqlite"))?;
+            database.execute(sql, [user])? as u64
+        }
     };
-    let storage = eider_storage::open(&config).await?;
-    let account = storage.account_login(&server.domain, user).await?;
-    let mut account = account.context("no such account")?;
-    (account.credentials.sha256, account.credentials.sha512) = (None, None);
-    storage
-        .account_set_keys(account.id, &account.credentials, &[])
-        .await?;
-    storage.close().await;
+    ensure!(changed == 1, "no such account");
     Ok(())
 }

@@ -167,6 +167,40 @@ async fn an_interrupted_copy_goes_on() {
     );
     let s = eider_storage::open(&to).await.expect("opens");
     s.close().await;
+    // The indexes that a copy builds at its end are those of the migrations.
+    let fresh = server.database("fresh").expect("a database can be made");
+    let s = eider_storage::open(&Config::Postgres(PostgresConfig::new(fresh))).await;
+    s.expect("opens").close().await;
+    let sql =
+        "SELECT indexdef FROM pg_indexes WHERE tablename IN ('archive', 'message_text') ORDER BY 1";
+    let indexes = |database: &str| server.sql(database, sql).expect("reads");
+    assert_eq!(indexes("eider"), indexes("fresh"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_to_sqlite_has_all_indexes_and_reports_its_progress() {
+    let directory = Directory::new();
+    let config = |name: &str| Config::Sqlite(SqliteConfig::new(directory.file(name)));
+    filled(&config("source"), 100).await;
+    let shares = parking_lot::Mutex::new(Vec::new());
+    let progress = |what: &str, done: u64| {
+        if what == eider_storage::PERMILLE {
+            shares.lock().push(done);
+        }
+    };
+    let copied = eider_storage::copy(&config("source"), &config("copy"), &progress).await;
+    copied.expect("copies");
+    let shares = shares.into_inner();
+    assert!(shares.is_sorted() && shares[0] < 100, "{shares:?}");
+    assert_eq!(shares.last(), Some(&1000));
+    let indexes = |name: &str| -> String {
+        let sql = "SELECT group_concat(sql) FROM (SELECT sql FROM sqlite_schema WHERE type = 'index' ORDER BY name)";
+        let database = rusqlite::Connection::open(directory.file(name)).expect("opens");
+        database
+            .query_row(sql, [], |row| row.get(0))
+            .expect("reads")
+    };
+    assert_eq!(indexes("copy"), indexes("source"));
 }
 
 async fn alice_of(s: &Arc<dyn Storage>) -> AccountId {

@@ -213,6 +213,7 @@ macro_rules! conformance {
             stored_hosts::erasing_spares_other_hosts,
             groups::members_stay_due_until_the_last_change_is_applied, groups::a_batch_gives_each_roster_change_its_version,
             groups::a_search_finds_the_listed_and_fellow_members,
+            accounts::enabled_accounts_that_lack_keys_are_counted,
             captchas::a_captcha_has_one_attempt_until_it_expires,
             reports::the_newest_reports_stay,
             transfers::reservations_never_exceed_a_quota,

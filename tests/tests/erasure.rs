@@ -1,0 +1,150 @@
+//! `eider user erase`: what is left in the database, and what a restore brings back.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use eider_tests::harness::{Cluster, Kind, Server};
+use eider_tests::scripts::client::{Client, PATIENCE, Way};
+use eider_tests::scripts::run::PASSWORD;
+use tokio::task::block_in_place;
+
+use crate::commands::{logged, refused, run};
+
+const ROOM: &str = "r@conference.localhost";
+const AGAIN: &str = "erased an account again";
+/// Anna's nickname, resource and text.
+const TRACES: [&str; 3] = ["nightingale", "annas-desk", "unmistakable"];
+
+/// Lets anna write in bert's room, and returns a backup of that.
+async fn backup_with_anna(server: &Server) -> Result<PathBuf> {
+    let users = ["anna", "bert"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    run(
+        server,
+        &format!("room create {ROOM} --owner bert@localhost"),
+        "",
+    )
+    .await?;
+    let [nick, resource, text] = TRACES;
+    let mut anna = Client::log_in(Way::Direct, server, ("anna", PASSWORD), resource).await?;
+    let stanzas = format!(
+        "<presence to='{ROOM}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>\
+         <message type='groupchat' to='{ROOM}' id='m'><body>{text}</body></message>"
+    );
+    anna.send(stanzas.as_bytes()).await?;
+    anna.until(|node| node.attr("id") == Some("m")).await?;
+    let backup = server.directory.join("backup");
+    run(server, &format!("backup {}", backup.display()), "").await?;
+    Ok(backup)
+}
+
+fn list(server: &Server) -> PathBuf {
+    server.directory.join("data/erased-accounts")
+}
+
+fn has_no_traces(file: &Path) -> Result<()> {
+    let bytes = std::fs::read(file)?;
+    let text = String::from_utf8_lossy(&bytes);
+    for trace in TRACES {
+        ensure!(!text.contains(trace), "{trace} is still readable");
+    }
+    let sql = "SELECT 1 FROM archive WHERE peer = 'anna@localhost'";
+    ensure!(!rusqlite::Connection::open(file)?.prepare(sql)?.exists([])?);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_erased_account_stays_erased_after_a_restore() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let backup = backup_with_anna(&server).await?;
+    ensure!(has_no_traces(&backup).is_err());
+    let said = run(&server, "user erase anna@localhost --room-messages", "").await?;
+    ensure!(said.contains("(messages: 1, rooms: 1)"), "{said}");
+    ensure!(said.contains("other people's archives"), "{said}");
+    server.terminate()?;
+    let file = server.directory.join("data/eider.sqlite");
+    has_no_traces(&file)?;
+    ensure!(!std::fs::read_to_string(list(&server))?.contains("anna"));
+
+    let kept = server.directory.join("kept");
+    std::fs::rename(list(&server), &kept)?;
+    std::fs::remove_file(&file)?;
+    let restore = format!(
+        "restore {} --erased-accounts {}",
+        backup.display(),
+        kept.display()
+    );
+    refused(&server, &format!("{restore}.none"), "--erased-accounts").await?;
+    run(&server, &restore, "").await?;
+    server.run()?;
+    logged(&server, AGAIN, 1).await?;
+    let left = run(&server, "user list --names", "").await?;
+    ensure!(left == "bert@localhost\n", "{left}");
+    server.terminate()?;
+    has_no_traces(&file)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_later_account_of_the_same_name_is_kept() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let users = ["anna", "bert"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    run(&server, "user erase anna@localhost", "").await?;
+    server.add_accounts(&users[..1], PASSWORD).await?;
+    server.terminate()?;
+    let file = server.directory.join("data/eider.sqlite");
+    let before = server.directory.join("before");
+    std::fs::copy(&file, &before)?;
+    run(&server, "user erase bert@localhost", "").await?;
+    // A database that knows neither erasure, and was not restored by `eider restore`.
+    std::fs::rename(&before, &file)?;
+    let sql = "DELETE FROM erasure;
+               CREATE TRIGGER delayed BEFORE DELETE ON account BEGIN SELECT RAISE(ABORT, 'not yet'); END";
+    rusqlite::Connection::open(&file)?.execute_batch(sql)?;
+    server.run()?;
+    // Nobody can log in to the account, however long its erasure takes.
+    let login = Client::log_in(Way::Direct, &server, ("bert", PASSWORD), "desk").await;
+    let refusal = login.err().context("bert has logged in")?.to_string();
+    ensure!(refusal.contains("account-disabled"), "{refusal}");
+    Client::log_in(Way::Direct, &server, ("anna", PASSWORD), "desk").await?;
+    server.terminate()?;
+    rusqlite::Connection::open(&file)?.execute_batch("DROP TRIGGER delayed")?;
+    server.run()?;
+    // Accounts are searched in the order of their names.
+    logged(&server, AGAIN, 1).await?;
+    let left = run(&server, "user list --names", "").await?;
+    ensure!(left == "anna@localhost\n", "{left}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_member_keeps_the_list() -> Result<()> {
+    let cluster = Cluster::start(2, "")?;
+    let backup = backup_with_anna(&cluster.members[0]).await?;
+    let keeper = block_in_place(|| cluster.agreed())?;
+    let (keeper, other) = (&*cluster.members[keeper], &*cluster.members[1 - keeper]);
+    run(other, "user erase anna@localhost --room-messages", "").await?;
+    let began = Instant::now();
+    while !list(other).exists() {
+        ensure!(began.elapsed() < PATIENCE, "{}", other.log_of_run());
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    let dsn = cluster.database.database("restored")?;
+    for member in &cluster.members {
+        member.kill();
+        member.change_config(&format!("storage.dsn = '{dsn}'"))?;
+    }
+    // The member that did the erasure has lost its copy.
+    std::fs::remove_file(list(keeper))?;
+    run(keeper, &format!("restore {}", backup.display()), "").await?;
+    block_in_place(|| cluster.run(&[0, 1]))?;
+    let began = Instant::now();
+    let traces = "SELECT (SELECT count(*) FROM account WHERE localpart = 'anna')
+                  + (SELECT count(*) FROM archive WHERE peer = 'anna@localhost') + (SELECT count(*) FROM message_text)";
+    while cluster.database.sql("restored", traces)? != "0" {
+        ensure!(began.elapsed() < 4 * PATIENCE, "{}", keeper.log_of_run());
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
+    Ok(())
+}
