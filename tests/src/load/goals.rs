@@ -8,7 +8,7 @@ use super::report::{Report, Row};
 use super::scenario::hop::AT_HOME;
 use super::scenario::idle::BY_WEBSOCKET;
 use super::scenario::ready::{READY, RESIDENT, with_rooms};
-use super::scenario::{console, federation, file_proxy, homes, pubsub, reconnect, room};
+use super::scenario::{console, federation, file_proxy, homes, pubsub, reconnect, restore, room};
 use super::server::Engine;
 
 /// One goal and what the run says about it.
@@ -148,14 +148,18 @@ pub fn goals(report: &Report) -> Vec<Goal> {
     rooms(&mut found, cpu, value);
     subscribers(&mut found, cpu, value);
     servers(&mut found, cpu, value);
-    consoles(&mut found, value);
+    ratios(&mut found, value);
     found.goals
 }
 
-fn consoles(found: &mut Found<'_>, value: Figure) {
+fn ratios(found: &mut Found<'_>, value: Figure) {
     let report = found.report;
     for row in &report.rows {
-        for (ratio, bound) in [(console::CHAT_RATIO, 1.05), (console::PAGE_RATIO, 1.5)] {
+        for (ratio, bound) in [
+            (console::CHAT_RATIO, 1.05),
+            (console::PAGE_RATIO, 1.5),
+            (restore::RATIO, 3.0),
+        ] {
             if row.scenario.ends_with(ratio) {
                 found.at_most("times", &row.scenario, value, bound);
             }

@@ -99,6 +99,8 @@ pub enum Scenario {
     Cloud,
     /// Chat with ten open consoles and a scrape each second, and the accounts page with few and with many accounts.
     Console,
+    /// The time of a restore against that of the backup.
+    Restore,
     /// Chat while a member joins, and while the members' store makes snapshots.
     Disturbed,
 }
@@ -185,6 +187,9 @@ pub struct RunOptions {
     /// Numbers of accounts with which the accounts page is measured.
     #[arg(long, value_delimiter = ',', default_values_t = [1_000, 1_000_000])]
     pub accounts: Vec<u32>,
+    /// Messages in the database that is backed up and restored.
+    #[arg(long, default_value_t = 1_000_000)]
+    pub backup_messages: u32,
     /// Print rows as JSON instead of a table.
     #[arg(long)]
     pub json: bool,

@@ -65,6 +65,7 @@ async fn whole(options: &RunOptions) -> Result<()> {
         Scenario::PrivateRoom,
         Scenario::Federation,
         Scenario::Console,
+        Scenario::Restore,
     ];
     let on_postgres = options.engine.contains(&Engine::Postgres)
         && archives.iter().any(|archives| chosen.contains(archives));

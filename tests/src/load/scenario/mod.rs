@@ -22,6 +22,7 @@ pub mod proxy;
 pub mod pubsub;
 pub mod ready;
 pub mod reconnect;
+pub mod restore;
 pub mod room;
 pub mod storm;
 pub mod web;
@@ -72,6 +73,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Proxy => proxy::measure(run).await,
         Scenario::Cloud => cloud::measure(run).await,
         Scenario::Console => console::measure(run).await,
+        Scenario::Restore => restore::measure(run).await,
         Scenario::Disturbed => disturbed::measure(run).await,
     }
 }
