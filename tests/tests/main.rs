@@ -10,6 +10,7 @@ mod check;
 mod cloud;
 mod cluster;
 mod commands;
+mod compare;
 mod console;
 mod cost;
 mod database_away;

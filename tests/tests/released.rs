@@ -61,6 +61,7 @@ async fn find(server: &Server, folder: &Path) -> Result<()> {
     let text = std::fs::read_to_string(folder.join("people.script"))?;
     let mut run = Run {
         servers: &[server],
+        remote: None,
         way: Way::default(),
         turns: 0,
         values: Values::from([("host".to_owned(), server.domain.clone())]),

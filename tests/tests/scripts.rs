@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::postgres::Postgres;
-use eider_tests::harness::{Cluster, Kind, Server, repository};
+use eider_tests::harness::{Cluster, Kind, Server};
 use eider_tests::scripts::client::Way;
 use eider_tests::scripts::options::{self, Options, Pass};
 use eider_tests::scripts::{Script, control, parse, run};
@@ -91,22 +91,6 @@ async fn with_different_homes(case: &Case, member: &Server) -> Result<usize> {
         }
     }
     anyhow::bail!("no accounts with different homes were found")
-}
-
-fn load() -> Result<Vec<Script>> {
-    let mut paths = Vec::new();
-    for entry in std::fs::read_dir(repository().join("tests/scripts"))? {
-        let path = entry?.path();
-        if path.extension().is_some_and(|ending| ending == "script") {
-            paths.push(path);
-        }
-    }
-    paths.sort();
-    let mut scripts = Vec::new();
-    for path in paths {
-        scripts.extend(parse::load(&path)?);
-    }
-    Ok(scripts)
 }
 
 fn has_step(script: &Script, steps: &[&str]) -> bool {
@@ -274,7 +258,7 @@ async fn main() -> Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let mut all_passed = true;
-    for (pass, cases) in plan(&load()?, &options)? {
+    for (pass, cases) in plan(&parse::load_all()?, &options)? {
         if options.list {
             println!("{}: test", pass.name());
         } else {

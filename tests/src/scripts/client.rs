@@ -1,6 +1,8 @@
 //! A client of protocol scripts: the login, and stanzas as they come.
 
+use super::run::PASSWORD;
 use super::sasl2::ChannelBindings;
+use super::transcript::Recorder;
 use super::xml::{self, Item, Node};
 use super::{bosh, component, websocket};
 use crate::harness::Server;
@@ -69,6 +71,9 @@ pub struct Client {
     pub log: Vec<String>,
     pub domain: String,
     pub user: String,
+    /// The password for the logins of scripts.
+    pub(super) password: String,
+    pub(super) recorder: Option<Recorder>,
     pub jid: String,
     pub management: Management,
     pub features: Option<Node>,
@@ -82,7 +87,8 @@ pub struct Client {
     /// Whether its stream header names its account after TLS, as XEP-0484 §4.1 requires.
     pub sends_from: bool,
     pub(super) bindings: ChannelBindings,
-    /// The rooms of its own host that it is in.
+    /// The room service of its own host, and the rooms there that it is in.
+    pub(super) room_service: String,
     rooms: BTreeSet<String>,
 }
 
@@ -170,6 +176,8 @@ impl Client {
             log: Vec::new(),
             domain: domain.to_owned(),
             user: String::new(),
+            password: PASSWORD.to_owned(),
+            recorder: None,
             jid: String::new(),
             management: Management::default(),
             features: None,
@@ -179,6 +187,7 @@ impl Client {
             answers_pings: false,
             sends_from: false,
             bindings: ChannelBindings::default(),
+            room_service: format!("conference.{domain}"),
             rooms: BTreeSet::new(),
         }
     }
@@ -231,6 +240,9 @@ impl Client {
     pub async fn send(&mut self, bytes: &[u8]) -> Result<()> {
         let text = String::from_utf8_lossy(bytes);
         self.log.push(format!("> {}", shorten(&text)));
+        if let Some(recorder) = &self.recorder {
+            recorder.sent(&text);
+        }
         self.write(bytes).await
     }
 
@@ -274,6 +286,9 @@ impl Client {
         let deadline = Instant::now() + patience;
         loop {
             if let Some(item) = xml::take(&mut self.buffer)? {
+                if let Some(recorder) = &self.recorder {
+                    recorder.received(&item);
+                }
                 if let Item::Node(node) = &item
                     && self.answers_pings
                     && let Some(pong) = component::pong(node)
@@ -330,7 +345,7 @@ impl Client {
             return;
         };
         let is_own = x.children().any(|one| one.attr("code") == Some("110"));
-        if is_own && room.ends_with(&format!("@conference.{}", self.domain)) {
+        if is_own && room.ends_with(&format!("@{}", self.room_service)) {
             match node.attr("type") {
                 None => self.rooms.insert(room.to_owned()),
                 Some(_) => self.rooms.remove(room),

@@ -5,6 +5,7 @@
 pub mod bosh;
 pub mod checks;
 pub mod client;
+pub mod compare;
 pub mod component;
 pub mod control;
 pub mod database;
@@ -15,6 +16,8 @@ pub mod pattern;
 pub mod run;
 pub mod sasl2;
 pub mod steps;
+pub mod tolerance;
+pub mod transcript;
 pub mod websocket;
 pub mod xml;
 

@@ -2,6 +2,7 @@
 
 use super::client::Way;
 use super::elsewhere;
+use crate::harness::repository;
 use anyhow::{Context, Result, bail, ensure};
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -52,6 +53,23 @@ struct File {
     common: Vec<Line>,
     definitions: HashMap<String, Definition>,
     rows: Vec<Line>,
+}
+
+/// Reads the cases of all files in `tests/scripts/`.
+pub fn load_all() -> Result<Vec<Script>> {
+    let mut paths = Vec::new();
+    for entry in std::fs::read_dir(repository().join("tests/scripts"))? {
+        let path = entry?.path();
+        if path.extension().is_some_and(|ending| ending == "script") {
+            paths.push(path);
+        }
+    }
+    paths.sort();
+    let mut scripts = Vec::new();
+    for path in paths {
+        scripts.extend(load(&path)?);
+    }
+    Ok(scripts)
 }
 
 /// Reads a file into its cases.

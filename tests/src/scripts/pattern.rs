@@ -4,6 +4,7 @@
 //! more children and attributes; a top-level `to`, `xml:lang`, `<stanza-id/>`, and an iq's `from`, count only if mentioned.
 //! `{name}` in an attribute or text stands for a known value, or takes the value it meets; `{any}` matches anything.
 
+use super::tolerance::Tolerance;
 use super::xml::{Content, Node};
 use std::collections::HashMap;
 
@@ -13,13 +14,29 @@ const STANZA_ID: &str = "urn:xmpp:sid:0";
 
 /// Compares; on success new values are in `values`, on failure the first difference is told.
 pub fn matches(expected: &Node, got: &Node, values: &mut Values) -> Result<(), String> {
+    matches_within(&Tolerance::default(), expected, got, values)
+}
+
+/// The same, apart from the differences that `tolerance` allows.
+pub fn matches_within(
+    tolerance: &Tolerance,
+    expected: &Node,
+    got: &Node,
+    values: &mut Values,
+) -> Result<(), String> {
     let mut trial = values.clone();
-    compare(expected, got, &mut trial, true)?;
+    compare(tolerance, expected, got, &mut trial, true)?;
     *values = trial;
     Ok(())
 }
 
-fn compare(expected: &Node, got: &Node, values: &mut Values, top: bool) -> Result<(), String> {
+fn compare(
+    tolerance: &Tolerance,
+    expected: &Node,
+    got: &Node,
+    values: &mut Values,
+    top: bool,
+) -> Result<(), String> {
     if expected.name != got.name || expected.ns != got.ns {
         return Err(format!(
             "expected <{} xmlns='{}'>, got <{} xmlns='{}'>",
@@ -30,8 +47,8 @@ fn compare(expected: &Node, got: &Node, values: &mut Values, top: bool) -> Resul
         .content
         .iter()
         .any(|part| matches!(part, Content::Text(text) if text.trim() == "..."));
-    attributes(expected, got, values, top || open)?;
-    text(expected, got, values, open)?;
+    attributes(tolerance, expected, got, values, top || open)?;
+    text(tolerance, expected, got, values, open)?;
     let wanted: Vec<&Node> = expected.children().collect();
     let ids_matter = wanted.iter().any(|node| node.is("stanza-id", STANZA_ID));
     let present: Vec<&Node> = got
@@ -39,8 +56,9 @@ fn compare(expected: &Node, got: &Node, values: &mut Values, top: bool) -> Resul
         .filter(|node| !top || ids_matter || !node.is("stanza-id", STANZA_ID))
         .collect();
     let mut used = vec![false; present.len()];
-    children(&wanted, &present, &mut used, values)?;
-    if let Some(extra) = used.iter().position(|used| !used).filter(|_| !open) {
+    children(tolerance, &wanted, &present, &mut used, values)?;
+    let is_unexpected = |at: &usize| !open && !used[*at] && !tolerance.allows_element(present[*at]);
+    if let Some(extra) = (0..present.len()).find(is_unexpected) {
         return Err(format!(
             "not expected in <{}>: {}",
             got.name, present[extra]
@@ -50,23 +68,28 @@ fn compare(expected: &Node, got: &Node, values: &mut Values, top: bool) -> Resul
 }
 
 fn attributes(
+    tolerance: &Tolerance,
     expected: &Node,
     got: &Node,
     values: &mut Values,
     lenient: bool,
 ) -> Result<(), String> {
     for (key, pattern) in &expected.attrs {
+        let is_optional = tolerance.waives_attribute(expected, key, pattern);
         let Some(value) = got.attr(key) else {
+            if is_optional {
+                continue;
+            }
             return Err(format!("<{}> lacks {key}='{pattern}'", got.name));
         };
-        if !fits(pattern, value, values) {
+        if !fits(pattern, value, values) && !is_optional && !tolerance.equates(pattern, value) {
             let (name, pattern) = (&got.name, resolved(pattern, values));
             return Err(format!("<{name}> has {key}='{value}', not '{pattern}'"));
         }
     }
     for (key, value) in &got.attrs {
         let addressed = key == "to" || key == "xml:lang" || (key == "from" && got.name == "iq");
-        let free = lenient && addressed;
+        let free = (lenient && addressed) || tolerance.allows_attribute(got, key, value);
         if expected.attr(key).is_none() && !free && !has_dots(expected) {
             return Err(format!("<{}> has unexpected {key}='{value}'", got.name));
         }
@@ -78,10 +101,16 @@ fn has_dots(node: &Node) -> bool {
     node.text().trim() == "..."
 }
 
-fn text(expected: &Node, got: &Node, values: &mut Values, open: bool) -> Result<(), String> {
+fn text(
+    tolerance: &Tolerance,
+    expected: &Node,
+    got: &Node,
+    values: &mut Values,
+    open: bool,
+) -> Result<(), String> {
     let pattern = expected.text();
     let (pattern, value) = (pattern.trim(), got.text());
-    if open || fits(pattern, value.trim(), values) {
+    if open || fits(pattern, value.trim(), values) || tolerance.equates(pattern, value.trim()) {
         return Ok(());
     }
     let (name, pattern) = (&got.name, resolved(pattern, values));
@@ -93,6 +122,7 @@ fn text(expected: &Node, got: &Node, values: &mut Values, open: bool) -> Result<
 
 /// Gives every wanted child one of those present, trying others where a first choice does not work out.
 fn children(
+    tolerance: &Tolerance,
     wanted: &[&Node],
     present: &[&Node],
     used: &mut Vec<bool>,
@@ -108,14 +138,14 @@ fn children(
             continue;
         }
         let mut trial = values.clone();
-        match compare(first, candidate, &mut trial, false) {
+        match compare(tolerance, first, candidate, &mut trial, false) {
             Err(why) if candidate.name == first.name && !deeper && first.name != "feature" => {
                 reason = why;
             }
             Err(_) => {}
             Ok(()) => {
                 used[at] = true;
-                match children(rest, present, used, &mut trial) {
+                match children(tolerance, rest, present, used, &mut trial) {
                     Ok(()) => {
                         *values = trial;
                         return Ok(());
@@ -129,11 +159,14 @@ fn children(
             }
         }
     }
+    if !deeper && tolerance.waives_element(first) {
+        return children(tolerance, rest, present, used, values);
+    }
     Err(reason)
 }
 
 /// The pattern with its known placeholders filled in, for messages.
-fn resolved(pattern: &str, values: &Values) -> String {
+pub(super) fn resolved(pattern: &str, values: &Values) -> String {
     let mut out = pattern.to_owned();
     for (key, value) in values {
         out = out.replace(&format!("{{{key}}}"), value);

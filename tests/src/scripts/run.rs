@@ -1,6 +1,7 @@
 //! Running protocol scripts: who is connected, what is known, and what became of each step.
 
 use super::client::{Client, PATIENCE, Received, SM, Way};
+use super::compare::remote::Stage;
 use super::parse::{Script, Step};
 use super::pattern::{self, Values};
 use super::{control, steps, xml};
@@ -27,6 +28,8 @@ pub struct Exchange {
 pub struct Run<'a> {
     /// All that are one service; commands and new clients go to each in turn.
     pub servers: &'a [&'a Server],
+    /// The user's server, which takes the place of `servers` in a comparison.
+    pub remote: Option<&'a Stage<'a>>,
     /// How clients connect where the script does not say.
     pub way: Way,
     /// How often a server was chosen.
@@ -77,6 +80,7 @@ pub async fn observe(
     let clients = BTreeMap::new();
     let mut run = Run {
         servers,
+        remote: None,
         way: script.way,
         turns: number,
         values,
@@ -109,6 +113,14 @@ impl<'a> Run<'a> {
     pub fn server(&mut self) -> &'a Server {
         self.turns += 1;
         self.servers[self.turns % self.servers.len()]
+    }
+
+    /// Connects as `user`. `who` is the client's name in the script.
+    pub async fn connect(&mut self, way: Way, who: &str, user: &str) -> Result<Client> {
+        match self.remote {
+            Some(stage) => stage.connect(who, user).await,
+            None => Client::connect_by(way, self.server(), user).await,
+        }
     }
 
     pub fn client(&mut self, name: &str) -> Result<&mut Client> {

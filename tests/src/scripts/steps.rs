@@ -348,7 +348,7 @@ pub async fn log_in(run: &mut Run<'_>, who: &str, options: &[&str]) -> Result<()
         Way::Starttls if login.direct => Way::Direct,
         way => way,
     };
-    let mut client = Client::connect_by(way, run.server(), &user).await?;
+    let mut client = run.connect(way, who, &user).await?;
     let outcome = enter(&mut client, resource, &login).await;
     run.values.insert(who.to_owned(), client.jid.clone());
     // A login that goes no further has none: the session before it is still to be resumed.
@@ -380,7 +380,8 @@ async fn enter(client: &mut Client, resource: &str, login: &Login) -> Result<()>
     if login.until == "secured" {
         return Ok(());
     }
-    client.authenticate(PASSWORD).await?;
+    let password = client.password.clone();
+    client.authenticate(&password).await?;
     if login.until == "authenticated" {
         return Ok(());
     }
@@ -414,7 +415,7 @@ async fn resume(run: &mut Run<'_>, who: &str, old: &str, h: Option<u32>) -> Resu
     before.cut();
     let (account, resource) = who.split_once('/').context("no resource")?;
     let user = run.values[&format!("{account}.user")].clone();
-    let mut client = Client::connect_by(run.way, run.server(), &user).await?;
+    let mut client = run.connect(run.way, who, &user).await?;
     let login = Login::parse(&["until", "authenticated"])?;
     enter(&mut client, resource, &login).await?;
     let mut management = before.management.clone();
@@ -443,7 +444,7 @@ async fn friends(run: &mut Run<'_>, a: &str, b: &str) -> Result<()> {
     let mut pair = Vec::new();
     for name in [a, b] {
         let user = run.values[&format!("{name}.user")].clone();
-        let mut client = Client::connect_by(run.way, run.server(), &user).await?;
+        let mut client = run.connect(run.way, name, &user).await?;
         let login = Login::parse(&["no", "presence"])?;
         enter(&mut client, "friends", &login).await?;
         pair.push(client);

@@ -107,6 +107,7 @@ async fn register<'a>(servers: &'a [&'a Server], mut users: Vec<String>) -> Resu
     let known = [("host", "localhost"), ("push.localhost", "push.localhost")];
     let mut run = Run {
         servers,
+        remote: None,
         way: Default::default(),
         turns: 0,
         values: known
