@@ -158,6 +158,8 @@ pub struct Commit {
     pub push_due: Vec<PushDue>,
     /// Events about these messages, for hooks.
     pub hook_events: Vec<HookEvent>,
+    /// For imported messages, the old id of each row; otherwise empty. An id that its owner already has fails the commit.
+    pub imported_ids: Vec<String>,
 }
 
 impl Commit {

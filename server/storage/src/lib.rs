@@ -25,6 +25,7 @@ mod groups;
 mod heads;
 mod hooks;
 mod idempotency;
+mod imports;
 mod invitations;
 mod ledger;
 mod maintenance;
@@ -83,6 +84,7 @@ pub use error::Error;
 pub use groups::{GroupProgress, Groups, SharedGroup};
 pub use hooks::{HookBacklog, HookEvent, HookEvents};
 pub use idempotency::{Attempt, EarlierAttempt, Idempotency};
+pub use imports::{ImportMark, ImportPlace, Imports, NO_OWNER};
 pub use invitations::{InvitationKind, InvitationRecord, Invitations, PendingContact};
 pub use maintenance::{
     Description, Finding, Maintenance, PoolState, Progress, TableCount, UpkeepTurn,
@@ -139,6 +141,7 @@ pub trait Storage:
     + Erasures
     + HookEvents
     + Idempotency
+    + Imports
     + Invitations
     + MetricRows
     + Outbox
@@ -174,6 +177,7 @@ impl<T> Storage for T where
         + Erasures
         + HookEvents
         + Idempotency
+        + Imports
         + Invitations
         + MetricRows
         + Outbox

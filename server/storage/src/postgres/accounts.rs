@@ -360,13 +360,17 @@ async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
 
 /// Deletes some of a removed account's archive; 0: nothing is left, and its mark is gone.
 pub(super) async fn remove_step(lease: &mut Lease, id: AccountId) -> Result<u64, Error> {
-    let gone = delete_rows(lease, id, "true", 0, &[], REMOVE_STEP_ROWS).await?;
-    if gone.0 == 0 {
+    let (mut gone, _) = delete_rows(lease, id, "true", 0, &[], REMOVE_STEP_ROWS).await?;
+    for sql in crate::imports::ON_REMOVAL {
+        let step = sqlx::query(sql).bind(id.0).bind(REMOVE_STEP_ROWS);
+        gone += lease.execute(step).await?;
+    }
+    if gone == 0 {
         lease
             .execute(sqlx::query("DELETE FROM removed_account WHERE id = $1").bind(id.0))
             .await?;
     }
-    Ok(gone.0)
+    Ok(gone)
 }
 
 /// Deletes an owner's oldest rows under a condition over `$2` and the ranges `$3` to `$4`, releasing their messages, at

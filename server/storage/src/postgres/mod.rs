@@ -17,6 +17,7 @@ mod hooks;
 mod hosts;
 mod idempotency;
 mod ids;
+mod imports;
 mod invitations;
 mod latency;
 mod lock;

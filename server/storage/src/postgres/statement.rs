@@ -48,6 +48,7 @@ pub(super) fn build(
         arguments: PgArguments::default(),
     };
     add_rows(&mut builder, batch, places)?;
+    super::imports::add(&mut builder, batch, places)?;
     add_owners(&mut builder, batch)?;
     add_resend_keys(&mut builder, batch)?;
     outbox::add(&mut builder, batch, cleared)?;
@@ -127,7 +128,9 @@ fn add_rows(builder: &mut Builder, batch: &Commit, places: &Places) -> Result<()
         .map(|row| row.at)
         .max()
         .unwrap_or_default();
-    let month = builder.add(month_of(newest))?;
+    // Past months have no partitions, so imported history goes to that of copies.
+    let is_history = Position(rows.pos[0]).is_imported();
+    let month = builder.add(if is_history { 0 } else { month_of(newest) })?;
     add_messages(
         builder,
         batch,

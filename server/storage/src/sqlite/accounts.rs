@@ -382,12 +382,16 @@ pub(super) fn remove_step(connection: &Connection, id: AccountId) -> Result<u64,
     for pos in &rows {
         delete_row(connection, id, *pos)?;
     }
-    if rows.is_empty() {
+    let mut gone = rows.len();
+    for sql in crate::imports::ON_REMOVAL {
+        gone += execute(connection, sql, params![id.0, REMOVE_STEP_ROWS])?;
+    }
+    if gone == 0 {
         execute(
             connection,
             "DELETE FROM removed_account WHERE id = ?1",
             [id.0],
         )?;
     }
-    Ok(rows.len() as u64)
+    Ok(gone as u64)
 }

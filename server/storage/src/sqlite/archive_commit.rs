@@ -23,8 +23,7 @@ pub(super) fn commit(
     if let Some(set_back) = state.heads.take_set_back() {
         note_step(connection, set_back)?;
     }
-    let ids = insert_messages(connection, state, batch, &places)?;
-    insert_rows(connection, batch, &places, &ids)?;
+    insert(connection, state, batch, &places)?;
     for (owner, watermark) in &batch.watermarks {
         execute(
             connection,
@@ -53,6 +52,24 @@ pub(super) fn commit(
         .iter()
         .map(|place| place.map_or(Position(0), |(pos, _)| pos))
         .collect())
+}
+
+/// Writes a batch's messages, and its rows at these places.
+pub(super) fn insert(
+    connection: &Connection,
+    state: &mut WriterState,
+    batch: &Commit,
+    places: &[Place],
+) -> Result<(), Error> {
+    let ids = insert_messages(connection, state, batch, places)?;
+    insert_rows(connection, batch, places, &ids)?;
+    for ((id, row), place) in batch.imported_ids.iter().zip(&batch.rows).zip(places) {
+        if let Some((pos, _)) = place {
+            let sql = "INSERT INTO imported_id (owner, id, pos) VALUES (?1, ?2, ?3)";
+            execute(connection, sql, params![row.owner.0, id, pos.0])?;
+        }
+    }
+    Ok(())
 }
 
 fn bury(connection: &Connection, tombstone: &Tombstone) -> Result<(), Error> {

@@ -35,6 +35,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0027_groups.sql"),
     include_str!("../../migrations/sqlite/0028_moderation.sql"),
     include_str!("../../migrations/sqlite/0029_missing_keys_and_erasures.sql"),
+    include_str!("../../migrations/sqlite/0030_imports.sql"),
 ];
 
 /// The newest migration known.

@@ -12,6 +12,7 @@ mod erasures;
 mod groups;
 mod hooks;
 mod idempotency;
+mod imports;
 mod invitations;
 pub(crate) mod maintenance;
 mod metric_history;

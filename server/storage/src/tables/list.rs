@@ -64,6 +64,26 @@ pub(crate) const TABLES: &[Table] = &[
         columns: &[("entry", Text), ("is_due", Integer)],
     },
     Table {
+        name: "imported_owner",
+        key: 1,
+        columns: &[("owner", Integer), ("next_pos", Integer)],
+    },
+    Table {
+        name: "imported_id",
+        key: 2,
+        columns: &[("owner", Integer), ("id", Text), ("pos", Integer)],
+    },
+    Table {
+        name: "imported_mark",
+        key: 2,
+        columns: &[
+            ("owner", Integer),
+            ("key", Text),
+            ("digest", Bytes),
+            ("pass", Integer),
+        ],
+    },
+    Table {
         name: "removed_account",
         key: 1,
         columns: &[("id", Integer)],

@@ -1,0 +1,104 @@
+//! What an import from another server records: the old ids of messages, and a digest of everything else that it has stored.
+
+use async_trait::async_trait;
+
+use crate::{AccountId, Commit, Error, Position, Timestamp};
+
+impl Position {
+    /// The first position of imported history. Live rows on SQLite start at 1, and never get this far.
+    pub const FIRST_IMPORTED: Position = Position(1 << 49);
+    /// The last one. Live rows on PostgreSQL start at the time in microseconds, which is above it.
+    pub const LAST_IMPORTED: Position = Position(1 << 50);
+
+    /// Whether it is in the range of imported history.
+    pub fn is_imported(self) -> bool {
+        (Position::FIRST_IMPORTED..=Position::LAST_IMPORTED).contains(&self)
+    }
+}
+
+/// The owner of marks that outlast the account or room which they describe.
+pub const NO_OWNER: AccountId = AccountId(0);
+
+/// The digest of a value that an import has stored, under a key of the server's choice.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ImportMark {
+    pub key: String,
+    pub digest: Vec<u8>,
+}
+
+/// Where an owner's imported history continues. Times must not decrease with positions, which bounds the times of its rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ImportPlace {
+    pub next: Position,
+    /// The time of the row before it.
+    pub not_before: Timestamp,
+    /// The time of the first row after the range, if there is one.
+    pub not_after: Option<Timestamp>,
+}
+
+/// The records of imports. They are removed with their owner.
+#[async_trait]
+pub trait Imports {
+    /// Those of these marks that exist.
+    async fn import_marks(
+        &self,
+        owner: AccountId,
+        keys: &[String],
+    ) -> Result<Vec<ImportMark>, Error>;
+
+    /// The marks after the key `after` that the pass `pass` has not written, in the order of their keys, at most `limit`.
+    async fn import_stale(
+        &self,
+        owner: AccountId,
+        pass: i64,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<ImportMark>, Error>;
+
+    /// Writes marks for the pass `pass`. An empty digest removes its mark. Each key may occur only once.
+    async fn import_mark(
+        &self,
+        owner: AccountId,
+        pass: i64,
+        marks: &[ImportMark],
+    ) -> Result<(), Error>;
+
+    /// Where history continues. The first call moves the owner's next live position above the range of imported history.
+    async fn import_place(&self, owner: AccountId) -> Result<ImportPlace, Error>;
+
+    /// Stores the messages, rows and [`Commit::imported_ids`] of one owner from the position `first` on, with the times that
+    /// they have, and raises the watermark. `Conflict` if history no longer continues there, or the owner is gone.
+    async fn import_history(
+        &self,
+        owner: AccountId,
+        first: Position,
+        history: Commit,
+        acked_up_to: Position,
+    ) -> Result<(), Error>;
+
+    /// The positions of those of these ids that were imported, also if their rows have been deleted since.
+    async fn import_positions(
+        &self,
+        owner: AccountId,
+        ids: &[String],
+    ) -> Result<Vec<(String, Position)>, Error>;
+
+    /// Ends the delivery debt of an imported message, and forgets its id, so that a later pass can bring it again.
+    async fn import_withdraw(&self, owner: AccountId, id: &str) -> Result<(), Error>;
+}
+
+pub(crate) const MOVED_ON: Error = Error::Conflict("the imported history has changed");
+
+/// The place of each row of a history that starts at `first`.
+pub(crate) fn places(first: Position, history: &Commit) -> Vec<Option<(Position, Timestamp)>> {
+    let rows = history.rows.iter().zip(first.0..);
+    rows.map(|(row, pos)| Some((Position(pos), row.at)))
+        .collect()
+}
+
+/// Statements that each delete at most `$2` rows of the removed owner `$1`.
+pub(crate) const ON_REMOVAL: [&str; 3] = [
+    "DELETE FROM imported_id WHERE owner = $1 AND id IN (SELECT id FROM imported_id WHERE owner = $1 LIMIT $2)",
+    "DELETE FROM imported_mark WHERE owner = $1 AND key IN (SELECT key FROM imported_mark WHERE owner = $1 LIMIT $2)",
+    "DELETE FROM imported_owner WHERE owner IN (SELECT owner FROM imported_owner WHERE owner = $1 LIMIT $2)",
+];

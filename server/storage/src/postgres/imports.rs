@@ -1,0 +1,193 @@
+//! The records of imports on PostgreSQL. History is written beside the archive writer, so that messages do not wait for it.
+
+use async_trait::async_trait;
+use sqlx::AssertSqlSafe;
+use sqlx::postgres::PgRow;
+
+use super::outbox::Cleared;
+use super::pool::Lease;
+use super::statement::{self, Builder, Places};
+use super::writer::BLOCK_MESSAGES;
+use super::{Postgres, get, scalar};
+use crate::imports::{MOVED_ON, places};
+use crate::{AccountId, Commit, Error, ImportMark, ImportPlace, Imports, Position, Timestamp};
+
+fn mark(row: &PgRow) -> Result<ImportMark, Error> {
+    Ok(ImportMark {
+        key: get(row, 0)?,
+        digest: get(row, 1)?,
+    })
+}
+
+/// Adds [`Commit::imported_ids`] to the statement of a batch.
+pub(super) fn add(builder: &mut Builder, batch: &Commit, places: &Places) -> Result<(), Error> {
+    if batch.imported_ids.is_empty() {
+        return Ok(());
+    }
+    let (mut owners, mut ids, mut positions) = (Vec::new(), Vec::new(), Vec::new());
+    for ((id, row), place) in batch.imported_ids.iter().zip(&batch.rows).zip(&places.rows) {
+        if let Some((pos, _)) = place {
+            owners.push(row.owner.0);
+            ids.push(id.as_str());
+            positions.push(pos.0);
+        }
+    }
+    let columns = [
+        builder.add(owners)?,
+        builder.add(ids)?,
+        builder.add(positions)?,
+    ]
+    .join(", ");
+    builder.parts.push(format!(
+        "old_ids AS (INSERT INTO imported_id (owner, id, pos) SELECT u.* FROM unnest({columns}) u)"
+    ));
+    Ok(())
+}
+
+async fn store(
+    lease: &mut Lease,
+    owner: AccountId,
+    first: Position,
+    history: &Commit,
+    acked_up_to: Position,
+) -> Result<(), Error> {
+    let count = history.rows.len() as i64;
+    if history.messages.len() as i64 > BLOCK_MESSAGES {
+        return Err(Error::Impossible("too many messages in one batch"));
+    }
+    let sql =
+        "UPDATE imported_owner SET next_pos = next_pos + $3 WHERE owner = $1 AND next_pos = $2
+               RETURNING nextval('message_block')";
+    let advance = sqlx::query(sql).bind(owner.0).bind(first.0).bind(count);
+    let block: i64 = scalar(lease.optional(advance).await?)?.ok_or(MOVED_ON)?;
+    let places = Places {
+        rows: places(first, history),
+        first_message: block * BLOCK_MESSAGES,
+    };
+    if let Some((sql, arguments)) = statement::build(history, &places, &Cleared::default())? {
+        lease
+            .execute(sqlx::query_with(AssertSqlSafe(sql), arguments))
+            .await?;
+    }
+    // Last, because the archive writer may wait for this row's lock.
+    let sql = "UPDATE archive_owner SET acked_up_to = greatest(acked_up_to, $2) WHERE owner = $1";
+    match lease
+        .execute(sqlx::query(sql).bind(owner.0).bind(acked_up_to.0))
+        .await?
+    {
+        0 => Err(MOVED_ON),
+        _ => Ok(()),
+    }
+}
+
+impl Postgres {
+    async fn reserved_place(&self, owner: AccountId) -> Result<Option<ImportPlace>, Error> {
+        let sql = "SELECT next_pos,
+                   coalesce((SELECT at FROM archive WHERE owner = $1 AND pos <= $2 ORDER BY pos DESC LIMIT 1), 0),
+                   (SELECT at FROM archive WHERE owner = $1 AND pos > $2 ORDER BY pos LIMIT 1)
+                   FROM imported_owner WHERE owner = $1";
+        let statement = sqlx::query(sql)
+            .bind(owner.0)
+            .bind(Position::LAST_IMPORTED.0);
+        let Some(row) = self.optional(statement).await? else {
+            return Ok(None);
+        };
+        Ok(Some(ImportPlace {
+            next: Position(get(&row, 0)?),
+            not_before: Timestamp(get(&row, 1)?),
+            not_after: get::<Option<i64>>(&row, 2)?.map(Timestamp),
+        }))
+    }
+}
+
+#[async_trait]
+impl Imports for Postgres {
+    async fn import_marks(
+        &self,
+        owner: AccountId,
+        keys: &[String],
+    ) -> Result<Vec<ImportMark>, Error> {
+        let sql = "SELECT key, digest FROM imported_mark WHERE owner = $1 AND key = ANY ($2)";
+        let rows = self.all(sqlx::query(sql).bind(owner.0).bind(keys)).await?;
+        rows.iter().map(mark).collect()
+    }
+
+    async fn import_stale(
+        &self,
+        owner: AccountId,
+        pass: i64,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<ImportMark>, Error> {
+        let sql = "SELECT key, digest FROM imported_mark WHERE owner = $1 AND pass <> $2 AND key > $3 ORDER BY key LIMIT $4";
+        let statement = sqlx::query(sql).bind(owner.0).bind(pass).bind(after);
+        let rows = self.all(statement.bind(i64::from(limit))).await?;
+        rows.iter().map(mark).collect()
+    }
+
+    async fn import_mark(
+        &self,
+        owner: AccountId,
+        pass: i64,
+        marks: &[ImportMark],
+    ) -> Result<(), Error> {
+        let sql = "WITH u AS (SELECT * FROM unnest($3::text[], $4::bytea[]) u (key, digest)),
+                   gone AS (DELETE FROM imported_mark m USING u WHERE m.owner = $1 AND m.key = u.key AND u.digest = '')
+                   INSERT INTO imported_mark (owner, key, digest, pass) SELECT $1, key, digest, $2 FROM u
+                   WHERE digest <> '' AND ($1 = 0 OR EXISTS (SELECT 1 FROM archive_owner WHERE owner = $1))
+                   ON CONFLICT (owner, key) DO UPDATE SET digest = excluded.digest, pass = excluded.pass";
+        let keys: Vec<&str> = marks.iter().map(|mark| mark.key.as_str()).collect();
+        let digests: Vec<&[u8]> = marks.iter().map(|mark| &mark.digest[..]).collect();
+        let statement = sqlx::query(sql).bind(owner.0).bind(pass);
+        self.write(statement.bind(keys).bind(digests))
+            .await
+            .map(drop)
+    }
+
+    async fn import_place(&self, owner: AccountId) -> Result<ImportPlace, Error> {
+        if let Some(found) = self.reserved_place(owner).await? {
+            return Ok(found);
+        }
+        let sql = "WITH o AS (UPDATE archive_owner SET pos_floor = greatest(pos_floor, $3) WHERE owner = $1 RETURNING owner)
+                   INSERT INTO imported_owner (owner, next_pos) SELECT owner, $2 FROM o ON CONFLICT DO NOTHING";
+        let statement = sqlx::query(sql)
+            .bind(owner.0)
+            .bind(Position::FIRST_IMPORTED.0)
+            .bind(Position::LAST_IMPORTED.0);
+        self.write(statement).await?;
+        self.writer.forget(owner).await?;
+        self.reserved_place(owner).await?.ok_or(MOVED_ON)
+    }
+
+    async fn import_history(
+        &self,
+        owner: AccountId,
+        first: Position,
+        history: Commit,
+        acked_up_to: Position,
+    ) -> Result<(), Error> {
+        let mut lease = self.begin_on(&self.archive).await?;
+        let result = store(&mut lease, owner, first, &history, acked_up_to).await;
+        lease.end(result).await
+    }
+
+    async fn import_positions(
+        &self,
+        owner: AccountId,
+        ids: &[String],
+    ) -> Result<Vec<(String, Position)>, Error> {
+        let sql = "SELECT id, pos FROM imported_id WHERE owner = $1 AND id = ANY ($2)";
+        let mut lease = self.archive.acquire().await?;
+        let rows = lease.all(sqlx::query(sql).bind(owner.0).bind(ids)).await?;
+        let found = |row| Ok((get(row, 0)?, Position(get(row, 1)?)));
+        rows.iter().map(found).collect()
+    }
+
+    async fn import_withdraw(&self, owner: AccountId, id: &str) -> Result<(), Error> {
+        let sql = "WITH gone AS (DELETE FROM imported_id WHERE owner = $1 AND id = $2 RETURNING pos)
+                   UPDATE archive SET flags = flags & ~2 WHERE owner = $1 AND pos = (SELECT pos FROM gone)";
+        self.write(sqlx::query(sql).bind(owner.0).bind(id))
+            .await
+            .map(drop)
+    }
+}
