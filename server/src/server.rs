@@ -306,6 +306,7 @@ impl Begun {
         let live = Live {
             accounts: core.extensions.changes.clone(),
             notices: core.extensions.notices.clone(),
+            avatars: core.extensions.avatars.clone(),
             groups: core.extensions.groups.clone(),
             alerts: self.alerts.clone(),
             hooks: core.parts.sessions.hooks.clone(),

@@ -71,7 +71,7 @@ const IMPORTS: [(&str, &str); 34] = [
     ("pages", "account config sources stream tls web"),
     (
         "admin",
-        "access account calls file_proxy uploads hooks services config dns peers s2s sessions sources stream tls web xep",
+        "access account calls file_proxy uploads hooks services config dns peers pubsub s2s sessions sources spec stream tls web xep",
     ),
     (
         "server",

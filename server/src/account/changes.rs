@@ -234,6 +234,12 @@ impl AccountChanges {
         AccountChanges::new(&sessions, &facts, &Arc::new(presence), &storage)
     }
 
+    /// Makes all members read an account and its roster again, after they were changed in storage.
+    pub fn invalidate(&self, account: &BareJid, id: AccountId) {
+        self.facts.forget(account.as_str());
+        self.presence.rosters.forget(id);
+    }
+
     /// The push registrations of accounts.
     pub fn push(&self) -> &Arc<Push> {
         &self.presence.push

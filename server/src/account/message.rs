@@ -152,7 +152,8 @@ impl Row {
     }
 }
 
-fn kind(stanza: &Stanza) -> MessageKind {
+/// The type of a message, as its rows have it.
+pub fn kind(stanza: &Stanza) -> MessageKind {
     match stanza.message_type() {
         MessageType::Normal => MessageKind::Normal,
         MessageType::Chat => MessageKind::Chat,

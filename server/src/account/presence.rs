@@ -60,7 +60,7 @@ pub struct Presence {
     pub(super) config: ConfigWatch,
     sessions: Arc<Sessions>,
     facts: Arc<AccountCache>,
-    rosters: Arc<Rosters>,
+    pub(super) rosters: Arc<Rosters>,
     storage: Arc<dyn Storage>,
     metrics: Arc<Metrics>,
     remote_domains: Arc<RemoteDomains>,

@@ -2,9 +2,15 @@
 //!
 //! An id must be unpredictable, and must lead back to its archive row. Encrypting (owner, position) as one AES block achieves
 //! both without a random column and its index. Equal ids mean equal rows, and nobody can guess an id without the key.
+//!
+//! A message that was imported from another server keeps its old id instead, in its stored bytes.
 
-use eider_storage::AccountId;
-use eider_xmpp::ns;
+use std::collections::HashMap;
+
+use eider_storage::{AccountId, Error, Position, Storage};
+use eider_xmpp::payload::stanza_id;
+use eider_xmpp::stanza::Stanza;
+use eider_xmpp::{datetime, ns};
 
 use crate::sealed_ids::SealedIds;
 use crate::spec::{Spec, Status, Target};
@@ -23,6 +29,20 @@ pub const SPEC: Spec = Spec {
     switch: None,
 };
 
+/// The old id of an imported message in the archive of `by`. No other stored message has a stanza-id by its archive.
+pub fn imported_id(stored: &Stanza, by: &str) -> Option<String> {
+    stanza_id::id_by(stored, by)
+}
+
+/// The time of an imported message in the archive of `by`, if its row has a later one.
+pub fn imported_time(stored: &Stanza, by: &str) -> Option<i64> {
+    let mut delays = stored
+        .children()
+        .filter(|child| child.is("delay", ns::DELAY));
+    let delay = delays.find(|delay| delay.attr("from").as_deref() == Some(by))?;
+    datetime::parse(&delay.attr("stamp")?).ok()
+}
+
 /// Encodes and decodes stanza-ids.
 pub struct StanzaIds(SealedIds);
 
@@ -36,6 +56,35 @@ impl StanzaIds {
     pub fn encode(&self, owner: AccountId, position: i64) -> String {
         self.0
             .seal(owner.0.cast_unsigned(), position.cast_unsigned())
+    }
+
+    /// The id by which clients know a stored message in the archive of `owner`, whose address is `by`.
+    pub fn of(&self, owner: AccountId, by: &str, position: Position, stored: &Stanza) -> String {
+        imported_id(stored, by).unwrap_or_else(|| self.encode(owner, position.0))
+    }
+
+    /// The positions of those of these ids that are from this owner's archive. Only ids that this server has not issued cause a
+    /// query.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn find(
+        &self,
+        storage: &dyn Storage,
+        owner: AccountId,
+        ids: &[String],
+    ) -> Result<HashMap<String, Position>, Error> {
+        let (mut found, mut foreign) = (HashMap::new(), Vec::new());
+        for id in ids {
+            match self.decode(owner, id) {
+                Some(position) => _ = found.insert(id.clone(), Position(position)),
+                None => foreign.push(id.clone()),
+            }
+        }
+        if !foreign.is_empty() {
+            found.extend(storage.import_positions(owner, &foreign).await?);
+        }
+        Ok(found)
     }
 
     /// The owner and the position of an id. An id that this server has not issued gives `None`, or a row that does not exist.

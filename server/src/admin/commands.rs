@@ -36,6 +36,7 @@ use crate::services::acting::Actor;
 use crate::tls::TlsContext;
 use crate::trace::Tracer;
 use crate::uploads::store::Files;
+use crate::xep::avatar::Avatars;
 
 /// The parts of a running server that requests are about.
 pub struct Live {
@@ -45,6 +46,8 @@ pub struct Live {
     pub notices: Arc<Notices>,
     /// Its alerts and fullest limits.
     pub alerts: Arc<Board>,
+    /// Its cache of avatar hashes.
+    pub avatars: Arc<Avatars>,
     /// Its shared groups.
     pub groups: Arc<SharedGroups>,
     /// Its hooks.

@@ -27,6 +27,7 @@ pub mod health;
 pub mod hooks;
 pub mod hosts;
 pub mod http;
+mod import;
 pub mod invitations;
 pub mod log;
 pub mod maintenance;

@@ -147,8 +147,14 @@ pub async fn messages(context: &Context, report: &Report) -> Result<Vec<Element>
         count_max: 0,
     };
     let (mut found, mut bytes) = (Vec::new(), 0);
+    let mut own = std::collections::HashMap::new();
+    if let Some(reporter) = reporter {
+        own = ids.find(storage, reporter, &report.messages).await?;
+    }
     for id in &report.messages {
-        let Some((owner, position)) = ids.locate(id).filter(|_| bytes < MESSAGES_BYTES) else {
+        let place = reporter.zip(own.get(id).map(|position| position.0));
+        let place = place.or_else(|| ids.locate(id));
+        let Some((owner, position)) = place.filter(|_| bytes < MESSAGES_BYTES) else {
             continue;
         };
         let filter = ArchiveFilter {

@@ -9,6 +9,7 @@ use futures_util::future::BoxFuture;
 
 use crate::account::cache::AccountCache;
 use crate::account::delivery::{LocalDelivery, Stored};
+use crate::account::stanza_ids::imported_time;
 use crate::sessions::SessionHandle;
 
 /// Messages read at once.
@@ -138,8 +139,13 @@ impl OwedMessages {
             }
         };
         let domain = bare.split_once('@').map_or(bare, |(_, domain)| domain);
-        let delay = delay::fragment(domain, row.at.0);
-        let stanza = stanza.rewrite().append(&delay).build();
+        let stanza = match imported_time(&stanza, bare) {
+            Some(_) => stanza,
+            None => {
+                let delay = delay::fragment(domain, row.at.0);
+                stanza.rewrite().append(&delay).build()
+            }
+        };
         let stored = Stored {
             owner,
             position: row.pos.0,

@@ -16,6 +16,14 @@ use super::service::Shared;
 use crate::errors::storage_error;
 use crate::xep::avatar::Avatars;
 
+/// The hashes of the images on a room's card. §5.1: one image may be there in several formats.
+pub(super) fn hashes(card: &Element) -> Vec<String> {
+    let photos = card.children().filter(|child| child.is("PHOTO", ns::VCARD));
+    let photos = photos.map(|photo| vcard::empty().with_child(photo.clone()));
+    let photos = photos.filter_map(|card| vcard::photo(&card));
+    photos.map(|photo| Avatars::hash(&photo)).collect()
+}
+
 impl Room {
     /// `vcard-temp` of either type: who may enter may see it, and owners set it.
     pub(super) fn card(
@@ -34,12 +42,8 @@ impl Room {
         if self.affiliations.of(&ask.from.bare) != Affiliation::Owner {
             return Err(forbidden().text("only the room's owners can change its avatar"));
         }
-        // §5.1: one image may be there in several formats.
-        let photos = card.children().filter(|child| child.is("PHOTO", ns::VCARD));
-        let photos = photos.map(|photo| vcard::empty().with_child(photo.clone()));
-        let photos = photos.filter_map(|card| vcard::photo(&card));
         let config = RoomConfig {
-            avatars: photos.map(|photo| Avatars::hash(&photo)).collect(),
+            avatars: hashes(card),
             ..self.config.clone()
         };
         let settings = config.stored(self.subject.as_ref());

@@ -115,7 +115,10 @@ impl Task {
         let mut retractions = Vec::new();
         for row in rows {
             if let Some(said) = Stanza::parse_stored(row.bytes).ok().filter(has_content) {
-                let id = room.ids.messages.encode(room.id(), row.pos.0);
+                let id = room
+                    .ids
+                    .messages
+                    .of(room.id(), room.jid.as_str(), row.pos, &said);
                 let (announcement, retracted) = room.moderation(&moderated, &id, now);
                 retractions.push((announcement, room.burial(&[(row.pos, said)], &retracted)));
             }

@@ -124,9 +124,11 @@ impl Task {
             }
             What::Absent => self.give_up_absent(),
             What::Missed(visitors) => self.lose_visitors(&visitors),
-            What::Event(_) | What::MaybeResent(..) | What::RetractPage(_) | What::Close => {
-                Effects::default()
-            }
+            What::Event(_)
+            | What::MaybeResent(..)
+            | What::RetractPage(_)
+            | What::Reload
+            | What::Close => Effects::default(),
         }
     }
 

@@ -22,6 +22,7 @@ mod erasure;
 mod granted_roles;
 mod hats;
 mod history;
+pub mod importing;
 mod invite;
 mod iq;
 mod mentions;

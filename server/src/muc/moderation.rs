@@ -78,10 +78,12 @@ impl Room {
                 .as_bytes()
                 .clone(),
         });
-        let id = |pos: &Position| self.ids.messages.encode(self.id, pos.0);
+        let id = |(pos, said): &(Position, Stanza)| {
+            self.ids.messages.of(self.id, self.jid.as_str(), *pos, said)
+        };
         Burial {
             tombstones: tombstones.collect(),
-            ids: gone.iter().map(|(pos, _)| id(pos)).collect(),
+            ids: gone.iter().map(id).collect(),
             retracted: retracted.to_vec(),
         }
     }
@@ -217,8 +219,12 @@ impl Task {
         let Known::Room(room) = &self.known else {
             return Ok(Burial::default());
         };
-        let position = self.shared.ids.messages.decode(room.id(), &retraction.id);
-        let Some(position) = position.map(Position) else {
+        let (ids, storage) = (&self.shared.ids.messages, &*self.shared.storage);
+        let found = ids
+            .find(storage, room.id(), std::slice::from_ref(&retraction.id))
+            .await;
+        let found = found.map_err(|error| storage_error(&error))?;
+        let Some(position) = found.get(&retraction.id).copied() else {
             return match retraction.is_moderated {
                 true => Err(StanzaError::new(StanzaCondition::ItemNotFound)),
                 // Clients may know what is meant.

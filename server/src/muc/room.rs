@@ -33,7 +33,7 @@ use super::rate_limit::Pace;
 use super::read_position::{Notes, ReadPosition};
 use crate::account::message::Message;
 use crate::account::presence::RoomOrder;
-use crate::account::stanza_ids::StanzaIds;
+use crate::account::stanza_ids::{StanzaIds, imported_id};
 use crate::ban_lists::Hashes;
 use crate::sessions::SessionHandle;
 use crate::xep::archive::Senders;
@@ -207,6 +207,24 @@ pub struct Ids {
     pub occupants: hmac::Key,
 }
 
+/// The element with an account's occupant id; see [`Room::occupant_id`].
+pub(super) fn occupant_id(
+    key: &hmac::Key,
+    room: AccountId,
+    anonymity_changes: u32,
+    account: &BareJid,
+) -> Fragment {
+    let mut of = room.0.to_be_bytes().to_vec();
+    of.extend_from_slice(account.as_str().as_bytes());
+    if anonymity_changes > 0 {
+        // No bare JID contains a slash.
+        of.push(b'/');
+        of.extend_from_slice(&anonymity_changes.to_be_bytes());
+    }
+    let tag = hmac::sign(key, &of);
+    occupant_id::fragment(&URL_SAFE_NO_PAD.encode(&tag.as_ref()[..16]))
+}
+
 /// §7.2.9: admins and owners can join a full room until it exceeds its limit by this many.
 const BEYOND_FULL: usize = 50;
 
@@ -370,10 +388,12 @@ impl Room {
 
     /// Prepares an archived message for late delivery, with its stanza-id and delay. Returns `None` if it cannot be parsed.
     pub fn told_later(&self, row: &ArchivedRow) -> Option<Stanza> {
-        let stanza = Stanza::parse_stored(row.bytes.clone()).ok()?;
-        let id = self.ids.messages.encode(self.id, row.pos.0);
-        let id = stanza_id::fragment(self.jid.as_str(), &id);
-        let stanza = stanza.rewrite().append(&id).build();
+        let mut stanza = Stanza::parse_stored(row.bytes.clone()).ok()?;
+        if imported_id(&stanza, self.jid.as_str()).is_none() {
+            let id = self.ids.messages.encode(self.id, row.pos.0);
+            let id = stanza_id::fragment(self.jid.as_str(), &id);
+            stanza = stanza.rewrite().append(&id).build();
+        }
         Some(delayed(&stanza, &self.jid, row.at))
     }
 
@@ -390,15 +410,12 @@ impl Room {
     /// It changes when the room starts or stops showing real JIDs. An id that was shown beside a JID would otherwise identify the
     /// sender of anonymous messages.
     pub(super) fn occupant_id(&self, account: &BareJid) -> Fragment {
-        let mut of = self.id.0.to_be_bytes().to_vec();
-        of.extend_from_slice(account.as_str().as_bytes());
-        if self.config.anonymity_changes > 0 {
-            // No bare JID contains a slash.
-            of.push(b'/');
-            of.extend_from_slice(&self.config.anonymity_changes.to_be_bytes());
-        }
-        let tag = hmac::sign(&self.ids.occupants, &of);
-        occupant_id::fragment(&URL_SAFE_NO_PAD.encode(&tag.as_ref()[..16]))
+        occupant_id(
+            &self.ids.occupants,
+            self.id,
+            self.config.anonymity_changes,
+            account,
+        )
     }
 
     /// Checks that an account may join, regardless of its nickname, and returns its affiliation.

@@ -67,6 +67,8 @@ pub enum What {
     Missed(Visitors),
     /// An administrator retracts one sender's messages.
     RetractPage(Box<Order>),
+    /// An import has changed the stored room.
+    Reload,
     /// The room's slot moves to another member, so the task must stop.
     Close,
 }
@@ -330,6 +332,7 @@ impl Task {
                 Box::pin(self.retract_page(*order)).await;
                 return self.carry_out(Effects::default(), done).await;
             }
+            What::Reload => return self.give_up(),
             of_clients => {
                 let out = self.tell_client(of_clients).await;
                 return self.carry_out(out, done).await;
@@ -402,6 +405,7 @@ impl Task {
                 | What::Read(..)
                 | What::Absent
                 | What::RetractPage(_)
+                | What::Reload
                 | What::Close => {}
             }
             self.carry_out(out, done).await;

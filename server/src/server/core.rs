@@ -35,6 +35,7 @@ use crate::config::ConfigWatch;
 use crate::gateways::{self, Components, ComponentsParts, OutboundRouter};
 use crate::hooks::Hooks;
 use crate::metrics::Metrics;
+use crate::muc::importing::OCCUPANT_ID_KEY;
 use crate::muc::{Rooms, RoomsParts};
 use crate::pubsub::service::{PubsubParts, PubsubServices};
 use crate::router::{Router, RouterParts};
@@ -55,9 +56,6 @@ use crate::uploads::store::Files;
 use crate::xep::blocking::Blocking;
 use crate::xep::pep::Watcher;
 use crate::xep::{self, Routes};
-
-/// The database entry with the key for occupant ids. The ids must stay the same for as long as a room exists.
-const OCCUPANT_ID_KEY: &str = "occupant_id_key";
 
 /// The dependencies of a [`Core`].
 pub struct Ground {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::{Body, BodyDataStream};
 use axum::extract::{Path, Request, State};
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use eider_storage::{Storage, UPLOAD_SLOT_SECONDS, Upload};
@@ -53,6 +53,7 @@ pub fn routes(served: Served) -> Router {
             &format!("{}/{{id}}/{{name}}", store::PATH),
             get(download).put(upload),
         )
+        .fallback(download_imported)
         .with_state(Arc::new(served))
 }
 
@@ -250,14 +251,48 @@ async fn discard(body: &mut BodyDataStream, bytes_max: u64) {
 
 async fn download(
     State(served): State<Arc<Served>>,
-    Path((id, _)): Path<(String, String)>,
+    Path((id, name)): Path<(String, String)>,
     method: Method,
     headers: HeaderMap,
 ) -> Response {
+    // Another server may have used the same prefix.
+    let id = match store::is_id(&id) {
+        true => id,
+        false => store::imported_id(&format!("{}/{id}/{name}", store::PATH)),
+    };
     match found(&served, &id, &method, &headers).await {
         Ok(response) => response,
         Err(refusal) => refusal.into_response(),
     }
+}
+
+/// Serves a file at the URL that it had on the server from which it was imported.
+async fn download_imported(
+    State(served): State<Arc<Served>>,
+    uri: Uri,
+    method: Method,
+    headers: HeaderMap,
+) -> Response {
+    // Such a URL has at least a slot and a name.
+    if ![Method::GET, Method::HEAD].contains(&method) || uri.path().matches('/').count() < 2 {
+        return StatusCode::NOT_FOUND.into_response();
+    }
+    let id = store::imported_id(&percent_decoded(uri.path()));
+    let response = found(&served, &id, &method, &headers).await;
+    response.unwrap_or_else(IntoResponse::into_response)
+}
+
+fn percent_decoded(path: &str) -> String {
+    let mut parts = path.split('%');
+    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
+    for part in parts {
+        let byte = part
+            .get(..2)
+            .and_then(|digits| u8::from_str_radix(digits, 16).ok());
+        bytes.push(byte.unwrap_or(b'%'));
+        bytes.extend(&part.as_bytes()[if byte.is_some() { 2 } else { 0 }..]);
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 async fn found(

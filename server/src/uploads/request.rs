@@ -173,7 +173,7 @@ fn check(config: &Config, asked: &SlotRequest) -> Result<(), StanzaError> {
 }
 
 /// A name that recipients can save: without path separators, and shortened before its extension if it is too long.
-fn file_name(asked: &str) -> String {
+pub fn file_name(asked: &str) -> String {
     let mut name = asked.replace(['/', '\\'], "_");
     if name.len() > NAME_BYTES_MAX {
         let dot = name
@@ -188,7 +188,7 @@ fn file_name(asked: &str) -> String {
 }
 
 /// When a file that is asked for now goes.
-fn end(config: &Config, purpose: Purpose, now: Timestamp) -> Timestamp {
+pub fn end(config: &Config, purpose: Purpose, now: Timestamp) -> Timestamp {
     let uploads = &config.uploads;
     let days = match purpose {
         Purpose::Message => uploads.message_days,

@@ -1,5 +1,7 @@
 //! XEP-0313: Message Archive Management, with full-text search (XEP-0431) and preferences (XEP-0441).
 
+mod ids;
+
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
@@ -20,8 +22,10 @@ use eider_xmpp::stanza::{Fragment, Stanza};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+pub use self::ids::metadata;
+use self::ids::{named_ids, row_id};
 use crate::account::cache::AccountCache;
-use crate::account::stanza_ids::StanzaIds;
+use crate::account::stanza_ids::{StanzaIds, imported_id, imported_time};
 use crate::config::{ArchiveDefault as HostDefault, ArchiveForce, Config, Feature, Host};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::{Delivery, STANZA_OVERHEAD_BYTES};
@@ -184,7 +188,7 @@ impl Archives {
                 asked.config,
                 asked.host,
             )))),
-            ("metadata", false) => metadata(&*self.storage, &self.ids, asked.owner)
+            ("metadata", false) => metadata(&*self.storage, &self.ids, asked.owner, asked.archive)
                 .await
                 .map(Some),
             _ => Err(refuse(StanzaCondition::BadRequest)),
@@ -247,12 +251,14 @@ impl Archives {
         asked: &rsm::Request,
     ) -> Result<(ArchiveFilter, PageRequest), StanzaError> {
         let account = by.owner;
-        let mut named = Vec::new();
-        let mut position = |id: &String| -> Result<Position, StanzaError> {
-            let position = self.ids.decode(account, id).map(Position);
-            let position = position.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
-            named.push(position);
-            Ok(position)
+        let found = self
+            .ids
+            .find(&*self.storage, account, &named_ids(query, asked))
+            .await;
+        let found = found.map_err(|error| storage_error(&error))?;
+        let position = |id: &String| -> Result<Position, StanzaError> {
+            let position = found.get(id).copied();
+            position.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))
         };
         let mut filter = ArchiveFilter {
             with: query
@@ -261,12 +267,12 @@ impl Archives {
                 .map(|jid| (jid.bare_str().to_owned(), jid.resource().map(str::to_owned))),
             start: query.start.map(Timestamp),
             end: query.end.map(Timestamp),
-            after: query.after_id.as_ref().map(&mut position).transpose()?,
-            before: query.before_id.as_ref().map(&mut position).transpose()?,
+            after: query.after_id.as_ref().map(position).transpose()?,
+            before: query.before_id.as_ref().map(position).transpose()?,
             ids: query
                 .ids
                 .as_ref()
-                .map(|ids| ids.iter().map(&mut position).collect())
+                .map(|ids| ids.iter().map(position).collect())
                 .transpose()?,
             text: query.text.clone(),
         };
@@ -283,6 +289,7 @@ impl Archives {
             let until = position(until)?;
             filter.before = Some(filter.before.map_or(until, |before| before.min(until)));
         }
+        let named: Vec<Position> = found.values().copied().collect();
         self.all_exist(account, &named).await?;
         let config = &by.config.archive;
         let limit = asked
@@ -341,7 +348,7 @@ impl Archives {
         for result in results {
             let _ = by.by.mailbox.push(result);
         }
-        let id = |row: &ArchivedRow| self.ids.encode(by.owner, row.pos.0);
+        let id = |row: &ArchivedRow| row_id(&self.ids, by.owner, by.archive, row);
         let ends = shown.first().map(id).zip(shown.last().map(id));
         let set = Page {
             ends: ends
@@ -365,17 +372,23 @@ impl Archives {
             Some(Senders::After(boundary)) => row.pos > boundary,
             Some(Senders::All) => true,
         };
+        let old_id = imported_id(&stored, by.archive.as_str());
+        let is_imported = old_id.is_some() || row.pos.is_imported();
+        let sent = is_imported.then(|| imported_time(&stored, by.archive.as_str()));
         if shows_sender {
             stored = stored.rewrite().append(&sender(row)).build();
         }
         let result = Element::new("result", ns::MAM)
             .with_attr_opt("queryid", query.query_id.as_deref())
-            .with_attr("id", self.ids.encode(account, row.pos.0));
+            .with_attr(
+                "id",
+                old_id.unwrap_or_else(|| self.ids.encode(account, row.pos.0)),
+            );
         let message = Element::new("message", ns::CLIENT)
             .with_attr("from", by.archive.as_str())
             .with_attr("to", by.by.full.as_str())
             .with_child(result);
-        let delay = Delay::new(row.at.0, by.archive.clone());
+        let delay = Delay::new(sent.flatten().unwrap_or(row.at.0), by.archive.clone());
         let mut forwarded = String::with_capacity(row.bytes.len() + WRAPPING_BYTES);
         forwarding::write(&mut forwarded, &stored, Some(&delay));
         let xml = message.to_xml();
@@ -422,25 +435,6 @@ impl Archives {
         written.map_err(|error| storage_error(&error))?;
         Ok(Some(wanted.to_element()))
     }
-}
-
-/// §5: the first and the last message of an archive.
-///
-/// # Errors
-/// If the database fails.
-pub async fn metadata(
-    storage: &dyn Storage,
-    ids: &StanzaIds,
-    owner: AccountId,
-) -> Result<Element, StanzaError> {
-    let found = storage.archive_metadata(owner).await;
-    let found = found.map_err(|error| storage_error(&error))?;
-    let Some((first, last)) = found.first.zip(found.last) else {
-        return Ok(mam::metadata(None));
-    };
-    let id = |(position, _): (Position, Timestamp)| ids.encode(owner, position.0);
-    let (start, end) = (id(first), id(last));
-    Ok(mam::metadata(Some([(&start, first.1.0), (&end, last.1.0)])))
 }
 
 /// §5.1.2: who said it in a room, for who may know.

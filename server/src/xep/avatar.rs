@@ -80,6 +80,11 @@ impl Avatars {
         self.hashes.clear();
     }
 
+    /// Invalidates the hash of an account whose vCard was replaced in storage.
+    pub fn forget(&self, account: AccountId) {
+        self.hashes.remove(&account);
+    }
+
     /// Over its parts.
     pub fn new(parts: AvatarParts) -> Avatars {
         Avatars {

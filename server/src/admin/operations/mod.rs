@@ -48,6 +48,7 @@ pub mod federation;
 pub mod groups;
 pub mod hooks;
 pub mod hosts;
+pub mod import;
 pub mod invitations;
 pub mod mechanisms;
 pub mod messages;
@@ -101,6 +102,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         groups::OPERATIONS,
         hosts::OPERATIONS,
         hooks::OPERATIONS,
+        import::OPERATIONS,
         invitations::OPERATIONS,
         mechanisms::OPERATIONS,
         messages::OPERATIONS,

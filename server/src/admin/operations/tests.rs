@@ -108,6 +108,8 @@ token-remove {"request":"token-remove","name":"eider_hunter2-0123456789012345678
 console-link {"request":"console-link","scopes":["all"],"hosts":["one.example"]}
 audit-list {"request":"audit-list","host":"one.example","after":"1","limit":5}
 certificate-renew {"request":"certificate-renew","host":"one.example"}
+import-batch {"request":"import-batch","owner":"a@one.example","is_room":false,"pass":1,"records":[{"v_card":{"xml":"hunter2"}}],"last":true,"keep":["vcard"],"recreate":false}
+import-file {"request":"import-file","owner":"a@one.example","upload":{"url_path":"/hunter2/a","name":"a","content_type":"a/b","size":1,"at":1,"file":"/a"}}
 transfer-list {"request":"transfer-list","host":"one.example","account":"a@one.example","month":"2026-03","limit":5}
 upload-list {"request":"upload-list","account":"a@one.example","after":"1","limit":5}
 upload-delete {"request":"upload-delete","file":"hunter2","host":"one.example"}
@@ -250,6 +252,8 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "calls",
             "backup",
             "source-test",
+            "import-batch",
+            "import-file",
             "upload-slot",
             "cluster-recover",
             "cluster-save",

@@ -117,8 +117,8 @@ impl Binding {
             return Some(bound);
         };
         // The metadata is optional, so the binding succeeds without it.
-        let metadata =
-            archive::metadata(&*self.parts.storage, &self.parts.stanza_ids, account).await;
+        let (storage, ids) = (&*self.parts.storage, &self.parts.stanza_ids);
+        let metadata = archive::metadata(storage, ids, account, &handle.bare).await;
         Some(bound.with_children(metadata.ok()))
     }
 

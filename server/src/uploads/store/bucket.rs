@@ -15,6 +15,7 @@ use aws_sdk_s3::config::{
 };
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_s3::presigning::{PresignedRequest, PresigningConfig};
+use aws_sdk_s3::primitives::ByteStream;
 use aws_sdk_s3::types::{BucketVersioningStatus, ExpirationStatus, Object};
 use eider_storage::UPLOAD_SLOT_SECONDS;
 use tokio::sync::{Mutex, MutexGuard};
@@ -264,6 +265,20 @@ impl Bucket {
             }
             copied => copied.map(drop),
         }
+    }
+
+    /// Stores a file of this machine, which has `size` bytes.
+    ///
+    /// # Errors
+    /// The disk's or the bucket's.
+    pub async fn put_file(&self, id: &str, path: &std::path::Path, size: u64) -> io::Result<()> {
+        let body = ByteStream::from_path(path)
+            .await
+            .map_err(io::Error::other)?;
+        let put = self.client.put_object().bucket(&self.name);
+        let put = put.key(self.key(id)).content_length(length(size));
+        let timeout = REQUEST_TIMEOUT + Duration::from_secs(size / RELAYED_BYTES_PER_SECOND);
+        answered(timeout, put.body(body).send()).await.map(drop)
     }
 
     /// Copies an arrival by streaming it down and up again.

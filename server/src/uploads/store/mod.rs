@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
-use aws_lc_rs::rand;
+use aws_lc_rs::{digest, rand};
 use eider_storage::Storage;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -227,6 +227,20 @@ pub fn new_id() -> String {
     let mut random = [0; ID_BYTES];
     rand::fill(&mut random).expect("the system has randomness");
     format!("{:032x}", u128::from_be_bytes(random))
+}
+
+/// The id of a file that was imported with this path, which is not percent-encoded. Only its last two segments count, the
+/// secret slot and the name, because the prefix was an option of the old server.
+pub fn imported_id(path: &str) -> String {
+    let own = path
+        .strip_prefix(PATH)
+        .and_then(|rest| rest.strip_prefix('/')?.split_once('/'));
+    if let Some((id, _)) = own.filter(|(id, name)| is_id(id) && !name.contains('/')) {
+        return id.to_owned();
+    }
+    let start = path.rmatch_indices('/').nth(1).map_or(0, |(at, _)| at + 1);
+    let hash = digest::digest(&digest::SHA256, &path.as_bytes()[start..]);
+    eider_xmpp::payload::vcard::hex(&hash.as_ref()[..ID_BYTES])
 }
 
 /// Whether this could be one.

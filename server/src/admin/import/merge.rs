@@ -1,0 +1,223 @@
+//! Decides which imported values to store. A value is replaced or removed only while Eider still has what the last import stored.
+//!
+//! A value is written before its mark. If the process dies between the two, the next attempt finds the value and adds the mark.
+
+use std::collections::{BTreeMap, HashMap};
+
+use aws_lc_rs::digest::{SHA256, digest};
+use eider_import::Kind;
+use eider_storage::{Error, ImportMark, Timestamp};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::Problem;
+use super::owner::Owner;
+use crate::admin::operations::import::ImportOutcome;
+
+/// The limit on a stored key, which must fit into an index.
+const KEY_BYTES_MAX: usize = 2_500;
+const DIGEST_BYTES: usize = 16;
+/// Marks that are read at once.
+const PAGE_MARKS: u32 = 500;
+
+/// What a value is about. The JSON form is stored. Items sort before their nodes, so they are removed first.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Key {
+    Disabled,
+    Credentials,
+    Contact(String),
+    Request(String),
+    VCard,
+    /// The namespace and the name.
+    Private(String, String),
+    Node(String),
+    /// The node and the item's id.
+    Item(String, String),
+    /// The node and the JID.
+    NodeAffiliation(String, String),
+    /// The node and the JID.
+    NodeSubscriber(String, String),
+    Blocked(String),
+    PrivacyList(String),
+    ArchivePreferences,
+    LastActivity,
+    Configuration,
+    Subject,
+    Affiliation(String),
+    /// A message that waited on the old server, by its key among the imported ids.
+    Offline(String),
+}
+
+impl Key {
+    fn kind(&self) -> Kind {
+        match self {
+            Key::Disabled | Key::Credentials => Kind::Account,
+            Key::Contact(_) => Kind::Contact,
+            Key::Request(_) => Kind::Request,
+            Key::VCard => Kind::VCard,
+            Key::Private(..) => Kind::Private,
+            Key::Node(_) | Key::NodeAffiliation(..) | Key::NodeSubscriber(..) => Kind::Node,
+            Key::Item(..) => Kind::Item,
+            Key::Blocked(_) => Kind::Blocked,
+            Key::PrivacyList(_) => Kind::PrivacyList,
+            Key::ArchivePreferences => Kind::ArchivePreferences,
+            Key::LastActivity => Kind::LastActivity,
+            Key::Configuration | Key::Subject => Kind::Room,
+            Key::Affiliation(_) => Kind::Affiliation,
+            Key::Offline(_) => Kind::Offline,
+        }
+    }
+}
+
+/// A value from the old server.
+pub(super) struct Value {
+    /// The index of its record.
+    pub index: u32,
+    pub key: Key,
+    /// In a form that is equal for equal values. `None` if there is no such value.
+    pub text: Option<String>,
+    /// For keys that were derived from a password with a random salt, a fingerprint that changes only with the password. Its
+    /// digest follows that of the text in the mark.
+    pub fingerprint: Option<String>,
+    /// Its time, which is stored but not compared.
+    pub at: Timestamp,
+}
+
+pub(super) fn encode(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("texts, numbers and lists")
+}
+
+pub(super) fn decode<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
+    serde_json::from_str(text).map_err(|error| Error::Corrupt(error.to_string()))
+}
+
+/// The start of the text's SHA-256; empty without a text.
+pub(super) fn digest_of(text: Option<&str>) -> Vec<u8> {
+    text.map_or_else(Vec::new, |text| {
+        digest(&SHA256, text.as_bytes()).as_ref()[..DIGEST_BYTES].to_vec()
+    })
+}
+
+/// Returns whether the value was written. `mark` is from its last import.
+async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool, Problem> {
+    let (text, imported) = (
+        value.text.as_deref(),
+        mark.get(..DIGEST_BYTES).unwrap_or_default(),
+    );
+    if digest_of(text) == imported {
+        return Ok(false);
+    }
+    let current = owner.get(&value.key).await?;
+    if current == value.text {
+        return Ok(false);
+    }
+    // An interrupted import may have stored keys with another salt, and not their mark.
+    let is_ours = value.key == Key::Credentials && owner.is_unfinished;
+    if digest_of(current.as_deref()) != imported && !is_ours {
+        return Err(
+            "it was set or changed on Eider, which keeps its own version"
+                .to_owned()
+                .into(),
+        );
+    }
+    owner.put(&value.key, text, value.at).await?;
+    Ok(true)
+}
+
+/// Stores the values that are new or have changed on the old server, and marks all as found by this pass.
+pub(super) async fn values(
+    owner: &mut Owner<'_>,
+    pass: i64,
+    values: Vec<Value>,
+    outcome: &mut ImportOutcome,
+) -> Result<(), Error> {
+    if values.is_empty() {
+        return Ok(());
+    }
+    let keys: Vec<String> = values.iter().map(|value| encode(&value.key)).collect();
+    let known = owner.storage.import_marks(owner.id, &keys).await?;
+    let known: HashMap<_, _> = known.into_iter().map(|one| (one.key, one.digest)).collect();
+    let mut marks = BTreeMap::new();
+    for (value, key) in values.iter().zip(keys) {
+        if key.len() > KEY_BYTES_MAX {
+            outcome.skip(value.index, "its name is too long".to_owned());
+            continue;
+        }
+        if marks.contains_key(&key) {
+            outcome.skip(
+                value.index,
+                "an earlier record has the same address".to_owned(),
+            );
+            continue;
+        }
+        let imported = known.get(&key).cloned().unwrap_or_default();
+        let fingerprint = digest_of(value.fingerprint.as_deref());
+        if imported.get(DIGEST_BYTES..) == Some(&fingerprint[..]) && !fingerprint.is_empty() {
+            marks.insert(key, imported);
+            continue;
+        }
+        let digest = match merge(owner, value, &imported).await {
+            Ok(is_written) => {
+                outcome.stored.extend(is_written.then_some(value.index));
+                [digest_of(value.text.as_deref()), fingerprint].concat()
+            }
+            Err(Problem::Skip(reason)) => {
+                outcome.skip(value.index, reason);
+                imported
+            }
+            Err(Problem::Storage(error)) => return Err(error),
+        };
+        marks.insert(key, digest);
+    }
+    owner.flush().await?;
+    let marks = marks
+        .into_iter()
+        .map(|(key, digest)| ImportMark { key, digest });
+    let marks: Vec<_> = marks.collect();
+    owner.storage.import_mark(owner.id, pass, &marks).await
+}
+
+/// Removes the values that this pass has not found, unless they were changed on Eider. Returns their number.
+pub(super) async fn remove_stale(
+    owner: &mut Owner<'_>,
+    pass: i64,
+    keep: &[Kind],
+) -> Result<u32, Error> {
+    let (storage, mut after, mut removed) = (owner.storage, String::new(), 0);
+    loop {
+        let mut stale = storage
+            .import_stale(owner.id, pass, &after, PAGE_MARKS)
+            .await?;
+        let Some(last) = stale.last() else {
+            return Ok(removed);
+        };
+        after.clone_from(&last.key);
+        for mark in &mut stale {
+            let key: Key = decode(&mark.key)?;
+            if keep.contains(&key.kind()) {
+                continue;
+            }
+            let imported = std::mem::take(&mut mark.digest);
+            if let Key::Offline(id) = &key {
+                storage.import_withdraw(owner.id, id).await?;
+                owner.is_changed = true;
+                removed += 1;
+                continue;
+            }
+            let absent = Value {
+                index: 0,
+                key,
+                text: None,
+                fingerprint: None,
+                at: Timestamp::default(),
+            };
+            match merge(owner, &absent, &imported).await {
+                Ok(is_removed) => removed += u32::from(is_removed),
+                Err(Problem::Skip(_)) => {}
+                Err(Problem::Storage(error)) => return Err(error),
+            }
+        }
+        owner.flush().await?;
+        storage.import_mark(owner.id, pass, &stale).await?;
+    }
+}

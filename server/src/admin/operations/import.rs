@@ -1,0 +1,105 @@
+//! The operations with which `eider import` stores what it has read. Both can be repeated without storing anything twice.
+
+use eider_import::record::{Kind, Record, Upload};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use crate::admin::import;
+use crate::admin::protocol::Failure;
+
+pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<ImportBatch>(), Entry::of::<ImportFile>()];
+
+inputs! {
+    /// Stores records of one account or room from another server.
+    pub struct ImportBatch {
+        /// The bare JID of the account or room.
+        pub owner: String,
+        /// Whether it is a room.
+        pub is_room: bool,
+        /// A number that is the same for all batches of one run of the command, and differs between runs.
+        pub pass: i64,
+        /// The records in the order of their kinds, and messages in the order of their times.
+        #[schema(value_type = Vec<Object>)]
+        pub records: Vec<Record>,
+        /// Whether this pass has now sent all of the owner's records. Those that only earlier passes had are then removed.
+        pub last: bool,
+        /// The kinds that `last` does not remove, because this pass's source lacks them altogether.
+        #[schema(value_type = Vec<String>)]
+        pub keep: Vec<Kind>,
+        /// Whether to create the owner even if it was imported before and has been removed since.
+        pub recreate: bool,
+    }
+
+    /// Stores a file that an imported account had uploaded to another server.
+    pub struct ImportFile {
+        /// The account's bare JID.
+        pub owner: String,
+        /// The file, with its absolute path on the server's machine.
+        #[schema(value_type = Object)]
+        pub upload: Upload,
+    }
+}
+
+impl Operation for ImportBatch {
+    type Output = ImportOutcome;
+    const DECLARATION: Declaration = Declaration::changes("server", "import-batch")
+        .on(Placement::Home)
+        .needs(Needs::NewOrExistingDatabase)
+        .control_socket_only();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.owner.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "owner": self.owner, "records": self.records.len() })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        import::batch(context, self).await
+    }
+}
+
+impl Operation for ImportFile {
+    type Output = ImportOutcome;
+    const DECLARATION: Declaration = Declaration::changes("server", "import-file")
+        .needs(Needs::Database)
+        .control_socket_only();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.owner.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "owner": self.owner, "bytes": self.upload.size })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        import::file(context, self).await
+    }
+}
+
+/// What became of the records of a request. Those that are neither stored nor skipped had been imported before.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ImportOutcome {
+    /// The indexes of the records that were stored now.
+    pub stored: Vec<u32>,
+    /// The number of values that were removed because the old server no longer has them.
+    pub removed: u32,
+    /// The records that were not stored.
+    pub skipped: Vec<ImportSkip>,
+    /// The records that were stored with a change.
+    pub notes: Vec<ImportSkip>,
+    /// The reason why nothing of this owner can be imported.
+    pub refused: Option<String>,
+}
+
+/// A record that was skipped or changed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ImportSkip {
+    /// Its index in the request.
+    pub index: u32,
+    /// Why.
+    pub reason: String,
+}
