@@ -24,6 +24,7 @@ mod groups;
 mod hooks;
 mod hostile;
 mod hosts;
+mod import_batches;
 mod invitations;
 mod loss;
 mod mechanisms;

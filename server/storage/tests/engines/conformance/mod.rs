@@ -10,6 +10,7 @@ pub mod debts;
 pub mod groups;
 pub mod hooks;
 pub mod idempotency;
+pub mod imports;
 pub mod invitations;
 pub mod maintenance;
 pub mod metric_history;
@@ -184,6 +185,7 @@ macro_rules! conformance {
             invitations::an_invitation_creates_one_account, invitations::an_invitation_can_fix_the_name,
             invitations::invitations_of_an_inviter_are_limited, invitations::invitations_depend_on_their_account,
             invitations::a_token_works_once_and_only_for_its_purpose,
+            imports::imported_history_precedes_live_rows, imports::import_marks_go_with_their_owner,
             idempotency::a_key_belongs_to_its_first_attempt, idempotency::old_idempotency_keys_are_deleted,
             roster::roster_life, roster::roster_versions, roster::roster_expectations, roster::pending_requests,
             preferences::blocking, preferences::privacy_lists, preferences::private_and_vcard, preferences::archive_preferences,

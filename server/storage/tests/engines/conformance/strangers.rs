@@ -30,6 +30,7 @@ const TRAITS: &[&str] = &[
     include_str!("../../../src/user_search.rs"),
     include_str!("../../../src/hooks.rs"),
     include_str!("../../../src/idempotency.rs"),
+    include_str!("../../../src/imports.rs"),
     include_str!("../../../src/invitations.rs"),
     include_str!("../../../src/maintenance.rs"),
     include_str!("../../../src/metric_history.rs"),
@@ -543,6 +544,9 @@ pub async fn every_call(bench: &mut Bench) {
         table.cell(call, holds);
     }
     for (call, holds) in uploads::as_stranger(s, eve).await {
+        table.cell(call, holds);
+    }
+    for (call, holds) in super::imports::as_stranger(s, eve).await {
         table.cell(call, holds);
     }
     // What alice has uploaded takes none of eve's room.

@@ -1,0 +1,199 @@
+//! Imported history, old ids, and the marks of imported values.
+
+use std::sync::Arc;
+
+use eider_storage::{
+    AccountId, ArchiveFilter, Commit, Direction, Error, ImportMark, NO_OWNER, PageRequest,
+    Position, RowFlags, Storage, Timestamp,
+};
+
+use super::{ARCHIVED, Bench, OWED_ONLY, account, at, message, row, single};
+
+const FIRST: Position = Position::FIRST_IMPORTED;
+const YEAR: i64 = 365 * 24 * 3_600;
+
+fn mark(key: &str, digest: &[u8]) -> ImportMark {
+    ImportMark {
+        key: key.into(),
+        digest: digest.into(),
+    }
+}
+
+/// Messages whose texts are their ids.
+fn history(owner: AccountId, messages: &[(&str, RowFlags, Timestamp)]) -> Commit {
+    let mut commit = Commit::default();
+    for (index, (id, flags, at)) in messages.iter().enumerate() {
+        commit.messages.push(message(id));
+        commit
+            .rows
+            .push(row(owner, index, "bob@example.org", *flags, *at));
+        commit.imported_ids.push((*id).into());
+    }
+    commit
+}
+
+async fn times(s: &Arc<dyn Storage>, owner: AccountId, filter: &ArchiveFilter) -> Vec<Timestamp> {
+    let page = PageRequest {
+        direction: Direction::Forward,
+        anchor: None,
+        limit: 99,
+        bytes_max: u64::MAX,
+        count_max: 0,
+    };
+    let found = s.archive_query(owner, filter, &page).await.unwrap();
+    found.rows.iter().map(|row| row.at).collect()
+}
+
+async fn debts(s: &Arc<dyn Storage>, owner: AccountId) -> usize {
+    s.archive_debts(owner, Position(0), 9, u64::MAX)
+        .await
+        .unwrap()
+        .rows
+        .len()
+}
+
+/// Gives an account a mark and a waiting message, both named `old`.
+pub async fn furnish(s: &Arc<dyn Storage>, owner: AccountId) {
+    s.import_mark(owner, 1, &[mark("old", b"1")]).await.unwrap();
+    let next = s.import_place(owner).await.unwrap().next;
+    let waiting = history(owner, &[("old", OWED_ONLY, at(-YEAR))]);
+    s.import_history(owner, next, waiting, Position(0))
+        .await
+        .unwrap();
+}
+
+/// Each call with eve's key, and whether it spared another account's import.
+pub async fn as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> [(&'static str, bool); 7] {
+    let (carol, old) = (account(s, "imported").await, ["old".to_owned()]);
+    furnish(s, carol).await;
+    let marks = s.import_marks(eve, &old).await.unwrap();
+    let stale = s.import_stale(eve, 2, "", 9).await.unwrap();
+    let positions = s.import_positions(eve, &old).await.unwrap();
+    let place = s.import_place(eve).await.unwrap();
+    furnish(s, eve).await;
+    s.import_mark(eve, 2, &[mark("old", b"")]).await.unwrap();
+    s.import_withdraw(eve, "old").await.unwrap();
+    [
+        ("import_marks", marks.is_empty()),
+        ("import_stale", stale.is_empty()),
+        ("import_positions", positions.is_empty()),
+        ("import_place", place.next == FIRST),
+        (
+            "import_history",
+            s.import_place(carol).await.unwrap().next.0 == FIRST.0 + 1,
+        ),
+        (
+            "import_mark",
+            s.import_marks(carol, &old).await.unwrap().len() == 1,
+        ),
+        ("import_withdraw", debts(s, carol).await == 1),
+    ]
+}
+
+pub async fn imported_history_precedes_live_rows(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let place = s.import_place(alice).await.unwrap();
+    assert_eq!((place.next, place.not_after), (FIRST, None));
+    let live = single(
+        "live",
+        vec![row(alice, 0, "bob@example.org", ARCHIVED, at(0))],
+    );
+    assert!(s.archive_commit(live).await.unwrap()[0] > Position::LAST_IMPORTED);
+
+    let (older, old) = (at(-2 * YEAR), at(-YEAR));
+    let first = history(
+        alice,
+        &[("apple", ARCHIVED, older), ("pear", ARCHIVED, old)],
+    );
+    s.import_history(alice, FIRST, first.clone(), FIRST)
+        .await
+        .unwrap();
+    let again = s.import_history(alice, FIRST, first, FIRST).await;
+    assert!(matches!(again, Err(Error::Conflict(_))), "{again:?}");
+    let place = s.import_place(alice).await.unwrap();
+    assert_eq!(
+        (place.next.0, place.not_before, place.not_after),
+        (FIRST.0 + 2, old, Some(at(0)))
+    );
+    let twice = history(alice, &[("plum", ARCHIVED, old), ("pear", ARCHIVED, old)]);
+    assert!(
+        s.import_history(alice, place.next, twice, FIRST)
+            .await
+            .is_err()
+    );
+    assert_eq!(s.import_place(alice).await.unwrap(), place);
+    assert_eq!(s.archive_watermark(alice).await.unwrap().acked_up_to, FIRST);
+
+    let late = s
+        .archive_commit(history(alice, &[("late", ARCHIVED, at(1))]))
+        .await
+        .unwrap();
+    let ids = ["late", "pear", "plum"].map(str::to_owned);
+    let mut found = s.import_positions(alice, &ids).await.unwrap();
+    found.sort();
+    assert_eq!(
+        found,
+        [
+            ("late".to_owned(), late[0]),
+            ("pear".to_owned(), Position(FIRST.0 + 1))
+        ]
+    );
+    let all = ArchiveFilter::default();
+    assert_eq!(times(s, alice, &all).await, [older, old, at(0), at(1)]);
+    let between = ArchiveFilter {
+        start: Some(old),
+        end: Some(at(0)),
+        ..all.clone()
+    };
+    assert_eq!(times(s, alice, &between).await, [old, at(0)]);
+    let apples = ArchiveFilter {
+        text: Some("apple".into()),
+        ..all
+    };
+    assert_eq!(times(s, alice, &apples).await, [older]);
+}
+
+pub async fn import_marks_go_with_their_owner(bench: &mut Bench) {
+    let s = &bench.storage;
+    let (alice, old) = (account(s, "alice").await, ["old".to_owned()]);
+    furnish(s, alice).await;
+    s.import_mark(NO_OWNER, 0, &[mark("old", b"0")])
+        .await
+        .unwrap();
+    s.import_mark(
+        alice,
+        1,
+        &[mark("a", b"1"), mark("b", b"1"), mark("c", b"1")],
+    )
+    .await
+    .unwrap();
+    s.import_mark(alice, 2, &[mark("a", b""), mark("b", b"2")])
+        .await
+        .unwrap();
+    assert_eq!(
+        s.import_stale(alice, 2, "", 1).await.unwrap(),
+        [mark("c", b"1")]
+    );
+    assert_eq!(
+        s.import_stale(alice, 2, "c", 9).await.unwrap(),
+        [mark("old", b"1")]
+    );
+    let keys = ["a", "b"].map(str::to_owned);
+    assert_eq!(
+        s.import_marks(alice, &keys).await.unwrap(),
+        [mark("b", b"2")]
+    );
+    assert_eq!(debts(s, alice).await, 1);
+    s.import_withdraw(alice, "old").await.unwrap();
+    assert_eq!(debts(s, alice).await, 0);
+    assert_eq!(s.import_positions(alice, &old).await.unwrap(), []);
+    furnish(s, alice).await;
+
+    assert!(s.account_remove(alice, &[]).await.unwrap());
+    s.import_mark(alice, 3, &[mark("d", b"3")]).await.unwrap();
+    assert_eq!(s.import_stale(alice, 9, "", 9).await.unwrap(), []);
+    assert_eq!(s.import_positions(alice, &old).await.unwrap(), []);
+    assert!(s.import_place(alice).await.is_err());
+    assert_eq!(s.import_marks(NO_OWNER, &old).await.unwrap().len(), 1);
+}
