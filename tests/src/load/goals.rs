@@ -8,7 +8,9 @@ use super::report::{Report, Row};
 use super::scenario::hop::AT_HOME;
 use super::scenario::idle::BY_WEBSOCKET;
 use super::scenario::ready::{READY, RESIDENT, with_rooms};
-use super::scenario::{console, federation, file_proxy, homes, pubsub, reconnect, restore, room};
+use super::scenario::{
+    console, federation, file_proxy, homes, import, pubsub, reconnect, restore, room,
+};
 use super::server::Engine;
 
 /// One goal and what the run says about it.
@@ -159,6 +161,9 @@ fn ratios(found: &mut Found<'_>, value: Figure) {
             (console::CHAT_RATIO, 1.05),
             (console::PAGE_RATIO, 1.5),
             (restore::RATIO, 3.0),
+            (import::TIME_RATIO, 2.0),
+            (import::MEMORY_RATIO, 1.1),
+            (import::LATENCY_RATIO, 1.5),
         ] {
             if row.scenario.ends_with(ratio) {
                 found.at_most("times", &row.scenario, value, bound);

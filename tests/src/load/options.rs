@@ -101,6 +101,8 @@ pub enum Scenario {
     Console,
     /// The time of a restore against that of the backup.
     Restore,
+    /// The time and memory of an import, and chat beside it.
+    Import,
     /// Chat while a member joins, and while the members' store makes snapshots.
     Disturbed,
 }
@@ -190,6 +192,9 @@ pub struct RunOptions {
     /// Messages in the database that is backed up and restored.
     #[arg(long, default_value_t = 1_000_000)]
     pub backup_messages: u32,
+    /// Messages that are imported.
+    #[arg(long, default_value_t = 1_000_000)]
+    pub import_messages: u32,
     /// Print rows as JSON instead of a table.
     #[arg(long)]
     pub json: bool,

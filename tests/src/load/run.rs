@@ -66,6 +66,7 @@ async fn whole(options: &RunOptions) -> Result<()> {
         Scenario::Federation,
         Scenario::Console,
         Scenario::Restore,
+        Scenario::Import,
     ];
     let on_postgres = options.engine.contains(&Engine::Postgres)
         && archives.iter().any(|archives| chosen.contains(archives));

@@ -14,6 +14,7 @@ pub mod hibernate;
 pub mod homes;
 pub mod hop;
 pub mod idle;
+pub mod import;
 pub mod iq;
 pub mod login;
 pub mod presence;
@@ -73,6 +74,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Proxy => proxy::measure(run).await,
         Scenario::Cloud => cloud::measure(run).await,
         Scenario::Console => console::measure(run).await,
+        Scenario::Import => import::measure(run).await,
         Scenario::Restore => restore::measure(run).await,
         Scenario::Disturbed => disturbed::measure(run).await,
     }

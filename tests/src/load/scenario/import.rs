@@ -1,0 +1,198 @@
+//! `eider import`: its time against that of `eider storage copy`, its memory, and the latency of chat beside it.
+
+use std::fs::File;
+use std::io::{BufWriter, Write as _};
+use std::path::Path;
+use std::process::{Child, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use tokio::time::{Instant, sleep};
+
+use super::chat::{Chat, Pace};
+use super::{Run, failed};
+use crate::harness;
+use crate::load::client::Wishes;
+use crate::load::measure::Subject;
+use crate::load::report::Row;
+use crate::load::server::{Engine, HOST, Kind, Plan, Server};
+
+/// Ends the name of the row that compares the two times.
+pub const TIME_RATIO: &str = "import against storage copy";
+/// Ends the name of the row that compares the memory with that for a tenth of the messages.
+pub const MEMORY_RATIO: &str = "memory against a tenth";
+/// Ends the name of the row that compares the highest p99 of chat during an import with the highest in as long a time after it.
+pub const LATENCY_RATIO: &str = "p99 with import against without";
+
+const MESSAGES_PER_ACCOUNT: u32 = 1_000;
+/// Messages per second beside the import.
+const CHAT_RATE: u32 = 1_000;
+const WINDOW: Duration = Duration::from_secs(5);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
+const SOURCE: &str = "export.xml";
+
+/// Imports into a stopped and into a running server, on each engine.
+pub async fn measure(run: &mut Run<'_>) -> Result<()> {
+    let options = run.options;
+    for engine in &options.engine {
+        if let Err(error) = stopped(run, *engine).await {
+            failed("import", engine.name(), &error);
+        }
+        if let Err(error) = running(run, *engine).await {
+            failed("chat beside an import", engine.name(), &error);
+        }
+    }
+    Ok(())
+}
+
+fn report(run: &mut Run<'_>, engine: Engine, name: &str, value: f64, unit: &'static str) {
+    let name = format!(
+        "{} messages, {}: {name}",
+        run.options.import_messages,
+        engine.name()
+    );
+    run.report.add(Row::new(name, "eider").value(value, unit));
+}
+
+async fn stopped(run: &mut Run<'_>, engine: Engine) -> Result<()> {
+    let (plan, messages) = (
+        Plan {
+            engine,
+            ..Plan::accounts(1)
+        },
+        run.options.import_messages,
+    );
+    let mut small = Server::start(Kind::Eider, run.site, &plan).await?;
+    small.stop().await?;
+    write_source(small.directory(), messages / 10)?;
+    let (_, tenth) = timed(spawn(run, &small, &["import", SOURCE])?).await?;
+    drop(small);
+
+    let mut server = Server::start(Kind::Eider, run.site, &plan).await?;
+    server.stop().await?;
+    write_source(server.directory(), messages)?;
+    let (import, memory) = timed(spawn(run, &server, &["import", SOURCE])?).await?;
+    let storage = match engine {
+        Engine::Sqlite => "engine = 'sqlite'".to_owned(),
+        Engine::Postgres => format!(
+            "engine = 'postgres'\ndsn = '{}'",
+            run.site.postgres()?.database("copy").await?
+        ),
+    };
+    let target =
+        format!("data_directory = 'copy'\n[[hosts]]\nname = '{HOST}'\n[storage]\n{storage}\n");
+    std::fs::write(server.directory().join("copy.toml"), target)?;
+    let (copy, _) = timed(spawn(
+        run,
+        &server,
+        &["storage", "copy", "--to", "copy.toml"],
+    )?)
+    .await?;
+    report(run, engine, "import", import, "s");
+    report(run, engine, "storage copy", copy, "s");
+    report(run, engine, TIME_RATIO, import / copy, "times");
+    report(
+        run,
+        engine,
+        "peak memory of the import",
+        memory / 1024.0,
+        "MiB",
+    );
+    report(run, engine, MEMORY_RATIO, memory / tenth, "times");
+    Ok(())
+}
+
+async fn running(run: &mut Run<'_>, engine: Engine) -> Result<()> {
+    let plan = Plan {
+        engine,
+        ..Plan::accounts(2 * run.options.pairs)
+    };
+    let mut server = Server::start(Kind::Eider, run.site, &plan).await?;
+    write_source(server.directory(), run.options.import_messages)?;
+    let clients = server.clients();
+    let connections = clients.login_all(0..plan.accounts, 8, Wishes::ALL, LOGIN_TIMEOUT);
+    let mut chat = Chat::begin(&clients, 0, connections.await?, Pace::Rate(CHAT_RATE))?;
+    sleep(run.options.timing().0).await;
+    let mut import = spawn(run, &server, &["import", SOURCE])?;
+    let (mut with, mut without, mut windows) = (0.0_f64, 0.0_f64, 0);
+    while windows == 0 || import.try_wait()?.is_none() {
+        with = with.max(p99(&mut chat, &mut server).await?);
+        windows += 1;
+    }
+    timed(import).await?;
+    for _ in 0..windows {
+        without = without.max(p99(&mut chat, &mut server).await?);
+    }
+    report(run, engine, "p99 with import", with, "ms");
+    report(run, engine, "p99 without import", without, "ms");
+    report(run, engine, LATENCY_RATIO, with / without, "times");
+    Ok(())
+}
+
+async fn p99(chat: &mut Chat, server: &mut Server) -> Result<f64> {
+    let row = chat
+        .stretch(&mut Subject::Server(server), WINDOW, Row::default())
+        .await?;
+    row.p99_ms.context("no message has arrived")
+}
+
+fn spawn(run: &Run<'_>, server: &Server, arguments: &[&str]) -> Result<Child> {
+    let mut command = harness::isolated(&run.site.eider);
+    command.args(["--config", "eider.toml"]).args(arguments);
+    Ok(command
+        .current_dir(server.directory())
+        .stdout(Stdio::null())
+        .spawn()?)
+}
+
+/// Waits for a command that must succeed. Returns its seconds and its peak resident memory in KiB.
+async fn timed(mut child: Child) -> Result<(f64, f64)> {
+    let (began, file, mut peak) = (Instant::now(), format!("/proc/{}/status", child.id()), 0.0);
+    loop {
+        if let Some(status) = child.try_wait()? {
+            ensure!(status.success(), "the command has failed: {status}");
+            return Ok((began.elapsed().as_secs_f64(), peak));
+        }
+        let status = std::fs::read_to_string(&file).unwrap_or_default();
+        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
+        peak = line
+            .and_then(|line| line.split_whitespace().next()?.parse().ok())
+            .unwrap_or(peak);
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// Writes a XEP-0227 file with accounts that have searchable messages in their archives.
+fn write_source(directory: &Path, messages: u32) -> Result<()> {
+    let mut out = BufWriter::new(File::create(directory.join(SOURCE))?);
+    writeln!(
+        out,
+        "<server-data xmlns='urn:xmpp:pie:0'><host jid='{HOST}'>"
+    )?;
+    for account in 0..messages.div_ceil(MESSAGES_PER_ACCOUNT) {
+        writeln!(
+            out,
+            "<user name='old{account}' password='pencil'><archive xmlns='urn:xmpp:pie:0#mam'>"
+        )?;
+        let first = account * MESSAGES_PER_ACCOUNT;
+        for number in first..messages.min(first + MESSAGES_PER_ACCOUNT) {
+            let (mixed, second) = (number.wrapping_mul(2_654_435_761), number - first);
+            writeln!(
+                out,
+                "<result xmlns='urn:xmpp:mam:2' id='{mixed:08x}-{number}'><forwarded xmlns='urn:xmpp:forward:0'>\
+                 <delay xmlns='urn:xmpp:delay' stamp='2024-01-01T00:{:02}:{:02}Z'/>\
+                 <message xmlns='jabber:client' type='chat' id='m{number}' from='friend{}@example.net/phone' to='old{account}@{HOST}'>\
+                 <body>shall we meet at place{} with friend{} later today</body><origin-id xmlns='urn:xmpp:sid:0' id='m{number}'/>\
+                 <request xmlns='urn:xmpp:receipts'/></message></forwarded></result>",
+                second / 60,
+                second % 60,
+                mixed % 10,
+                mixed % 20_011,
+                mixed % 1_009,
+            )?;
+        }
+        writeln!(out, "</archive></user>")?;
+    }
+    writeln!(out, "</host></server-data>")?;
+    Ok(out.flush()?)
+}
