@@ -6,6 +6,7 @@ pub mod files;
 pub mod record;
 pub mod sink;
 pub mod values;
+pub mod xep0227;
 
 pub use record::{Kind, Owner, Record};
 pub use sink::{Collected, Error, Place, Progress, Sink, Source};

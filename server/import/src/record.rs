@@ -100,6 +100,11 @@ pub enum Record {
         name: String,
         members: Vec<String>,
     },
+    /// What an account or a room has only on Eider, from Eider's own export. The value is JSON.
+    Setting {
+        name: String,
+        value: String,
+    },
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -256,7 +261,7 @@ pub enum Kind {
     Offline,
     Upload,
     Group,
-    /// Data that has no record, or that could not be read far enough to tell.
+    /// Settings, and data that has no record or could not be read far enough to tell.
     Other,
 }
 
@@ -328,6 +333,7 @@ impl Record {
             Record::Offline(_) => Kind::Offline,
             Record::Upload(_) => Kind::Upload,
             Record::Group { .. } => Kind::Group,
+            Record::Setting { .. } => Kind::Other,
         }
     }
 
@@ -345,6 +351,7 @@ impl Record {
             | Record::Request { from: key, .. }
             | Record::Blocked { jid: key }
             | Record::PrivacyList { name: key, .. }
+            | Record::Setting { name: key, .. }
             | Record::Group { name: key, .. } => key.clone(),
             Record::Private {
                 name, namespace, ..

@@ -192,6 +192,14 @@ namespaces! {
     DIALBACK_FEATURE = "urn:xmpp:features:dialback";
     /// XEP-0224
     ATTENTION = "urn:xmpp:attention:0";
+    /// XEP-0227 §4
+    PIE = "urn:xmpp:pie:0";
+    /// XEP-0227 §4.3
+    PIE_SCRAM = "urn:xmpp:pie:0#scram";
+    /// XEP-0227 §4.11
+    PIE_MAM = "urn:xmpp:pie:0#mam";
+    /// XEP-0227 §5
+    XINCLUDE = "http://www.w3.org/2001/XInclude";
     /// XEP-0232 §3
     SOFTWARE_INFO = "urn:xmpp:dataforms:softwareinfo";
     /// XEP-0234, XEP-0300
@@ -332,6 +340,8 @@ namespaces! {
     DISPLAYED = "urn:xmpp:mds:displayed:0";
     /// XEP-0492
     NOTIFICATION_SETTINGS = "urn:xmpp:notification-settings:1";
+    /// Eider's own: what an export has beyond XEP-0227
+    EIDER_EXPORT = "urn:eider:export:0";
     /// Eider's own: the copy of an event that a hook sends to a JID
     EIDER_HOOK = "urn:eider:hook:0";
     /// Tigase's extension of XEP-0357

@@ -6,6 +6,7 @@
 pub mod cost;
 mod mutate;
 mod targets;
+mod xep0227;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};

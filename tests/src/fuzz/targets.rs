@@ -44,6 +44,7 @@ pub const TARGETS: &[Target] = &[
         more_examples: || Some(eider::config::render::example()),
         ..target("config", config)
     },
+    target("xep0227", super::xep0227::document),
 ];
 
 const fn target(name: &'static str, feed: fn(&[u8])) -> Target {

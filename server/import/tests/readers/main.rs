@@ -1,1 +1,3 @@
 //! Reads sample data of each source.
+
+mod xep0227;

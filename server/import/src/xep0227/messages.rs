@@ -1,0 +1,95 @@
+//! XEP-0227 §4.5 and §4.11: offline messages and archives.
+
+use eider_xmpp::{Element, Jid, Node, ns};
+
+use super::document::Document;
+use super::{Reader, optional, time, xml};
+use crate::record::{Kind, Message, Owner, Record};
+use crate::sink::Error;
+
+impl Reader<'_> {
+    pub(super) fn archive(&mut self, document: &mut Document, owner: &Owner) -> Result<(), Error> {
+        self.each(document, owner, Kind::Archived, &|result| {
+            archived(&result, owner)
+        })
+    }
+}
+
+/// In a room's archive, Eider and Tigase put the real sender into the attribute `sender`.
+fn archived(result: &Element, owner: &Owner) -> Result<Record, String> {
+    let forwarded = result.child("forwarded", ns::FORWARD);
+    let forwarded = forwarded.ok_or("it is not a result with a forwarded message")?;
+    let delay = forwarded.child("delay", ns::DELAY);
+    let at = time(delay.and_then(|delay| delay.attr("stamp"))).ok_or("it has no valid time")?;
+    let message = forwarded.children().find(|child| child.name() == "message");
+    let message = in_client_namespace(message.ok_or("it has no message")?.clone());
+    let peer = match message.attr("from") {
+        _ if owner.is_room => optional(result, "sender"),
+        Some(from) if !is_owner(from, owner) => Some(from.to_owned()),
+        _ => optional(&message, "to"),
+    };
+    Ok(Record::Archived(Message {
+        id: optional(result, "id"),
+        at,
+        peer,
+        xml: xml(&message),
+    }))
+}
+
+/// The time is in the `delay` that the server has appended, and the id in the account's `stanza-id`. Both are removed, because
+/// they are added again on delivery.
+pub fn offline(message: Element, owner: &Owner) -> Result<Record, String> {
+    if message.name() != "message" {
+        return Err("it is not a message".into());
+    }
+    let mut message = in_client_namespace(message);
+    let is_delay = |child: &Element| child.is("delay", ns::DELAY);
+    let is_id = |child: &Element| {
+        child.is("stanza-id", ns::STANZA_ID)
+            && child.attr("by").is_some_and(|by| is_owner(by, owner))
+    };
+    let delay = message.children().rfind(|child| is_delay(child)).cloned();
+    let id = message.children().rfind(|child| is_id(child));
+    let id = id.and_then(|id| optional(id, "id"));
+    message.retain_children(|child| !is_id(child) && Some(child) != delay.as_ref());
+    Ok(Record::Offline(Message {
+        id,
+        // The specification does not require a time.
+        at: time(delay.as_ref().and_then(|delay| delay.attr("stamp"))).unwrap_or_default(),
+        peer: optional(&message, "from"),
+        xml: xml(&message),
+    }))
+}
+
+fn is_owner(address: &str, owner: &Owner) -> bool {
+    let own = format!("{}@{}", owner.name, owner.host);
+    let bare = address.split('/').next().unwrap_or(address);
+    bare == own || Jid::parse(bare).is_ok_and(|jid| Jid::parse(&own).is_ok_and(|own| own == jid))
+}
+
+/// A stanza that does not declare `jabber:client` has inherited the namespace of its surroundings, and so have its children.
+pub fn in_client_namespace(stanza: Element) -> Element {
+    fn moved(element: &Element, from: &str) -> Element {
+        if element.ns() != from {
+            return element.clone();
+        }
+        let mut copy = Element::new(element.name().to_owned(), ns::CLIENT);
+        for attribute in element.attrs().iter().cloned() {
+            match attribute.ns {
+                Some(namespace) => copy.push_attr_ns(attribute.name, namespace, attribute.value),
+                None => copy.set_attr(attribute.name, attribute.value),
+            }
+        }
+        for node in element.nodes() {
+            match node {
+                Node::Element(child) => copy.push(moved(child, from)),
+                Node::Text(text) => copy.push_text(text),
+            }
+        }
+        copy
+    }
+    match stanza.ns() {
+        ns::CLIENT => stanza,
+        inherited => moved(&stanza, inherited),
+    }
+}

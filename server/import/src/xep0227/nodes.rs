@@ -1,0 +1,94 @@
+//! XEP-0227 §4.10: PEP nodes and their items.
+
+use std::collections::BTreeMap;
+
+use eider_xmpp::{Element, ns};
+
+use super::document::Document;
+use super::{Reader, fields, namespaced, optional, required, time, xml};
+use crate::record::{Item, Kind, Node, Owner, Record};
+use crate::sink::Error;
+
+/// The most nodes of one account, which are held in memory together.
+const NODES_MAX: usize = 10_000;
+
+impl Reader<'_> {
+    /// §4.10.1: a node's three elements may come in any order.
+    pub(super) fn nodes(&mut self, document: &mut Document, owner: &Owner) -> Result<(), Error> {
+        let mut nodes = BTreeMap::<String, Node>::new();
+        while let Some(tag) = document.child()? {
+            let added = document.element(tag)?.and_then(|part| {
+                let name = required(&part, "node")?;
+                if nodes.len() == NODES_MAX && !nodes.contains_key(&name) {
+                    return Err(format!("the account has more than {NODES_MAX} nodes"));
+                }
+                add(nodes.entry(name).or_default(), &part, owner)
+            });
+            if let Err(reason) = added {
+                self.emit(document, owner, Kind::Node, Err(reason))?;
+            }
+        }
+        for (name, mut node) in nodes {
+            node.node = name;
+            // Without the field, the old server's default is unknown.
+            let model = node.config.entry("pubsub#access_model".to_owned());
+            let model = model.or_insert_with(|| vec!["whitelist".to_owned()]);
+            // Prosody writes a field without a value for each option that has the default of XEP-0163.
+            if model.is_empty() {
+                model.push("presence".to_owned());
+            }
+            node.config.retain(|_, values| !values.is_empty());
+            self.emit(document, owner, Kind::Node, Ok(Record::Node(node)))?;
+        }
+        Ok(())
+    }
+
+    /// §4.10.2.
+    pub(super) fn items(&mut self, document: &mut Document, owner: &Owner) -> Result<(), Error> {
+        let depth = document.depth();
+        while let Some(tag) = document.child()? {
+            match (tag.name(), tag.attr("node")) {
+                ("items", Some(node)) => {
+                    self.each(document, owner, Kind::Item, &|one| item(&one, node))?
+                }
+                // Tigase writes an archive of earlier items for each node.
+                ("archive", _) if document.child()?.is_none() => {}
+                _ => self.unknown(document, &owner.host, &tag)?,
+            }
+            document.leave(depth)?;
+        }
+        Ok(())
+    }
+}
+
+fn add(node: &mut Node, part: &Element, owner: &Owner) -> Result<(), String> {
+    let own = format!("{}@{}", owner.name, owner.host);
+    match part.name() {
+        "configure" => node.config = fields(part),
+        "affiliations" => {
+            let pair = |one: &Element| optional(one, "jid").zip(optional(one, "affiliation"));
+            let pairs = part.children().filter_map(pair);
+            node.affiliations = pairs.filter(|(jid, _)| *jid != own).collect();
+        }
+        "subscriptions" => {
+            // Prosody misspells the attribute.
+            let is_subscribed = |one: &&Element| {
+                one.attr("subscription").or(one.attr("subscribed")) == Some("subscribed")
+            };
+            let subscribed = part.children().filter(is_subscribed);
+            node.subscribers = subscribed.filter_map(|one| optional(one, "jid")).collect();
+        }
+        other => return Err(format!("the element {other:?} is unknown")),
+    }
+    Ok(())
+}
+
+fn item(item: &Element, node: &str) -> Result<Record, String> {
+    Ok(Record::Item(Item {
+        node: node.to_owned(),
+        id: required(item, "id")?,
+        publisher: optional(item, "publisher"),
+        at: time(namespaced(item, "stamp", ns::EIDER_EXPORT)),
+        xml: item.first_child().map(xml).unwrap_or_default(),
+    }))
+}

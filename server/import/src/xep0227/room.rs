@@ -1,0 +1,78 @@
+//! Rooms, which XEP-0227 leaves to extensions. Those of Eider and Tigase have the same structure.
+
+use eider_xmpp::{Element, ns};
+
+use super::document::Document;
+use super::{Reader, fields, optional, required, time, user};
+use crate::record::{Affiliation, Kind, Owner, Record, Room, Subject};
+use crate::sink::{Error, Place};
+
+impl Reader<'_> {
+    pub(super) fn room(
+        &mut self,
+        document: &mut Document,
+        tag: &Element,
+        host: &str,
+    ) -> Result<(), Error> {
+        let Some((name, service)) = tag.attr("jid").and_then(|jid| jid.split_once('@')) else {
+            return self
+                .sink
+                .skip(document.place(), host, Kind::Room, "it has no address");
+        };
+        let (owner, start) = (Owner::room(name, service), document.place());
+        let (file, line, depth) = (start.file.to_owned(), start.line, document.depth());
+        let mut room = Room {
+            created_at: time(tag.attr("created").or(tag.attr("createdAt"))),
+            ..Room::default()
+        };
+        while let Some(child) = document.child()? {
+            match child.name() {
+                "config" => {
+                    let config = self.whole(document, child, &owner, Kind::Other)?;
+                    room.config = config.as_ref().map(fields).unwrap_or_default();
+                }
+                "subject" => {
+                    let element = self.whole(document, child, &owner, Kind::Other)?;
+                    room.subject = element.as_ref().and_then(subject);
+                }
+                "affiliations" => self.affiliations(document, &owner)?,
+                "vCard" => self.convert(document, child, &owner, Kind::VCard, &user::vcard)?,
+                "setting" => self.convert(document, child, &owner, Kind::Other, &user::setting)?,
+                "archive" => self.archive(document, &owner)?,
+                _ => self.unknown(document, service, &child)?,
+            }
+            document.leave(depth)?;
+        }
+        let place = Place { file: &file, line };
+        match room.config.is_empty() {
+            // The defaults might open a private room.
+            true => self
+                .sink
+                .skip(place, service, Kind::Room, "it has no configuration"),
+            false => self.sink.record(place, &owner, Record::Room(room)),
+        }
+    }
+
+    fn affiliations(&mut self, document: &mut Document, owner: &Owner) -> Result<(), Error> {
+        self.each(document, owner, Kind::Affiliation, &|one| {
+            Ok(Record::Affiliation(Affiliation {
+                jid: required(&one, "jid")?,
+                affiliation: required(&one, "affiliation")?,
+                nick: optional(&one, "nick"),
+                reason: optional(&one, "reason"),
+            }))
+        })
+    }
+}
+
+/// The element contains the message that set the subject.
+fn subject(element: &Element) -> Option<Subject> {
+    let message = element.child("message", ns::CLIENT)?;
+    let nick = message.attr("from").and_then(|from| from.split_once('/'));
+    let delay = message.child("delay", ns::DELAY);
+    Some(Subject {
+        text: message.child_text("subject", ns::CLIENT)?,
+        nick: nick.map(|(_, nick)| nick.to_owned()),
+        at: time(delay.and_then(|delay| delay.attr("stamp"))),
+    })
+}

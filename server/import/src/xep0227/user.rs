@@ -1,0 +1,234 @@
+//! XEP-0227 §4.2 to §4.9: a `user` element.
+
+use eider_xmpp::payload::mam::Preferences;
+use eider_xmpp::{Element, ns};
+
+use super::credentials::{self, TIGASE_PLAIN};
+use super::document::Document;
+use super::{Reader, messages, optional, required, time, xml};
+use crate::record::{Account, Contact, Kind, Owner, Record, Upload};
+use crate::sink::Error;
+
+impl Reader<'_> {
+    pub(super) fn user(
+        &mut self,
+        document: &mut Document,
+        tag: &Element,
+        host: &str,
+    ) -> Result<(), Error> {
+        let Some(name) = tag.attr("name").filter(|name| !name.is_empty()) else {
+            return self
+                .sink
+                .skip(document.place(), host, Kind::Account, "it has no name");
+        };
+        let (owner, start) = (Owner::account(name, host), document.place());
+        let (file, line) = (start.file.to_owned(), start.line);
+        let mut account = Account::default();
+        let mut problem = credentials::add(&mut account, tag).err();
+        self.children(
+            document,
+            &mut |reader, document, child| match (child.ns(), child.name()) {
+                (ns::PIE_SCRAM, "scram-credentials")
+                | (TIGASE_PLAIN, "plain-credentials")
+                | (ns::EIDER_EXPORT, "account") => {
+                    let read = document.element(child)?;
+                    let added = read.and_then(|child| credentials::add(&mut account, &child));
+                    problem = problem.take().or(added.err());
+                    Ok(())
+                }
+                _ => reader.user_data(document, child, &owner),
+            },
+        )?;
+        let place = crate::sink::Place { file: &file, line };
+        if let Some(problem) = problem {
+            let reason = format!("a credential of {name:?} is left out: {problem}");
+            self.sink.skip(place, host, Kind::Other, &reason)?;
+        }
+        self.sink.record(place, &owner, Record::Account(account))
+    }
+
+    fn user_data(
+        &mut self,
+        document: &mut Document,
+        tag: Element,
+        owner: &Owner,
+    ) -> Result<(), Error> {
+        let (kind, convert): (Kind, fn(Element) -> Result<Record, String>) =
+            match (tag.ns(), tag.name()) {
+                (ns::ROSTER, "query") => {
+                    return self.each(document, owner, Kind::Contact, &contact);
+                }
+                (ns::PRIVATE, "query") => {
+                    return self.each(document, owner, Kind::Private, &private);
+                }
+                (ns::BLOCKING, "blocklist") => {
+                    return self.each(document, owner, Kind::Blocked, &blocked);
+                }
+                (ns::PIE, "offline-messages") => {
+                    return self.each(document, owner, Kind::Offline, &|message| {
+                        messages::offline(message, owner)
+                    });
+                }
+                (ns::PIE_MAM, "archive") => return self.archive(document, owner),
+                (ns::PRIVACY, "query") => return self.privacy_lists(document, tag, owner),
+                (ns::PUBSUB_OWNER, "pubsub") => return self.nodes(document, owner),
+                (ns::PUBSUB, "pubsub") => return self.items(document, owner),
+                (ns::EIDER_EXPORT, "upload") => {
+                    let upload = self.upload(document, &tag);
+                    return self.emit(document, owner, Kind::Upload, upload);
+                }
+                (ns::VCARD, "vCard") => (Kind::VCard, vcard),
+                // Prosody does not declare their namespace.
+                (ns::CLIENT | ns::PIE, "presence") => (Kind::Request, request),
+                (ns::MAM, "prefs") => (Kind::ArchivePreferences, archive_preferences),
+                (ns::EIDER_EXPORT, "last-activity") => (Kind::LastActivity, last_activity),
+                (ns::EIDER_EXPORT, "setting") => (Kind::Other, setting),
+                _ => return self.unknown(document, &owner.host, &tag),
+            };
+        self.convert(document, tag, owner, kind, &convert)
+    }
+
+    /// Makes a record of each child. §5: these are the user's data, so includes among them are not processed.
+    pub(super) fn each(
+        &mut self,
+        document: &mut Document,
+        owner: &Owner,
+        kind: Kind,
+        convert: &dyn Fn(Element) -> Result<Record, String>,
+    ) -> Result<(), Error> {
+        while let Some(child) = document.child()? {
+            self.convert(document, child, owner, kind, convert)?;
+        }
+        Ok(())
+    }
+
+    /// §4.8.
+    fn privacy_lists(
+        &mut self,
+        document: &mut Document,
+        tag: Element,
+        owner: &Owner,
+    ) -> Result<(), Error> {
+        let Some(query) = self.whole(document, tag, owner, Kind::PrivacyList)? else {
+            return Ok(());
+        };
+        let default = query.child("default", ns::PRIVACY);
+        let default = default.and_then(|default| default.attr("name"));
+        for list in query.children().filter(|list| list.is("list", ns::PRIVACY)) {
+            let record = required(list, "name").map(|name| Record::PrivacyList {
+                is_default: default == Some(&name),
+                name,
+                xml: xml(&with_unique_orders(list)),
+            });
+            self.emit(document, owner, Kind::PrivacyList, record)?;
+        }
+        Ok(())
+    }
+
+    fn upload(&self, document: &Document, tag: &Element) -> Result<Record, String> {
+        let file = tag
+            .attr("file")
+            .ok_or("the export has only a link to the file")?;
+        let file = self.resolve(document, file);
+        let file = file.map_err(|error| format!("cannot read its file: {error}"))?;
+        Ok(Record::Upload(Upload {
+            url_path: required(tag, "path")?,
+            name: required(tag, "name")?,
+            content_type: optional(tag, "type"),
+            size: required(tag, "size")?
+                .parse()
+                .map_err(|_| "its size is invalid")?,
+            at: time(tag.attr("created")).ok_or("its time is invalid")?,
+            file,
+        }))
+    }
+}
+
+/// ejabberd gives every blocked address the order 0, but orders must be unique (XEP-0016 §2.1).
+fn with_unique_orders(list: &Element) -> Element {
+    let order = |item: &Element| item.attr("order").and_then(|text| text.parse::<u32>().ok());
+    let mut items: Vec<Element> = list.children().cloned().collect();
+    items.sort_by_key(order);
+    if items.is_sorted_by(|one, next| order(one) < order(next)) {
+        return list.clone();
+    }
+    for (index, item) in items.iter_mut().enumerate() {
+        item.set_attr("order", (index + 1).to_string());
+    }
+    Element::new("list", ns::PRIVACY)
+        .with_attr_opt("name", list.attr("name"))
+        .with_children(items)
+}
+
+/// §4.4.
+fn contact(item: Element) -> Result<Record, String> {
+    let (to, from) = match item.attr("subscription").unwrap_or("none") {
+        "none" => (false, false),
+        "to" => (true, false),
+        "from" => (false, true),
+        "both" => (true, true),
+        _ => return Err("its subscription is unknown".into()),
+    };
+    let groups = item.children().filter(|group| group.name() == "group");
+    Ok(Record::Contact(Contact {
+        jid: required(&item, "jid")?,
+        name: optional(&item, "name"),
+        groups: groups.map(Element::text).collect(),
+        to,
+        from,
+        ask: item.attr("ask") == Some("subscribe"),
+        approved: matches!(item.attr("approved"), Some("true" | "1")),
+    }))
+}
+
+/// §4.6.
+fn private(element: Element) -> Result<Record, String> {
+    Ok(Record::Private {
+        name: element.name().to_owned(),
+        namespace: element.ns().to_owned(),
+        xml: xml(&element),
+    })
+}
+
+/// §4.7.
+pub fn vcard(element: Element) -> Result<Record, String> {
+    Ok(Record::VCard { xml: xml(&element) })
+}
+
+/// §4.9.
+fn request(presence: Element) -> Result<Record, String> {
+    if presence.attr("type") != Some("subscribe") {
+        return Err("it is not of the type subscribe".into());
+    }
+    Ok(Record::Request {
+        from: required(&presence, "from")?,
+        xml: Some(xml(&messages::in_client_namespace(presence))),
+    })
+}
+
+fn blocked(item: Element) -> Result<Record, String> {
+    required(&item, "jid").map(|jid| Record::Blocked { jid })
+}
+
+fn archive_preferences(element: Element) -> Result<Record, String> {
+    let preferences = Preferences::parse(&element).map_err(|_| "they are invalid")?;
+    Ok(Record::ArchivePreferences {
+        default: preferences.default.as_str().to_owned(),
+        always: preferences.always,
+        never: preferences.never,
+    })
+}
+
+pub fn setting(element: Element) -> Result<Record, String> {
+    Ok(Record::Setting {
+        name: required(&element, "name")?,
+        value: element.text(),
+    })
+}
+
+fn last_activity(element: Element) -> Result<Record, String> {
+    Ok(Record::LastActivity {
+        at: time(element.attr("stamp")).ok_or("its time is invalid")?,
+        status: element.text(),
+    })
+}
