@@ -17,6 +17,7 @@ pub mod config;
 mod destination;
 mod dns;
 mod errors;
+mod export;
 pub mod fault;
 mod file_proxy;
 mod gateways;

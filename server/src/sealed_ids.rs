@@ -4,8 +4,13 @@
 use aws_lc_rs::cipher::{
     AES_256, DecryptingKey, DecryptionContext, EncryptingKey, UnboundCipherKey,
 };
+use aws_lc_rs::rand;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eider_storage::{Error, Storage};
+
+/// The database entry with the key for stanza-ids. The key must last as long as the archive.
+pub const STANZA_ID_KEY: &str = "stanza_id_key";
 
 /// Length of the key, in bytes.
 pub const KEY_LEN_BYTES: usize = 32;
@@ -28,6 +33,16 @@ impl SealedIds {
             encrypting: EncryptingKey::ecb(unbound()).expect("ECB takes any AES key"),
             decrypting: DecryptingKey::ecb(unbound()).expect("ECB takes any AES key"),
         }
+    }
+
+    /// Uses the key that is stored under `name`. The first call generates it.
+    pub async fn load(storage: &dyn Storage, name: &str) -> Result<SealedIds, Error> {
+        let mut fresh = [0u8; KEY_LEN_BYTES];
+        rand::fill(&mut fresh).expect("the system has randomness");
+        let stored = storage.meta_init(name, &fresh).await?;
+        let key = stored.as_slice().try_into();
+        let key = key.map_err(|_| Error::Corrupt(format!("{name} has the wrong length")))?;
+        Ok(SealedIds::new(key))
     }
 
     /// The id of two numbers, of [`ID_LEN`] characters.

@@ -17,6 +17,7 @@ mod database_away;
 mod device_passwords;
 mod docs;
 mod erasure;
+mod export;
 mod fast;
 mod file_proxy;
 mod fuzz;

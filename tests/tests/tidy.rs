@@ -20,7 +20,7 @@ const UNSAFE_FILES: [&str; 0] = [];
 
 /// Which folder or file of `server/src` may import which, beside [`ANYWHERE`]. Each imports only what stands above it, so
 /// that none needs itself on a detour. Tests may import what they like.
-const IMPORTS: [(&str, &str); 34] = [
+const IMPORTS: [(&str, &str); 35] = [
     ("slots", ""),
     ("https", ""),
     ("dns", ""),
@@ -68,10 +68,14 @@ const IMPORTS: [(&str, &str); 34] = [
         "c2s",
         "access account config peers router sessions slots stream xep",
     ),
-    ("pages", "account config sources stream tls web"),
+    ("export", "account config pubsub services uploads"),
+    (
+        "pages",
+        "account config export uploads sources stream tls web",
+    ),
     (
         "admin",
-        "access account calls file_proxy uploads hooks services config dns peers pubsub s2s sessions sources spec stream tls web xep",
+        "access account calls export file_proxy uploads hooks services config dns peers pubsub s2s sessions sources spec stream tls web xep",
     ),
     (
         "server",

@@ -257,17 +257,18 @@ pub enum Kind {
     PrivacyList,
     ArchivePreferences,
     LastActivity,
+    Setting,
     Archived,
     Offline,
     Upload,
     Group,
-    /// Settings, and data that has no record or could not be read far enough to tell.
+    /// Data that has no record, or that could not be read far enough to tell.
     Other,
 }
 
 impl Kind {
     /// In the order of declaration, so that `kind as usize` is an index.
-    pub const ALL: [Kind; 18] = [
+    pub const ALL: [Kind; 19] = [
         Kind::Account,
         Kind::Room,
         Kind::Affiliation,
@@ -281,6 +282,7 @@ impl Kind {
         Kind::PrivacyList,
         Kind::ArchivePreferences,
         Kind::LastActivity,
+        Kind::Setting,
         Kind::Archived,
         Kind::Offline,
         Kind::Upload,
@@ -304,6 +306,7 @@ impl Kind {
             Kind::PrivacyList => "privacy lists",
             Kind::ArchivePreferences => "archive preferences",
             Kind::LastActivity => "last activity",
+            Kind::Setting => "settings",
             Kind::Archived => "archived messages",
             Kind::Offline => "offline messages",
             Kind::Upload => "uploads",
@@ -333,7 +336,7 @@ impl Record {
             Record::Offline(_) => Kind::Offline,
             Record::Upload(_) => Kind::Upload,
             Record::Group { .. } => Kind::Group,
-            Record::Setting { .. } => Kind::Other,
+            Record::Setting { .. } => Kind::Setting,
         }
     }
 

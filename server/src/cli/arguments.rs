@@ -129,6 +129,8 @@ enum Command {
     Backup(cli::backup::Backup),
     /// Restore a backup into an empty database; the server must be stopped
     Restore(cli::restore::Restore),
+    /// Write accounts and rooms for another server (XEP-0227); the server may be running
+    Export(cli::export::Export),
     /// Move the data to another database
     #[command(subcommand)]
     Storage(cli::storage::Storage),
@@ -174,6 +176,7 @@ impl Command {
         match self {
             Command::Serve | Command::Init(_) | Command::Dev(_) | Command::Idle => true,
             Command::Backup(_) | Command::Restore(_) | Command::Storage(_) => true,
+            Command::Export(_) => true,
             Command::Config(_) => self.is_about_a_server(),
             _ => false,
         }
@@ -255,6 +258,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Dev(command) => cli::dev::run(global, command).await,
             Command::Status(member) => cli::status::run(global, member).await,
             Command::Reload(member) => cli::status::reload(global, member).await,
+            Command::Export(command) => cli::export::run(global, command).await,
             Command::Backup(command) => cli::backup::run(global, command).await,
             Command::Restore(command) => cli::restore::run(global, command).await,
             Command::Storage(command) => cli::storage::run(global, command).await,

@@ -14,6 +14,7 @@ pub mod component;
 pub mod config;
 mod console;
 pub mod dev;
+mod export;
 pub mod federation;
 mod group;
 mod hook;

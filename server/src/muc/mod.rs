@@ -55,6 +55,7 @@ mod tests;
 
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 
+pub use config::RoomConfig;
 pub use creating::{settings_of_command, settings_of_group};
 pub use delivery::is_farewell;
 pub use operator_commands::change_stored;

@@ -143,7 +143,7 @@ pub async fn give(
         expires_at: end(config, asked.purpose, now),
     };
     reserve(storage, (config, host), &upload).await?;
-    let get = address(config, host, &upload);
+    let get = store::url(config, host, &upload);
     let put = match store.way() {
         Way::Through(_) => get.clone(),
         Way::Straight(bucket) => {
@@ -237,15 +237,6 @@ async fn reserve(
             Err(wait("quota_bytes").text(text))
         }
         Err(error) => Err(storage_error(&error)),
-    }
-}
-
-/// Where the file is found, and put as well where this server takes it.
-fn address(config: &Config, host: &Host, upload: &Upload) -> String {
-    let path = store::path(&upload.id, &upload.name);
-    match &host.upload_address {
-        Some(address) => format!("{}{path}", address.trim_end_matches('/')),
-        None => format!("https://{}{path}", config.web_authority(&host.name)),
     }
 }
 

@@ -7,6 +7,7 @@ mod account;
 mod apps;
 mod device_passwords;
 mod devices;
+mod download;
 mod html;
 mod invite;
 mod language;
@@ -22,6 +23,7 @@ use axum::Router;
 use axum::middleware::map_response;
 use axum::routing::get;
 
+use self::download::Downloads;
 use self::ticket::Tickets;
 use crate::account::changes::AccountChanges;
 use crate::account::invitations::Invitations;
@@ -42,6 +44,7 @@ pub struct PageParts {
 struct Pages {
     parts: PageParts,
     tickets: Tickets,
+    downloads: Downloads,
 }
 
 impl Pages {
@@ -58,5 +61,9 @@ pub fn routes(parts: PageParts) -> Router {
         .route("/invite/{token}", get(invite::show).post(invite::submit))
         .route("/account", get(account::show).post(account::submit))
         .route_layer(map_response(layout::protect))
-        .with_state(Arc::new(Pages { parts, tickets }))
+        .with_state(Arc::new(Pages {
+            parts,
+            tickets,
+            downloads: Downloads::default(),
+        }))
 }

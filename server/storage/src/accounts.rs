@@ -11,7 +11,7 @@ use crate::{
 pub const HOST_ACCOUNTS: &str = "accounts of the host";
 
 /// Keys of one SCRAM mechanism (RFC 5802 §3). The password itself is never stored.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ScramKeys {
     pub salt: Vec<u8>,
     pub iterations: u32,
@@ -20,7 +20,7 @@ pub struct ScramKeys {
 }
 
 /// An account's keys, by hash. All `None`: nobody can log in with a password.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Credentials {
     pub sha1: Option<ScramKeys>,
     pub sha256: Option<ScramKeys>,

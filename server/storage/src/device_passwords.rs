@@ -6,7 +6,7 @@ use crate::{Credentials, Error, Timestamp};
 const VERSION: u8 = 1;
 
 /// A generated password for one device.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct DevicePassword {
     /// Random, and never 0.
     pub id: i64,

@@ -87,6 +87,9 @@ pub trait Preferences {
         name: &str,
     ) -> Result<Option<String>, Error>;
 
+    /// All private XML of an account, by namespace and name. [`Preferences::private_set`] limits its size.
+    async fn private_list(&self, account: AccountId) -> Result<Vec<String>, Error>;
+
     /// Replaces private XML. `Full` where all of the account, with the names it is stored under, would come to more
     /// than `bytes_max` and more than before.
     async fn private_set(

@@ -124,9 +124,26 @@ async fn members_share_a_bucket() -> Result<()> {
         let browser = Browser::new(member, Some(&bucket))?;
         browser.exchange(&slot, b"abc").await?;
     }
+    let export = |name: &str| {
+        [
+            "export".to_owned(),
+            first.directory.join(name).display().to_string(),
+        ]
+    };
+    first.command(&export("whole"), "").await?;
+    let mut copies = first.directory.join("whole/uploads").read_dir()?;
+    ensure!(std::fs::read(copies.next().context("no copy")??.path())? == b"abc");
 
     bucket.stop();
     until_taken(&mut anna, false).await?;
+    let refused = first.command(&export("partial"), "").await.err();
+    let refused = refused
+        .context("an export without the file succeeded")?
+        .to_string();
+    ensure!(
+        refused.contains("cannot copy a file of anna@localhost") && !refused.contains("lacks it"),
+        "{refused}"
+    );
     let said = second.fetch("/readyz").await?;
     ensure!(said.contains(" 200 "), "clients find no member: {said}");
     bucket.run()?;

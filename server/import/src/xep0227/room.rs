@@ -37,7 +37,9 @@ impl Reader<'_> {
                 }
                 "affiliations" => self.affiliations(document, &owner)?,
                 "vCard" => self.convert(document, child, &owner, Kind::VCard, &user::vcard)?,
-                "setting" => self.convert(document, child, &owner, Kind::Other, &user::setting)?,
+                "setting" => {
+                    self.convert(document, child, &owner, Kind::Setting, &user::setting)?
+                }
                 "archive" => self.archive(document, &owner)?,
                 _ => self.unknown(document, service, &child)?,
             }

@@ -9,6 +9,8 @@ use super::{Reader, messages, optional, required, time, xml};
 use crate::record::{Account, Contact, Kind, Owner, Record, Upload};
 use crate::sink::Error;
 
+type Convert = fn(Element) -> Result<Record, String>;
+
 impl Reader<'_> {
     pub(super) fn user(
         &mut self,
@@ -53,38 +55,37 @@ impl Reader<'_> {
         tag: Element,
         owner: &Owner,
     ) -> Result<(), Error> {
-        let (kind, convert): (Kind, fn(Element) -> Result<Record, String>) =
-            match (tag.ns(), tag.name()) {
-                (ns::ROSTER, "query") => {
-                    return self.each(document, owner, Kind::Contact, &contact);
-                }
-                (ns::PRIVATE, "query") => {
-                    return self.each(document, owner, Kind::Private, &private);
-                }
-                (ns::BLOCKING, "blocklist") => {
-                    return self.each(document, owner, Kind::Blocked, &blocked);
-                }
-                (ns::PIE, "offline-messages") => {
-                    return self.each(document, owner, Kind::Offline, &|message| {
-                        messages::offline(message, owner)
-                    });
-                }
-                (ns::PIE_MAM, "archive") => return self.archive(document, owner),
-                (ns::PRIVACY, "query") => return self.privacy_lists(document, tag, owner),
-                (ns::PUBSUB_OWNER, "pubsub") => return self.nodes(document, owner),
-                (ns::PUBSUB, "pubsub") => return self.items(document, owner),
-                (ns::EIDER_EXPORT, "upload") => {
-                    let upload = self.upload(document, &tag);
-                    return self.emit(document, owner, Kind::Upload, upload);
-                }
-                (ns::VCARD, "vCard") => (Kind::VCard, vcard),
-                // Prosody does not declare their namespace.
-                (ns::CLIENT | ns::PIE, "presence") => (Kind::Request, request),
-                (ns::MAM, "prefs") => (Kind::ArchivePreferences, archive_preferences),
-                (ns::EIDER_EXPORT, "last-activity") => (Kind::LastActivity, last_activity),
-                (ns::EIDER_EXPORT, "setting") => (Kind::Other, setting),
-                _ => return self.unknown(document, &owner.host, &tag),
-            };
+        let (kind, convert): (Kind, Convert) = match (tag.ns(), tag.name()) {
+            (ns::ROSTER, "query") => {
+                return self.each(document, owner, Kind::Contact, &contact);
+            }
+            (ns::PRIVATE, "query") => {
+                return self.each(document, owner, Kind::Private, &private);
+            }
+            (ns::BLOCKING, "blocklist") => {
+                return self.each(document, owner, Kind::Blocked, &blocked);
+            }
+            (ns::PIE, "offline-messages") => {
+                return self.each(document, owner, Kind::Offline, &|message| {
+                    messages::offline(message, owner)
+                });
+            }
+            (ns::PIE_MAM, "archive") => return self.archive(document, owner),
+            (ns::PRIVACY, "query") => return self.privacy_lists(document, tag, owner),
+            (ns::PUBSUB_OWNER, "pubsub") => return self.nodes(document, owner),
+            (ns::PUBSUB, "pubsub") => return self.items(document, owner),
+            (ns::EIDER_EXPORT, "upload") => {
+                let upload = self.upload(document, &tag);
+                return self.emit(document, owner, Kind::Upload, upload);
+            }
+            (ns::VCARD, "vCard") => (Kind::VCard, vcard),
+            // Prosody does not declare their namespace.
+            (ns::CLIENT | ns::PIE, "presence") => (Kind::Request, request),
+            (ns::MAM, "prefs") => (Kind::ArchivePreferences, archive_preferences),
+            (ns::EIDER_EXPORT, "last-activity") => (Kind::LastActivity, last_activity),
+            (ns::EIDER_EXPORT, "setting") => (Kind::Setting, setting),
+            _ => return self.unknown(document, &owner.host, &tag),
+        };
         self.convert(document, tag, owner, kind, &convert)
     }
 

@@ -14,6 +14,7 @@ use super::owner::Owner;
 use super::{over, pep};
 use crate::admin::operations::import::ImportSkip;
 use crate::config::Limits;
+use crate::export::settings;
 use crate::{clock, muc};
 
 /// The values of one record.
@@ -77,9 +78,13 @@ pub(super) fn stanza(xml: &str, kind: Kind, limits: &Limits) -> Result<Stanza, S
 pub(super) fn credentials(all: &[Keys]) -> Result<Credentials, String> {
     let mut credentials = Credentials::default();
     for keys in all {
-        let fits = |key: &[u8]| Hash::of_length(key.len()) == Some(keys.hash);
-        if !fits(&keys.stored_key)
-            || !fits(&keys.server_key)
+        // Eider's own export has keys for each form of the password, one behind the other.
+        let bytes = keys.stored_key.len();
+        let fits = |forms: usize| {
+            bytes.is_multiple_of(forms) && Hash::of_length(bytes / forms) == Some(keys.hash)
+        };
+        if !(1..=3).any(fits)
+            || keys.server_key.len() != bytes
             || keys.iterations == 0
             || !(1..=1024).contains(&keys.salt.len())
         {
@@ -281,6 +286,17 @@ fn affiliation(given: &Affiliation) -> Result<(Key, Option<String>), String> {
     Ok((Key::Affiliation(jid.as_str().to_owned()), Some(text)))
 }
 
+fn setting(name: &str, value: &str, is_room: bool) -> Result<(Key, Option<String>), String> {
+    let known = match is_room {
+        true => settings::OF_ROOM,
+        false => settings::OF_ACCOUNT,
+    };
+    match known.contains(&name) {
+        true => Ok((Key::Setting(name.to_owned()), Some(value.to_owned()))),
+        false => Err(format!("the setting {name:?} is unknown")),
+    }
+}
+
 fn convert(
     owner: &Owner<'_>,
     record: &Record,
@@ -289,6 +305,7 @@ fn convert(
     let limits = &owner.config.limits;
     let value = match (record, owner.is_room()) {
         (Record::VCard { xml }, _) => vcard(xml, limits)?,
+        (Record::Setting { name, value }, is_room) => setting(name, value, is_room)?,
         (Record::Room(given), true) => return room(owner, given, notes),
         (Record::Affiliation(given), true) => affiliation(given)?,
         (Record::Account(given), false) => return account(owner, given),

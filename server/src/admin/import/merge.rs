@@ -46,6 +46,8 @@ pub(super) enum Key {
     Affiliation(String),
     /// A message that waited on the old server, by its key among the imported ids.
     Offline(String),
+    /// See `export/settings.rs`.
+    Setting(String),
 }
 
 impl Key {
@@ -65,6 +67,7 @@ impl Key {
             Key::Configuration | Key::Subject => Kind::Room,
             Key::Affiliation(_) => Kind::Affiliation,
             Key::Offline(_) => Kind::Offline,
+            Key::Setting(_) => Kind::Setting,
         }
     }
 }

@@ -19,6 +19,7 @@ use crate::account::changes::AccountChanges;
 use crate::admin::operations::Context;
 use crate::admin::operations::import::{ImportBatch, ImportOutcome};
 use crate::config::{Config, Host};
+use crate::export::settings;
 use crate::spec::Component;
 use crate::{clock, muc};
 
@@ -236,6 +237,11 @@ impl<'a> Owner<'a> {
 
     /// The value that Eider has now.
     pub async fn get(&mut self, key: &Key) -> Result<Option<String>, Error> {
+        if let Key::Setting(name) = key {
+            // Settings are the last values, and bypass the values that have been read.
+            self.flush().await?;
+            return settings::get(self.storage, self.jid.as_str(), self.id, name).await;
+        }
         match &mut self.values {
             Values::Account(account) => account.get(self.storage, key).await,
             Values::Room(room) => room.get(self.storage, key).await,
@@ -250,6 +256,9 @@ impl<'a> Owner<'a> {
         at: Timestamp,
     ) -> Result<(), Problem> {
         self.is_changed = true;
+        if let Key::Setting(name) = key {
+            return Ok(settings::put(self.storage, &self.jid, self.id, name, text).await?);
+        }
         match &mut self.values {
             Values::Account(account) => {
                 account

@@ -44,6 +44,7 @@ pub mod custom;
 mod declaration;
 pub mod devices;
 pub mod erasure;
+pub mod export;
 pub mod federation;
 pub mod groups;
 pub mod hooks;
@@ -98,6 +99,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         custom::OPERATIONS,
         devices::OPERATIONS,
         erasure::OPERATIONS,
+        export::OPERATIONS,
         federation::OPERATIONS,
         groups::OPERATIONS,
         hosts::OPERATIONS,

@@ -18,6 +18,7 @@ calls {"request":"calls"}
 alert-list {"request":"alert-list"}
 limit-list {"request":"limit-list","limit":5}
 backup {"request":"backup","target":"/b"}
+export {"request":"export","only":null,"directory":"/b","for_prosody":true}
 log-show {"request":"log","level":null,"module":null,"for_seconds":null}
 log-set {"request":"log","level":"debug","module":"eider","for_seconds":5}
 user-add {"request":"user-add","account":"a@one.example","password":"hunter2"}
@@ -251,6 +252,7 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
         [
             "calls",
             "backup",
+            "export",
             "source-test",
             "import-batch",
             "import-file",

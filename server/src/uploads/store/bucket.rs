@@ -18,8 +18,10 @@ use aws_sdk_s3::presigning::{PresignedRequest, PresigningConfig};
 use aws_sdk_s3::primitives::ByteStream;
 use aws_sdk_s3::types::{BucketVersioningStatus, ExpirationStatus, Object};
 use eider_storage::UPLOAD_SLOT_SECONDS;
+use futures_util::{StreamExt as _, stream};
 use tokio::sync::{Mutex, MutexGuard};
 
+use super::directory::Content;
 use super::{BlobStore, Way, if_there, is_id, percent_encoded};
 use crate::aws::OwnKeys;
 use crate::clock;
@@ -215,6 +217,26 @@ impl Bucket {
         let get = get.response_cache_control(caching);
         self.sign(DOWNLOAD_URL_LIFETIME, |valid| get.clone().presigned(valid))
             .await
+    }
+
+    /// The bytes of a file, or `None` if there is none.
+    ///
+    /// # Errors
+    /// The bucket's.
+    pub async fn read(&self, id: &str) -> io::Result<Option<Content>> {
+        let get = self.client.get_object().bucket(&self.name);
+        let found = if_there(answered(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await)?;
+        let Some(file) = found else {
+            return Ok(None);
+        };
+        let chunks = stream::unfold(file.body, |mut body| async move {
+            let chunk = match tokio::time::timeout(REQUEST_TIMEOUT, body.next()).await {
+                Ok(chunk) => chunk?.map_err(io::Error::other),
+                Err(elapsed) => Err(io::Error::from(elapsed)),
+            };
+            Some((chunk, body))
+        });
+        Ok(Some(chunks.boxed()))
     }
 
     /// A file that has been put to its address and not been taken up.

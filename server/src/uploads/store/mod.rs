@@ -10,11 +10,11 @@ use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
 use aws_lc_rs::{digest, rand};
-use eider_storage::Storage;
+use eider_storage::{Storage, Upload};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::config::{Config, UploadPlace};
+use crate::config::{Config, Host, UploadPlace};
 
 pub use bucket::Bucket;
 pub use directory::{Folder, Part};
@@ -191,6 +191,15 @@ pub const PATH: &str = "/files";
 /// The path of a file; it ends in the file's name, which people read.
 pub fn path(id: &str, name: &str) -> String {
     format!("{PATH}/{id}/{}", percent_encoded(name))
+}
+
+/// The URL from which a file is downloaded, and to which it is uploaded unless it goes to a bucket.
+pub fn url(config: &Config, host: &Host, upload: &Upload) -> String {
+    let path = path(&upload.id, &upload.name);
+    match &host.upload_address {
+        Some(address) => format!("{}{path}", address.trim_end_matches('/')),
+        None => format!("https://{}{path}", config.web_authority(&host.name)),
+    }
 }
 
 /// A text as part of an address or a header (RFC 3986 §2.1, RFC 8187 §3.2).

@@ -13,7 +13,7 @@ use super::language::Texts;
 use super::layout::{self, Problem, page, section};
 use super::request::{Form, Visitor};
 use super::ticket::Ticket;
-use super::{Pages, device_passwords, devices, invite, sign_in, user_search};
+use super::{Pages, device_passwords, devices, download, invite, sign_in, user_search};
 use crate::account::changes::{self, Account, Change};
 use crate::account::clients::{Clients, DEVICE_PASSWORDS_MAX};
 use crate::clock;
@@ -99,6 +99,10 @@ pub async fn submit(
             let set = user_search::set(&pages, &session.account, form.get("listed")).await;
             set.map_err(|error| Problem::unavailable(texts, &error))
         }
+        "download" => match download::start(&pages, &visitor, &session.account).await {
+            Ok(file) => return file,
+            Err(problem) => Err(problem),
+        },
         "revoke" => session.revoke(form.get("client")).await,
         "add_password" => session.add_password(form.get("name")).await,
         "password" => match session.change_password(&form).await {
@@ -447,6 +451,9 @@ impl<'a> Session<'a> {
             let form = self.form("password", fields, &texts.change_password);
             parts.push(section(&texts.password, form));
         }
+        let hint = html!("<p>{hint}</p>", hint = texts.download_hint);
+        let form = self.form("download", hint, &texts.download);
+        parts.push(section(&texts.your_data, form));
         parts.push(html!("<footer>{text}</footer>", text = texts.close_page));
         page(
             texts,

@@ -118,6 +118,10 @@ pub struct Texts {
     pub search_unlisted: Text,
     pub search_join: Text,
     pub search_leave: Text,
+    pub your_data: Text,
+    pub download_hint: Text,
+    pub download: Text,
+    pub download_throttled: Text,
 
     pub bad_name: Text,
     pub name_taken: Text,

@@ -147,6 +147,12 @@ impl Preferences for Postgres {
         )
     }
 
+    async fn private_list(&self, account: AccountId) -> Result<Vec<String>, Error> {
+        let sql = "SELECT xml FROM private_xml WHERE account = $1 ORDER BY namespace, name";
+        let rows = self.all(sqlx::query(sql).bind(account.0)).await?;
+        rows.iter().map(|row| get(row, 0)).collect()
+    }
+
     async fn private_set(
         &self,
         account: AccountId,

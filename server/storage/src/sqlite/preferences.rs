@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use rusqlite::{Connection, params};
 
-use super::{Sqlite, execute, optional};
+use super::{Sqlite, all, execute, optional};
 use crate::codec::{add_sorted, decode_strings, encode_archive_preferences, encode_strings};
 use crate::tables::check_key;
 use crate::{AccountId, ArchivePreferences, BlockList, Error, Preferences, VCard};
@@ -126,6 +126,12 @@ impl Preferences for Sqlite {
             })
         })
         .await
+    }
+
+    async fn private_list(&self, account: AccountId) -> Result<Vec<String>, Error> {
+        let sql = "SELECT xml FROM private_xml WHERE account = ?1 ORDER BY namespace, name";
+        self.read(move |c| all(c, sql, [account.0], |row| row.get(0)))
+            .await
     }
 
     async fn private_set(

@@ -105,6 +105,8 @@ pub async fn private_and_vcard(bench: &mut Bench) {
         .await
         .unwrap();
     assert_eq!(stored.as_deref(), Some("<storage>2</storage>"));
+    let listed = s.private_list(alice).await.unwrap();
+    assert_eq!(listed, ["<y/>", "<storage>2</storage>"]);
     assert_eq!(s.vcard_get(alice).await.unwrap(), None);
     let card = VCard {
         xml: "<vCard><FN>Ål</FN></vCard>".into(),

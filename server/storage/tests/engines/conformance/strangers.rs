@@ -424,6 +424,8 @@ async fn preference_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Tabl
         "private_get",
         s.private_get(eve, "urn:p", "p").await.unwrap().is_none(),
     );
+    let listed = s.private_list(eve).await.unwrap();
+    table.cell("private_list", listed.is_empty());
     s.private_set(eve, "urn:p", "p", "<eve/>", 99)
         .await
         .unwrap();

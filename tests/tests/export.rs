@@ -1,0 +1,113 @@
+//! `eider export` and the download on the account page. `tests/move/out.py` moves a whole service out, and back in.
+
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use anyhow::{Context as _, Result};
+use eider_tests::harness::{Kind, Server};
+use eider_tests::scripts::client::{Client, Way};
+use eider_tests::scripts::run::PASSWORD;
+
+use crate::pages::{act, log_in};
+
+/// More than fit into one page of the archive, and into one chunk of a download.
+const MESSAGES: usize = 520;
+
+async fn run(server: &Server, words: &[&str]) -> Result<String> {
+    let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
+    server.command(&words, "").await
+}
+
+/// Anna has written to Bert, who has not logged in, and Cleo to herself.
+async fn filled() -> Result<Server> {
+    let server = Server::start(Kind::Eider, "")?;
+    let users = ["anna", "bert", "cleo"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    for (from, to, count) in [("anna", "bert", MESSAGES), ("cleo", "cleo", 1)] {
+        let mut client = Client::log_in(Way::Direct, &server, (from, PASSWORD), "desk").await?;
+        let message = |n| {
+            format!("<message type='chat' to='{to}@localhost'><body>{from} {n}</body></message>")
+        };
+        client
+            .send((0..count).map(message).collect::<String>().as_bytes())
+            .await?;
+        client.barrier().await?;
+    }
+    Ok(server)
+}
+
+fn mode(path: &Path) -> Result<u32> {
+    Ok(path.metadata()?.permissions().mode() & 0o777)
+}
+
+#[tokio::test]
+async fn an_export_is_private_audited_and_the_same_without_a_server() -> Result<()> {
+    let server = filled().await?;
+    run(&server, &["user", "disable", "cleo@localhost"]).await?;
+    let [all, one] = ["all", "one"].map(|name| server.directory.join(name));
+    let [all_text, one_text] = [&all, &one].map(|path| path.to_string_lossy().into_owned());
+    let printed = run(&server, &["export", &all_text]).await?;
+    assert!(printed.contains("accounts: 3"), "{printed}");
+    let file = all.join("localhost/bert.xml");
+    assert_eq!(
+        [mode(&all)?, mode(&all.join("localhost"))?, mode(&file)?],
+        [0o700, 0o700, 0o600]
+    );
+    let bert = std::fs::read_to_string(file)?;
+    let (offline, archive) = bert.split_once("</offline-messages>").context("no end")?;
+    assert_eq!(
+        [offline, archive].map(|part| part.matches("<body>anna ").count()),
+        [MESSAGES; 2]
+    );
+    // The keys of a disabled account are only in the extension.
+    let cleo = std::fs::read_to_string(all.join("localhost/cleo.xml"))?;
+    assert!(
+        cleo.contains("disabled='true'><scram-credentials")
+            && !cleo.contains("\n<scram-credentials")
+    );
+    assert!(bert.contains("\n<scram-credentials"));
+    assert!(run(&server, &["audit"]).await?.contains("export"));
+
+    for (words, error) in [
+        (["export", "localhost", &all_text], "is not empty"),
+        (
+            ["export", "nobody@localhost", &one_text],
+            "nobody@localhost",
+        ),
+        (["export", "other.example", &one_text], "not a host"),
+    ] {
+        let said = run(&server, &words).await.err().context("it succeeded")?;
+        assert!(said.to_string().contains(error), "{said}");
+    }
+    server.terminate()?;
+    run(&server, &["export", "bert@localhost", &one_text]).await?;
+    assert_eq!(one.join("localhost").read_dir()?.count(), 1);
+    assert_eq!(
+        std::fs::read_to_string(one.join("localhost/bert.xml"))?,
+        bert
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn users_download_their_own_data_without_keys() -> Result<()> {
+    let server = filled().await?;
+    let page = log_in(&server, "anna", PASSWORD).await?;
+    page.expect(200, &["Download my data"]);
+    act(&server, "forged", "download").await?.expect(403, &[]);
+    let last = format!("<body>anna {}</body>", MESSAGES - 1);
+    let file = act(&server, page.ticket()?, "download").await?;
+    file.expect(
+        200,
+        &[
+            "attachment; filename*=UTF-8''anna%40localhost.xml",
+            "cache-control: no-store",
+            &last,
+            "</server-data>",
+        ],
+    );
+    file.lacks("#scram").lacks("cleo@");
+    let again = act(&server, page.ticket()?, "download").await?;
+    again.expect(429, &["Too many downloads"]);
+    Ok(())
+}
