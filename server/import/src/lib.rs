@@ -3,6 +3,8 @@
 pub mod batch;
 pub mod dump;
 pub mod files;
+pub mod lua;
+pub mod prosody;
 pub mod record;
 pub mod sink;
 pub mod values;

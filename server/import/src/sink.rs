@@ -16,9 +16,9 @@ pub struct Source {
     pub path: PathBuf,
     /// The value of `--host`: the host of data that does not name one. The command leaves out other hosts, not the reader.
     pub host: Option<String>,
-    /// The value of `--uploads`: ejabberd's `docroot`, which its database does not mention.
+    /// The value of `--uploads`: the directory of uploaded files, which a database does not mention.
     pub uploads: Option<PathBuf>,
-    /// The value of `--upload-url`: ejabberd's `get_url` or `put_url`. Only its path counts, which is `/upload` by default.
+    /// The value of `--upload-url`: how the old server's upload URLs start. Only its path counts.
     pub upload_url: Option<String>,
     pub progress: Progress,
 }

@@ -40,6 +40,7 @@ pub const TARGETS: &[Target] = &[
     target("websocket", websocket),
     target("bosh", bosh),
     target("forwarded", forwarded),
+    target("lua", lua),
     Target {
         more_examples: || Some(eider::config::render::example()),
         ..target("config", config)
@@ -312,4 +313,19 @@ fn config(input: &[u8]) {
     if let Ok(text) = std::str::from_utf8(input) {
         let _ = from_text(Path::new("eider.toml"), text);
     }
+}
+
+/// Reading a list ends, and its items do not depend on how the file is buffered.
+fn lua(input: &[u8]) {
+    use eider_import::lua::{List, parse_file};
+    let _ = parse_file(input);
+    let items = |buffer| {
+        let mut list = List::new(std::io::BufReader::with_capacity(buffer, input));
+        let items = std::iter::from_fn(|| list.next_item().expect("memory can be read"));
+        items.take(input.len() + 1).collect::<Vec<_>>()
+    };
+    let whole = items(input.len().max(1));
+    assert!(whole.len() <= input.len());
+    assert!(whole.is_sorted_by_key(|(line, _)| *line));
+    assert_eq!(whole, items(7));
 }

@@ -1,0 +1,174 @@
+//! Reads credentials, rosters, vCards, private XML, block lists and last activity.
+
+use super::{At, Reader, stanzas, string, time};
+use crate::lua::Value;
+use crate::record::{Account, Contact, Keys};
+use crate::{Error, Kind, Record, values};
+
+impl Reader<'_> {
+    pub(super) fn account(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
+        let known = "password salt iteration_count stored_key server_key stored_key_256 server_key_256 stored_key_384
+            server_key_384 stored_key_512 server_key_512 created updated disabled disabled_meta locked";
+        self.unknown_fields(at, "an account", table, known)?;
+        let record = account(table).map(Record::Account);
+        self.emit(at, &at.account(), Kind::Account, record)
+    }
+
+    pub(super) fn roster(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
+        let owner = at.account();
+        let mut requests: Vec<_> = table.metadata().get("pending").named().collect();
+        for (jid, item) in table.named() {
+            // Requests were kept here before 0.10, and still are in Metronome.
+            if jid == "pending" && item.get("subscription").text().is_none() {
+                requests.extend(item.named());
+                continue;
+            }
+            let known = "jid name groups subscription ask approved";
+            self.unknown_fields(at, "a contact", item, known)?;
+            let record = contact(&jid, item).map(Record::Contact);
+            self.emit(at, &owner, Kind::Contact, record)?;
+        }
+        for (from, request) in requests.into_iter().filter(|(_, it)| it.is_true()) {
+            let record = Record::Request {
+                from: from.into_owned(),
+                xml: stanzas::xml_of(request).ok(),
+            };
+            self.sink.record(at.place, &owner, record)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn vcard(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
+        let (owner, card) = match at.store {
+            "room_icons" => (at.room(), table.get("photo")),
+            // mod_vcard on a room service, which 0.12 allows, uses the same store as for accounts.
+            "vcard" if !self.senders.contains_key(&at.room()) => (at.account(), table),
+            _ => (at.room(), table),
+        };
+        let record = stanzas::xml_of(card).map(|xml| Record::VCard { xml });
+        self.emit(at, &owner, Kind::VCard, record)?;
+        self.has_vcard.insert(owner);
+        Ok(())
+    }
+
+    pub(super) fn private(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
+        for (_, stored) in table.named() {
+            let record = stanzas::element(stored).map(|element| Record::Private {
+                name: element.name().to_owned(),
+                namespace: element.ns().to_owned(),
+                xml: stanzas::xml(&element),
+            });
+            self.emit(at, &at.account(), Kind::Private, record)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn block_list(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
+        let owner = at.account();
+        for (jid, _) in table.named() {
+            let jid = jid.into_owned();
+            self.sink
+                .record(at.place, &owner, Record::Blocked { jid })?;
+        }
+        self.has_block_list.insert(owner);
+        Ok(())
+    }
+
+    /// Metronome keeps the block list as the default privacy list. So did Prosody before 0.10, and it converts that list
+    /// only when the user has no block list.
+    pub(super) fn privacy(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
+        let owner = at.account();
+        if self.has_block_list.contains(&owner) {
+            return Ok(());
+        }
+        for (name, list) in table.get("lists").named() {
+            let is_default = table.get("default").text() == Some(&name);
+            let mut has_other_rules = false;
+            for rule in list.get("items").list() {
+                let is = |field, value| rule.get(field).text() == Some(value);
+                let limited = ["message", "iq", "presence-in", "presence-out"];
+                let blocks = is("type", "jid")
+                    && is("action", "deny")
+                    && !limited.iter().any(|kind| rule.get(kind).is_true());
+                match string(rule.get("value")).filter(|_| is_default && blocks) {
+                    Some(jid) => self
+                        .sink
+                        .record(at.place, &owner, Record::Blocked { jid })?,
+                    None => has_other_rules = true,
+                }
+            }
+            if has_other_rules {
+                let reason = "only the addresses that the default privacy list blocks are imported";
+                self.skip(at, Kind::PrivacyList, reason)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn last_activity(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
+        let when = time(table.get("timestamp")).or_else(|| time(table.get("time")));
+        let status = string(table.get("status")).unwrap_or_default();
+        let record = when.map(|at| Record::LastActivity { at, status });
+        let record = record.ok_or_else(|| "it has no time".to_owned());
+        self.emit(at, &at.account(), Kind::LastActivity, record)
+    }
+}
+
+fn account(table: &Value) -> Result<Account, String> {
+    let mut account = Account {
+        password: None,
+        keys: Vec::new(),
+        // Metronome locks an account until its address is verified.
+        disabled: table.get("disabled").is_true() || table.get("locked").is_true(),
+        created_at: time(table.get("created")),
+    };
+    // Prosody ignores the keys if there is a password.
+    let password = table.get("password");
+    if password.bytes().is_some_and(|bytes| !bytes.is_empty()) {
+        account.password = Some(string(password).ok_or("its password is not UTF-8")?);
+        return Ok(account);
+    }
+    // Only Metronome has keys for more than one hash.
+    for suffix in ["", "_256", "_512"] {
+        if table.get(&format!("stored_key{suffix}")).is_true() {
+            let keys = keys(table, suffix).ok_or("its SCRAM keys are incomplete or malformed")?;
+            account.keys.push(keys);
+        }
+    }
+    Ok(account)
+}
+
+fn keys(table: &Value, suffix: &str) -> Option<Keys> {
+    let key = |name| values::key(table.get(&format!("{name}{suffix}")).text()?);
+    let ((hash, stored_key), (other, server_key)) = (key("stored_key")?, key("server_key")?);
+    let iterations = values::integer(&table.get("iteration_count").number()?.to_string())?;
+    (hash == other).then_some(Keys {
+        hash,
+        salt: table.get("salt").bytes()?.to_vec(),
+        iterations: u32::try_from(iterations).ok()?,
+        stored_key,
+        server_key,
+    })
+}
+
+fn contact(jid: &str, item: &Value) -> Result<Contact, String> {
+    let (to, from) = match item.get("subscription").text() {
+        Some("both") => (true, true),
+        Some("to") => (true, false),
+        Some("from") => (false, true),
+        Some("none") => (false, false),
+        _ => return Err(format!("the contact {jid:?} has no valid subscription")),
+    };
+    let groups = item.get("groups").named();
+    let mut groups: Vec<_> = groups.map(|(name, _)| name.into_owned()).collect();
+    groups.sort();
+    Ok(Contact {
+        jid: jid.to_owned(),
+        name: string(item.get("name")),
+        groups,
+        to,
+        from,
+        ask: item.get("ask").is_true(),
+        approved: item.get("approved").is_true(),
+    })
+}

@@ -1,0 +1,101 @@
+//! Reads the stores in which Metronome differs from Prosody: archives, room logs and PEP.
+
+use std::collections::HashMap;
+
+use eider_xmpp::{Element, ns};
+
+use super::{At, Entry, Reader, directory, stanzas, string, time};
+use crate::lua::Value;
+use crate::record::Message;
+use crate::{Error, Kind, Record};
+
+impl Reader<'_> {
+    /// `archiving` has one table for each account, with its messages and its preferences.
+    pub(super) fn metronome_archive(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
+        let (owner, address) = (at.account(), format!("{}@{}", at.user, at.host));
+        for entry in table.get("logs").list() {
+            let is_sent = entry.get("bare_from").text() == Some(&address);
+            let peer = entry.get(if is_sent { "bare_to" } else { "bare_from" });
+            let record = message(entry, entry.get("from"), peer);
+            self.emit(at, &owner, Kind::Archived, record)?;
+        }
+        match table.get("prefs") {
+            Value::Nil => Ok(()),
+            preferences => self.preferences(at, preferences.get("default"), preferences),
+        }
+    }
+
+    /// `stanza_log/DATE` has one list for each room. `from` is the real sender, and `resource` the occupant.
+    pub(super) fn metronome_room_log(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
+        for entry in table.list() {
+            let record = message(entry, entry.get("resource"), entry.get("from"));
+            self.emit(at, &at.room(), Kind::Archived, record)?;
+        }
+        Ok(())
+    }
+
+    /// `pep/USER` has one table for each node, with its items. The node's name stands where the user's usually does.
+    pub(super) fn metronome_node(
+        &mut self,
+        at: At<'_>,
+        encoded_user: &str,
+        table: &Value,
+    ) -> Result<(), Error> {
+        let (node, user) = (at.user, &directory::decode(encoded_user));
+        let at = At { user, ..at };
+        self.node(at, node, table, "20")?;
+        let items: HashMap<_, _> = table.get("data").named().collect();
+        for id in table.get("data_id").list() {
+            let Some((id, item)) = id.text().and_then(|id| Some((id, items.get(id)?))) else {
+                continue;
+            };
+            let payload = stanzas::element(item).and_then(|item| {
+                (item.first_child().cloned()).ok_or_else(|| "it has no payload".to_owned())
+            });
+            match payload {
+                Ok(element) => {
+                    let entry = Entry {
+                        key: Some(id.to_owned()),
+                        at: 0,
+                        with: None,
+                        element,
+                    };
+                    self.item(at, node, entry)?;
+                }
+                Err(reason) => self.skip(at, Kind::Item, &reason)?,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Metronome stores some parts of a message, not the stanza.
+fn message(entry: &Value, from: &Value, peer: &Value) -> Result<Record, String> {
+    let text = |key| entry.get(key).text();
+    let mut message = Element::new("message", ns::CLIENT)
+        .with_attr_opt("from", from.text())
+        .with_attr_opt("to", text("to"))
+        .with_attr_opt("id", text("id"))
+        .with_attr_opt("type", text("type"));
+    for name in ["body", "subject"] {
+        let child = text(name).map(|text| Element::new(name, ns::CLIENT).with_text(text));
+        message = message.with_children(child);
+    }
+    for tag in entry.get("tags").list() {
+        message.push(stanzas::element(tag)?);
+    }
+    for name in ["markable", "received", "displayed", "acknowledged"] {
+        if text("marker") == Some(name) {
+            message.push(Element::new(name, ns::MARKERS).with_attr_opt("id", text("marker_id")));
+        }
+    }
+    if let Some(id) = text("oid") {
+        message.push(Element::new("origin-id", ns::STANZA_ID).with_attr("id", id));
+    }
+    Ok(Record::Archived(Message {
+        id: string(entry.get("uid")),
+        at: time(entry.get("timestamp")).ok_or("it has no time")?,
+        peer: string(peer),
+        xml: stanzas::xml(&message),
+    }))
+}

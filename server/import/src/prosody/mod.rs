@@ -1,0 +1,217 @@
+//! Reads Prosody 0.12 and 13, Snikket and Metronome: a data directory, its SQLite file, or an SQL dump.
+//!
+//! Prosody keeps named stores for each host. A store has either one Lua table for each user, or an archive of XML elements.
+//! `directory` and `database` turn both kinds of storage into such tables and entries, and `stores` turns them into records.
+//! All tables are read before the archives, whose meaning depends on them.
+
+mod accounts;
+mod archives;
+mod database;
+mod directory;
+mod metronome;
+mod pep;
+mod profiles;
+mod rooms;
+mod stanzas;
+mod stores;
+mod uploads;
+
+use std::collections::{HashMap, HashSet};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use eider_xmpp::Element;
+use rusqlite::Connection;
+
+use crate::dump::Dump;
+use crate::lua::Value;
+use crate::{Error, Kind, Owner, Place, Record, Sink, Source, files};
+
+/// The database files that are read together with the directory that they are in.
+const DATABASES: [&str; 6] = [
+    "prosody.sqlite",
+    "prosody.sql",
+    "prosody.sql.gz",
+    "metronome.sqlite",
+    "metronome.sql",
+    "metronome.sql.gz",
+];
+
+/// Whether `path` looks like a data directory: it has a database, or a host with accounts or rooms.
+pub fn is_directory(path: &Path) -> bool {
+    let has_store = |host: PathBuf| host.join("accounts").is_dir() || host.join("config").is_dir();
+    let mut hosts = std::fs::read_dir(path).into_iter().flatten().flatten();
+    DATABASES.iter().any(|name| path.join(name).exists())
+        || hosts.any(|host| has_store(host.path()))
+}
+
+/// Reads a data directory, an SQLite file or an SQL dump.
+///
+/// # Errors
+/// If a directory or the database cannot be read, or the sink fails.
+pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
+    let (root, database, stores) = if source.path.is_dir() {
+        let root = source.path.clone();
+        let database = database_in(&root)?;
+        let stores = directory::stores(&root, sink)?;
+        (root, database, stores)
+    } else {
+        let root = Path::new(".").join(source.path.with_file_name(""));
+        (root, Some(source.path.clone()), Vec::new())
+    };
+    let database = database.as_deref().map(Dump::open).transpose()?;
+    let mut reader = Reader {
+        source,
+        sink,
+        root,
+        scratch: Rc::new(scratch().map_err(scratch_error)?),
+        in_database: HashSet::new(),
+        is_metronome: false,
+        reported: HashSet::new(),
+        has_block_list: HashSet::new(),
+        has_vcard: HashSet::new(),
+        open_profile_nodes: HashSet::new(),
+        senders: HashMap::new(),
+    };
+    if let Some(dump) = &database {
+        reader.database_tables(dump)?;
+    }
+    reader.directory_tables(&stores)?;
+    if let Some(dump) = &database {
+        reader.database_archives(dump)?;
+    }
+    reader.directory_archives(&stores)?;
+    reader.vcards_from_pep()
+}
+
+fn database_in(root: &Path) -> Result<Option<PathBuf>, Error> {
+    let paths = DATABASES.iter().map(|name| root.join(name));
+    let found: Vec<_> = paths.filter(|path| path.exists()).collect();
+    match &found[..] {
+        [] => Ok(None),
+        [path] => match files::inside(root, path) {
+            Ok(_) => Ok(Some(path.clone())),
+            Err(error) => Err(Error::read(path, error)),
+        },
+        [file, other, ..] => {
+            let reason = format!("{} is there too: move the older one away", other.display());
+            Err(Error::invalid(Place { file, line: 0 }, reason))
+        }
+    }
+}
+
+/// A temporary database that SQLite deletes by itself. It brings related rows together without holding them in memory.
+fn scratch() -> rusqlite::Result<Connection> {
+    let scratch = Connection::open("")?;
+    scratch.execute_batch(
+        "PRAGMA journal_mode = OFF;
+         BEGIN;
+         CREATE TABLE entry (host, store, user, line, key, type, value);
+         CREATE TABLE profile (host, user, node, id, at, xml, file, line);
+         CREATE INDEX profile_by_node ON profile (host, user, node, at);",
+    )?;
+    Ok(scratch)
+}
+
+fn scratch_error(error: rusqlite::Error) -> Error {
+    Error::Sink(error.to_string())
+}
+
+/// The store that is being read, and where.
+#[derive(Clone, Copy)]
+struct At<'a> {
+    host: &'a str,
+    store: &'a str,
+    /// The account or the room. Empty for data of the host.
+    user: &'a str,
+    place: Place<'a>,
+}
+
+impl At<'_> {
+    fn account(&self) -> Owner {
+        Owner::account(self.user, self.host)
+    }
+
+    fn room(&self) -> Owner {
+        Owner::room(self.user, self.host)
+    }
+}
+
+/// One entry of an archive store.
+struct Entry {
+    key: Option<String>,
+    /// Microseconds since 1970.
+    at: i64,
+    with: Option<String>,
+    element: Element,
+}
+
+struct Reader<'a> {
+    source: &'a Source,
+    sink: &'a mut dyn Sink,
+    /// The data directory, which has the uploaded files even if everything else is in a database.
+    root: PathBuf,
+    scratch: Rc<Connection>,
+    /// The hosts and stores that the database has rows for.
+    in_database: HashSet<(String, String)>,
+    /// Whether the database is Metronome's.
+    is_metronome: bool,
+    /// The hosts and stores that have been reported as left out.
+    reported: HashSet<(String, String)>,
+    has_block_list: HashSet<Owner>,
+    has_vcard: HashSet<Owner>,
+    /// The PEP nodes that anybody may read, of those that a vCard is made from.
+    open_profile_nodes: HashSet<(Owner, String)>,
+    senders: HashMap<Owner, rooms::Senders>,
+}
+
+impl Reader<'_> {
+    /// Passes on a record, or reports why there is none.
+    fn emit(
+        &mut self,
+        at: At<'_>,
+        owner: &Owner,
+        kind: Kind,
+        record: Result<Record, String>,
+    ) -> Result<(), Error> {
+        match record {
+            Ok(record) => self.sink.record(at.place, owner, record),
+            Err(reason) => self.skip(at, kind, &reason),
+        }
+    }
+
+    fn skip(&mut self, at: At<'_>, kind: Kind, reason: &str) -> Result<(), Error> {
+        self.sink.skip(at.place, at.host, kind, reason)
+    }
+
+    /// Warns of the fields of a table that are not among the space-separated `known` ones.
+    fn unknown_fields(
+        &mut self,
+        at: At<'_>,
+        what: &str,
+        table: &Value,
+        known: &str,
+    ) -> Result<(), Error> {
+        for (name, _) in table.named() {
+            if !is_among(&name, known) {
+                let text = format!("the field {name:?} of {what} is not imported");
+                self.sink.warn(at.place, &text)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_among(word: &str, words: &str) -> bool {
+    words.split_ascii_whitespace().any(|other| other == word)
+}
+
+/// Converts a time in seconds to microseconds.
+fn time(value: &Value) -> Option<i64> {
+    let seconds = value.number().filter(|n| (0.0..1e11).contains(n))?;
+    Some((seconds * 1e6).round() as i64)
+}
+
+fn string(value: &Value) -> Option<String> {
+    value.text().map(str::to_owned)
+}

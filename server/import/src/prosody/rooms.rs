@@ -1,0 +1,167 @@
+//! Reads rooms: configuration, subject, affiliations and archive.
+
+use std::collections::HashMap;
+
+use aws_lc_rs::hmac;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use eider_xmpp::{Element, ns};
+
+use super::pep::form_values;
+use super::{At, Entry, Reader, stanzas, string, time};
+use crate::lua::Value;
+use crate::record::{Affiliation, Fields, Message, Room, Subject};
+use crate::{Error, Kind, Record};
+
+const KNOWN: &str = "allow_member_invites allow_modpm allow_pm archiving changesubject default_history_messages description
+    hidden history_length language locked logging members_only moderated name occupant_id_salt password persistent
+    presence_broadcast subject subject_from subject_time whois";
+
+/// Finds the senders of a room's messages, so that they keep their occupant-id (XEP-0421) and can retract old messages.
+///
+/// Prosody logs the sender only in non-anonymous rooms. But its occupant-id is a hash of the sender's address, so it
+/// identifies anybody with an affiliation.
+#[derive(Default)]
+pub(super) struct Senders {
+    salt: Vec<u8>,
+    by_occupant_id: HashMap<String, String>,
+}
+
+impl Senders {
+    fn occupant_id(&self, jid: &str) -> String {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, jid.as_bytes());
+        STANDARD.encode(hmac::sign(&key, &self.salt))
+    }
+
+    fn of(&self, message: &Element) -> Option<String> {
+        let last = |name, ns| message.children().rfind(|child| child.is(name, ns));
+        let logged = last("x", ns::MUC_USER).and_then(|x| x.child("item", ns::MUC_USER));
+        let logged = logged.and_then(|item| item.attr("jid"));
+        let Some(id) = last("occupant-id", ns::OCCUPANT_ID).and_then(|id| id.attr("id")) else {
+            return logged.map(str::to_owned);
+        };
+        // A sender can put any address in its own message.
+        let logged = logged.filter(|jid| self.occupant_id(jid) == id);
+        (logged.map(str::to_owned)).or_else(|| self.by_occupant_id.get(id).cloned())
+    }
+}
+
+impl Reader<'_> {
+    pub(super) fn room(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
+        let (owner, data) = (at.room(), table.get("_data"));
+        if !matches!(data, Value::Table(_)) {
+            return self.skip(at, Kind::Room, "it has no configuration");
+        }
+        if data.get("destroyed").is_true() {
+            let text = "the name of a destroyed room is no longer reserved";
+            return self.sink.warn(at.place, text);
+        }
+        self.unknown_fields(at, "a room", data, KNOWN)?;
+        let setter = data.get("subject_from").text();
+        let room = Room {
+            config: config(data),
+            subject: string(data.get("subject")).map(|text| Subject {
+                text,
+                nick: setter.and_then(|from| Some(from.split_once('/')?.1.to_owned())),
+                at: time(data.get("subject_time")),
+            }),
+            created_at: None,
+        };
+        self.sink.record(at.place, &owner, Record::Room(room))?;
+
+        let mut senders = Senders::default();
+        (senders.salt).extend(data.get("occupant_id_salt").bytes().unwrap_or_default());
+        let details: HashMap<_, _> = table.get("_affiliation_data").named().collect();
+        let affiliations = match table.get("_affiliations") {
+            Value::Nil => table,
+            older => older,
+        };
+        for (jid, affiliation) in affiliations.named() {
+            let affiliation = string(affiliation).filter(|it| it != "none");
+            let Some(affiliation) =
+                affiliation.filter(|_| !jid.starts_with('_') || jid.contains('@'))
+            else {
+                continue;
+            };
+            let id = senders.occupant_id(&jid);
+            senders.by_occupant_id.insert(id, jid.to_string());
+            let detail = |name| string(details.get(&jid)?.get(name));
+            let record = Record::Affiliation(Affiliation {
+                jid: jid.to_string(),
+                affiliation,
+                nick: detail("reserved_nickname"),
+                reason: detail("reason"),
+            });
+            self.sink.record(at.place, &owner, record)?;
+        }
+        self.senders.insert(owner, senders);
+        Ok(())
+    }
+
+    pub(super) fn room_message(&mut self, at: At<'_>, entry: Entry) -> Result<(), Error> {
+        if entry.element.name() == "presence" {
+            let text = "presence in a room's archive is not imported";
+            return self.sink.warn(at.place, text);
+        }
+        let owner = at.room();
+        let message = Message {
+            id: entry.key,
+            at: entry.at,
+            peer: (self.senders.get(&owner)).and_then(|senders| senders.of(&entry.element)),
+            xml: stanzas::xml(&entry.element),
+        };
+        (self.sink).record(at.place, &owner, Record::Archived(message))
+    }
+}
+
+fn config(data: &Value) -> Fields {
+    let mut fields = Fields::new();
+    let mut set = |name: &str, values| fields.insert(format!("muc#roomconfig_{name}"), values);
+    let on = |key| data.get(key).is_true();
+    let has_password = data.get("password").bytes().is_some_and(|p| !p.is_empty());
+    for (name, is_on) in [
+        ("persistentroom", on("persistent")),
+        ("publicroom", !on("hidden")),
+        ("membersonly", on("members_only")),
+        ("moderatedroom", on("moderated")),
+        ("changesubject", on("changesubject")),
+        ("allowinvites", on("allow_member_invites")),
+        ("passwordprotectedroom", has_password),
+    ] {
+        set(name, vec![u8::from(is_on).to_string()]);
+    }
+    for (name, key) in [
+        ("roomname", "name"),
+        ("roomdesc", "description"),
+        ("lang", "language"),
+        ("roomsecret", "password"),
+        ("enablearchiving", "logging"),
+        ("enablearchiving", "archiving"),
+    ] {
+        if let Some(values) = form_values(data.get(key)) {
+            set(name, values);
+        }
+    }
+    let whois = match data.get("whois").text() {
+        Some("anyone") => "anyone",
+        _ => "moderators",
+    };
+    set("whois", vec![whois.to_owned()]);
+    let private_messages = match data.get("allow_pm").text() {
+        None | Some("visitor" | "anyone") => "anyone",
+        Some("participant" | "participants" | "affiliated" | "members") => "participants",
+        Some("moderator" | "moderators") => "moderators",
+        Some(_) => "none",
+    };
+    set("allowpm", vec![private_messages.to_owned()]);
+    if on("presence_broadcast") {
+        let shown = |role: &&str| data.get("presence_broadcast").get(role).is_true();
+        let roles = ["moderator", "participant", "visitor"].into_iter();
+        let roles = roles.filter(shown).map(str::to_owned);
+        set("presencebroadcast", roles.collect());
+    }
+    if let Some(values) = form_values(data.get("history_length")) {
+        fields.insert("muc#maxhistoryfetch".to_owned(), values);
+    }
+    fields
+}

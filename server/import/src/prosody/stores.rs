@@ -1,0 +1,93 @@
+//! Which stores are imported, which code reads each, and what is reported about the others.
+
+use super::{At, Entry, Reader, is_among};
+use crate::lua::Value;
+use crate::{Error, Kind};
+
+/// Caches, indexes and the state of sessions, which nobody misses.
+const INTERNAL: &str = "archive_cleanup accounts_cleanup bob_cache cron csi_config muc_log_cleanup offline_cleanup persistent
+    push_account_list skeletons smacks_h stanza_log_metada stanza_log_metadata state upload_stats vcard_hash";
+
+/// Data that administrators set again and that clients renew by themselves. Leaving it out is a warning, not a skip.
+const REPLACEABLE: &str = "account_details account_flags account_roles audit auth_tokens clients cloud_notify fast_tokens
+    group_info group_memberships groups invite_token invites_bootstrap invites_tracking lastlog lastlog2 push push2 redirects
+    roles tombstones update_notifications";
+
+/// What a store holds. [`Kind::Other`] if it is not imported.
+pub(super) fn kind(store: &str) -> Kind {
+    match store {
+        "accounts" => Kind::Account,
+        "roster" => Kind::Contact,
+        "vcard" | "vcard_muc" | "room_icons" => Kind::VCard,
+        "private" => Kind::Private,
+        "blocklist" => Kind::Blocked,
+        "privacy" => Kind::PrivacyList,
+        "archive_prefs" | "archive2_prefs" => Kind::ArchivePreferences,
+        "account_activity" | "last_activity" => Kind::LastActivity,
+        "config" => Kind::Room,
+        "archive" | "archive2" | "archiving" | "muc_log" => Kind::Archived,
+        "offline" => Kind::Offline,
+        "uploads" | "http_upload" => Kind::Upload,
+        "pep" => Kind::Node,
+        _ if store.starts_with("pep/") => Kind::Node,
+        _ if store.starts_with("pep_") => Kind::Item,
+        _ if store.starts_with("stanza_log/") => Kind::Archived,
+        _ => Kind::Other,
+    }
+}
+
+impl Reader<'_> {
+    /// Whether the store is imported. One that is not is reported once for each host.
+    pub(super) fn is_wanted(&mut self, at: At<'_>) -> Result<bool, Error> {
+        let At { host, store, .. } = at;
+        if kind(store) != Kind::Other {
+            return Ok(true);
+        }
+        if !is_among(store, INTERNAL) && self.reported.insert((host.into(), store.into())) {
+            let text = format!("the store {store:?} is not imported");
+            match is_among(store, REPLACEABLE) {
+                true => self.sink.warn(at.place, &text)?,
+                false => self.skip(at, Kind::Other, &text)?,
+            }
+        }
+        Ok(false)
+    }
+
+    /// Reads what a store has for one user. Stores come in the order of their names.
+    pub(super) fn table(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
+        if !matches!(table, Value::Table(_)) {
+            return self.skip(at, kind(at.store), "it is not a table");
+        }
+        match (kind(at.store), at.store.split_once('/')) {
+            // These are Metronome's lists of nodes and of uploaders.
+            (Kind::Node | Kind::Upload, _) if at.user.is_empty() => Ok(()),
+            (Kind::Node, Some((_, user))) => self.metronome_node(at, user, table),
+            (Kind::Node, None) => self.nodes(at, table),
+            (Kind::Account, _) => self.account(at, table),
+            (Kind::Contact, _) => self.roster(at, table),
+            (Kind::VCard, _) => self.vcard(at, table),
+            (Kind::Private, _) => self.private(at, table),
+            (Kind::Blocked, _) => self.block_list(at, table),
+            (Kind::PrivacyList, _) => self.privacy(at, table),
+            (Kind::ArchivePreferences, _) => self.preferences(at, table.metadata(), table),
+            (Kind::LastActivity, _) => self.last_activity(at, table),
+            (Kind::Room, _) => self.room(at, table),
+            (Kind::Archived, Some(_)) => self.metronome_room_log(at, table),
+            (Kind::Archived, None) if at.store == "archiving" => self.metronome_archive(at, table),
+            (kind, _) => self.skip(at, kind, "it is a table where an archive should be"),
+        }
+    }
+
+    /// Reads one entry of an archive store, or reports why it is unreadable.
+    pub(super) fn entry(&mut self, at: At<'_>, entry: Result<Entry, String>) -> Result<(), Error> {
+        match (kind(at.store), entry) {
+            (kind, Err(reason)) => self.skip(at, kind, &reason),
+            (Kind::Archived, Ok(entry)) if at.store == "muc_log" => self.room_message(at, entry),
+            (Kind::Archived, Ok(entry)) => self.archived(at, entry),
+            (Kind::Offline, Ok(entry)) => self.offline(at, entry),
+            (Kind::Item, Ok(entry)) => self.item(at, &at.store["pep_".len()..], entry),
+            (Kind::Upload, Ok(entry)) => self.upload(at, entry),
+            (kind, Ok(_)) => self.skip(at, kind, "it is an archive where a table should be"),
+        }
+    }
+}

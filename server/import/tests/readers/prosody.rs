@@ -1,0 +1,219 @@
+//! What real clients do not produce in `tests/move`: old formats, damage, and data that must not be taken.
+
+use std::path::{Path, PathBuf};
+
+use eider_import::{Collected, Kind, Source, prosody};
+
+const ROMEO: &str = "romeo@example.org";
+
+pub fn read(path: impl Into<PathBuf>) -> Collected {
+    let mut found = Collected::default();
+    prosody::read(&Source::new(path, None), &mut found).unwrap();
+    found
+}
+
+/// The owner has one record of this kind, and its debug form contains the text.
+#[track_caller]
+pub fn assert_has(found: &Collected, owner: &str, kind: Kind, text: &str) {
+    let records = found.of(owner, kind);
+    let shown = format!("{records:?}");
+    assert!(
+        records.len() == 1 && shown.contains(text),
+        "{text} in {shown}; {:?}",
+        found.skips
+    );
+}
+
+#[track_caller]
+fn assert_skips(found: &Collected, expected: &[&str]) {
+    assert_eq!(found.skips.len(), expected.len(), "{:?}", found.skips);
+    for ((_, skip), text) in found.skips.iter().zip(expected) {
+        assert!(skip.contains(text), "{text} in {skip}");
+    }
+}
+
+/// A data directory. `~` in a path stands for the host's directory.
+fn directory(name: &str, files: &[(&str, &str)]) -> PathBuf {
+    let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("prosody-{name}"));
+    let _ = std::fs::remove_dir_all(&root);
+    for (path, text) in files {
+        let path = root.join(path.replace('~', "example%2eorg"));
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+    }
+    root
+}
+
+#[test]
+fn bad_files_are_reported_and_the_rest_is_read() {
+    let keys = format!("stored_key = '{0}', server_key = '{0}'", "ab".repeat(20));
+    let account = format!(
+        "return {{ {keys}, salt = 's', iteration_count = 4096.0, disabled = true, shoe = 9 }}"
+    );
+    let archive = r#"item({ name = "a><b", when = 1 });
+item({ name = "message", key = "k", when = 1.5, attr = { stamp = "x", ["xml:lang"] = "de", ["urn:x\001y"] = "z" } });"#;
+    let root = directory(
+        "bad",
+        &[
+            (
+                "~/accounts/code.dat",
+                "return {\n password = os.getenv('HOME') }",
+            ),
+            ("~/accounts/half.dat", &format!("return {{ {keys} }}")),
+            ("~/accounts/romeo.dat", &account),
+            ("~/archive/romeo.list", archive),
+            ("~/archive/romeo.lidx", "index"),
+            ("~/cron.dat", "return {}"),
+            ("~/pubsub_nodes/a.dat", "return {}"),
+            ("~/pubsub_nodes/b.dat", "return {}"),
+        ],
+    );
+    let outside = directory("outside", &[("a.dat", "return { password = 'p' }")]);
+    let link = root.join("example%2eorg/accounts/link.dat");
+    std::os::unix::fs::symlink(outside.join("a.dat"), link).unwrap();
+    assert!(prosody::is_directory(&root) && !prosody::is_directory(&outside));
+    let found = read(root);
+    assert_skips(
+        &found,
+        &[
+            "code.dat:2: not Lua data",
+            "half.dat: its SCRAM keys",
+            "link.dat: the link is not followed",
+            "\"pubsub_nodes\" is not imported",
+            "romeo.list:1: its XML has an invalid name",
+        ],
+    );
+    assert!(found.warnings[0].contains("\"shoe\" of an account"));
+    assert_has(&found, ROMEO, Kind::Account, "iterations: 4096");
+    assert_has(&found, ROMEO, Kind::Account, "disabled: true");
+    assert_has(&found, ROMEO, Kind::Archived, "at: 1500000");
+    let xml = "<message xmlns='jabber:client' xmlns:a0='urn:x' a0:y='z' xml:lang='de'/>";
+    assert_has(&found, ROMEO, Kind::Archived, xml);
+}
+
+#[test]
+fn a_vcard_is_made_of_open_nodes_only() {
+    let nodes = |access| {
+        format!(
+            "return {{ ['urn:xmpp:vcard4'] = {{ config = {{ access_model = '{access}' }} }},
+         ['urn:xmpp:avatar:data'] = {{ config = {{ access_model = 'open' }} }},
+         ['urn:xmpp:avatar:metadata'] = {{ config = {{ access_model = 'open' }} }} }}"
+        )
+    };
+    let card = "item({ name = 'vcard', when = 1, { name = 'fn', { name = 'text', 'Name' } },
+        { name = 'tel', { name = 'uri', 'tel:1' } } })";
+    let metadata = "item({ name = 'metadata', when = 1, { name = 'info', attr = { id = 'a', type = 'image/png' } } })";
+    let data = "item({ name = 'data', key = 'a', when = 1, 'QQ==' })\nitem({ name = 'data', key = 'b', when = 2, 'Qg==' })";
+    let found = read(directory(
+        "vcard",
+        &[
+            ("~/pep/romeo.dat", &nodes("open")),
+            ("~/pep/juliet.dat", &nodes("presence")),
+            ("~/pep_urn%3axmpp%3avcard4/romeo.list", card),
+            ("~/pep_urn%3axmpp%3avcard4/juliet.list", card),
+            ("~/pep_urn%3axmpp%3aavatar%3ametadata/romeo.list", metadata),
+            ("~/pep_urn%3axmpp%3aavatar%3adata/romeo.list", data),
+        ],
+    ));
+    let xml = "<FN>Name</FN><TEL><NUMBER>1</NUMBER></TEL><PHOTO><TYPE>image/png</TYPE><BINVAL>QQ==</BINVAL></PHOTO>";
+    assert_has(&found, ROMEO, Kind::VCard, xml);
+    assert!(found.of("juliet@example.org", Kind::VCard).is_empty());
+}
+
+#[test]
+fn the_occupant_id_tells_the_sender() {
+    let room = "return { _jid = 'garden@example.org', _data = { occupant_id_salt = 'salt' }, ['romeo@example.org'] = 'owner',
+        _affiliation_data = { ['romeo@example.org'] = { reserved_nickname = 'R' } } }";
+    let log = "item({ name = 'message', when = 1,
+        { name = 'x', attr = { xmlns = 'http://jabber.org/protocol/muc#user' }, { name = 'item', attr = { jid = 'a@b' } } },
+        { name = 'occupant-id', attr = { xmlns = 'urn:xmpp:occupant-id:0', id = '+RmfBuykpcvk6szr4h1ugNmO8ZLNMJjlmlZ16ufuWNs=' } } })";
+    let found = read(directory(
+        "room",
+        &[
+            ("~/config/garden.dat", room),
+            (
+                "~/config/gone.dat",
+                "return { _data = { destroyed = true } }",
+            ),
+            ("~/muc_log/garden.list", log),
+        ],
+    ));
+    let garden = "garden@example.org";
+    assert_has(
+        &found,
+        garden,
+        Kind::Archived,
+        "peer: Some(\"romeo@example.org\")",
+    );
+    assert_has(&found, garden, Kind::Affiliation, "nick: Some(\"R\")");
+    assert!(found.of("gone@example.org", Kind::Room).is_empty());
+}
+
+#[test]
+fn uploads_stay_inside_their_directory() {
+    let slots = "item({ name = 'request', key = 'a-1', when = 1, with = 'romeo@example.org', attr = { filename = 'a b' } })
+item({ name = 'request', key = 'unused', when = 1, with = 'romeo@example.org', attr = { filename = 'c' } })";
+    let older = "item({ dir = '..', filename = 'turn-auth-secret-v2', time = 1 })";
+    let found = read(directory(
+        "uploads",
+        &[
+            ("turn-auth-secret-v2", "Snikket"),
+            ("http_upload/other/file", ""),
+            ("~/http_upload/romeo.list", older),
+            ("share%2eexample%2eorg/uploads.list", slots),
+            ("share%2eexample%2eorg/http_file_share/a%2d1.bin", "abc"),
+        ],
+    ));
+    assert_has(&found, ROMEO, Kind::Upload, "/upload/a-1/a b");
+    assert_skips(&found, &["leaves the directory"]);
+    assert!(found.warnings[0].contains("an upload has no file"));
+}
+
+#[test]
+fn a_dump_in_any_order_replaces_the_files_beside_it() {
+    let dump = r#"-- PostgreSQL database dump
+COPY public.prosodyarchive (sort_id, host, "user", store, key, "when", "with", type, value) FROM stdin;
+8	example.org	romeo	archive	k	5	a@b	xml	<message><body>hi</body></message>
+9	example.org	juliet	archive	k	5.25	a@b	xml	<message/>
+\.
+COPY public.prosody (host, "user", store, key, type, value) FROM stdin;
+example.org	romeo	accounts	password	string	pencil
+example.org	romeo	roster		json	{"__hash":[false,{"pending":{"paris@example.org":true}}]}
+example.org	romeo	vcard	name	string	vCard
+example.org	juliet	accounts	password	string	pencil
+example.org	juliet	accounts	disabled	json	{
+example.org	romeo	vcard		json	[{"name":"FN","attr":{},"__array":["Romeo"]}]
+example.org	romeo	accounts	disabled	boolean	true
+example.org	romeo	vcard	attr	json	{"xmlns":"vcard-temp"}
+\.
+-- PostgreSQL database dump complete
+"#;
+    let deleted = ("~/accounts/deleted.dat", "return { password = 'p' }");
+    let found = read(directory("dump", &[("prosody.sql", dump), deleted]));
+    assert_skips(&found, &["prosody.sql:11: its JSON is invalid"]);
+    assert_has(
+        &found,
+        ROMEO,
+        Kind::Account,
+        "Some(\"pencil\"), keys: [], disabled: true",
+    );
+    assert_has(&found, ROMEO, Kind::Request, "paris@example.org");
+    assert_has(
+        &found,
+        ROMEO,
+        Kind::VCard,
+        "<vCard xmlns='vcard-temp'><FN>Romeo</FN></vCard>",
+    );
+    assert_has(&found, ROMEO, Kind::Archived, "at: 5000008");
+    assert_has(&found, "juliet@example.org", Kind::Archived, "at: 5250000");
+    assert_eq!(found.records.len(), 5, "{found:?}");
+    assert!(found.warnings[0].contains("the database replaces it"));
+}
+
+#[test]
+fn the_placeholder_of_mod_bookmarks_is_left_out() {
+    let nodes =
+        "return { ['storage:bookmarks'] = { config = { persist_items = false } }, older = true }";
+    let found = read(directory("nodes", &[("~/pep/romeo.dat", nodes)]));
+    assert_has(&found, ROMEO, Kind::Node, "node: \"older\"");
+}
