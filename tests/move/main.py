@@ -7,16 +7,20 @@ import sys
 from pathlib import Path
 
 import ejabberd
+import prosody
 from servers import NEW_ADDRESS, OLD_ADDRESS, Domain, Eider, Source
 from steps import step
 from users import NAMES, Users
 
 SOURCES: dict[str, type[Source]] = {
+    "prosody-files": prosody.Files,
+    "prosody-sqlite": prosody.Sqlite,
+    "prosody-postgres": prosody.Postgres,
     "ejabberd-mnesia": ejabberd.Mnesia,
     "ejabberd-postgres": ejabberd.Postgres,
     "ejabberd-postgres-hosts": ejabberd.PostgresHosts,
 }
-SHORT = ["ejabberd-mnesia"]
+SHORT = ["prosody-files", "ejabberd-mnesia"]
 KILLS_PER_IMPORT = 10
 # Enough for an import to be killed between two batches.
 BULK_MESSAGES = 2000
