@@ -2,7 +2,10 @@
 
 pub mod batch;
 pub mod dump;
+pub mod ejabberd;
+pub mod erlang;
 pub mod files;
+mod held;
 pub mod lua;
 pub mod prosody;
 pub mod record;

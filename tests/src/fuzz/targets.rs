@@ -41,6 +41,8 @@ pub const TARGETS: &[Target] = &[
     target("bosh", bosh),
     target("forwarded", forwarded),
     target("lua", lua),
+    target("erlang", super::ejabberd::term),
+    target("ejabberd-xml", super::ejabberd::compressed_xml),
     Target {
         more_examples: || Some(eider::config::render::example()),
         ..target("config", config)

@@ -1,5 +1,7 @@
 //! Reads sample data of each source.
 
+mod ejabberd;
+mod erlang;
 mod lua;
 mod metronome;
 mod prosody;

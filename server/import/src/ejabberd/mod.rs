@@ -1,0 +1,223 @@
+//! Reads ejabberd 20 to 26: an SQL dump in either schema, or the output of `ejabberdctl export2sql`.
+//!
+//! The dump is read once. Most rows become a record at once; those that need rows of another table are held until the end.
+
+mod accounts;
+pub mod compressed;
+mod contacts;
+mod messages;
+mod pep;
+mod privacy;
+mod rooms;
+mod tables;
+mod uploads;
+
+use std::collections::BTreeSet;
+
+use eider_xmpp::Element;
+
+use crate::dump::{Dump, Row};
+use crate::erlang::Term;
+use crate::held::{Held, HeldRow};
+use crate::record::{Kind, Owner, Record};
+use crate::sink::{Error, Place, Sink, Source};
+
+pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
+    let held = Held::new()?;
+    let mut reader = Reader {
+        source,
+        sink,
+        held: &held,
+        line: 0,
+        checked_tables: BTreeSet::new(),
+    };
+    let dump = Dump::open(&source.path)?;
+    let mut rows = dump.rows(&[])?;
+    let mut counted = 0;
+    while let Some(row) = rows.next() {
+        reader.row(&row?)?;
+        source.progress.add(rows.position().saturating_sub(counted));
+        counted = counted.max(rows.position());
+    }
+    reader.line = 0;
+    for warning in dump.warnings() {
+        reader.warn(&warning)?;
+    }
+    reader.contacts()?;
+    reader.shared_groups()?;
+    reader.privacy_lists()?;
+    reader.nodes()?;
+    reader.rooms()?;
+    reader.uploads()
+}
+
+/// Why a row did not become a record.
+enum Failure {
+    Skipped(String),
+    Fatal(Error),
+}
+
+impl From<String> for Failure {
+    fn from(reason: String) -> Failure {
+        Failure::Skipped(reason)
+    }
+}
+
+impl From<&str> for Failure {
+    fn from(reason: &str) -> Failure {
+        Failure::Skipped(reason.to_owned())
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        Failure::Fatal(error)
+    }
+}
+
+type Outcome = Result<(), Failure>;
+
+struct Reader<'a> {
+    source: &'a Source,
+    sink: &'a mut dyn Sink,
+    held: &'a Held,
+    /// Of the row that is being read.
+    line: u64,
+    /// The known tables whose columns have been checked.
+    checked_tables: BTreeSet<&'static str>,
+}
+
+impl<'a> Reader<'a> {
+    fn row(&mut self, row: &Row) -> Result<(), Error> {
+        self.line = row.line();
+        let name = row.table();
+        let Some(table) = tables::find(name) else {
+            if !tables::IGNORED.contains(&name) {
+                self.warn(&format!("the table {name} is not imported"))?;
+            }
+            return Ok(());
+        };
+        if self.checked_tables.insert(table.name) {
+            for column in row.columns().iter().filter(|column| !table.knows(column)) {
+                self.warn(&format!("the column {name}.{column} is unknown"))?;
+            }
+        }
+        let outcome = match name {
+            "users" => self.account(row),
+            "vcard" => self.vcard(row),
+            "private_storage" => self.private(row),
+            "last" => self.last_activity(row),
+            "archive" => self.archived(row),
+            "archive_prefs" => self.preferences(row),
+            "spool" => self.offline(row),
+            "muc_room" | "muc_registered" => self.hold_room(row),
+            _ if name.starts_with("pubsub") => self.hold_node(row),
+            _ if name.starts_with("privacy") => self.hold_privacy(row),
+            _ => self.hold_contact(row),
+        };
+        let host = self.host(row).unwrap_or_default();
+        self.settle(host, table.kind, outcome)
+    }
+
+    /// Reports the row if it was skipped.
+    fn settle(&mut self, host: &str, kind: Kind, outcome: Outcome) -> Result<(), Error> {
+        match outcome {
+            Ok(()) => Ok(()),
+            Err(Failure::Skipped(reason)) => self.sink.skip(self.place(), host, kind, &reason),
+            Err(Failure::Fatal(error)) => Err(error),
+        }
+    }
+
+    /// Converts each held row of a table. The first value of those rows is their host.
+    fn each_held(
+        &mut self,
+        table: &str,
+        kind: Kind,
+        convert: fn(&mut Self, &HeldRow) -> Outcome,
+    ) -> Result<(), Error> {
+        let held = self.held;
+        held.each(table, None, &mut |row| {
+            self.line = row.line;
+            let outcome = convert(self, &row);
+            let [host] = row.values();
+            self.settle(host, kind, outcome)
+        })
+    }
+
+    fn hold(&self, row: &Row, key: &str, values: &[&str]) -> Outcome {
+        Ok(self.held.add(row.table(), key, self.line, values)?)
+    }
+
+    fn place(&self) -> Place<'a> {
+        Place {
+            file: &self.source.path,
+            line: self.line,
+        }
+    }
+
+    fn emit(&mut self, owner: &Owner, record: Record) -> Outcome {
+        Ok(self.sink.record(self.place(), owner, record)?)
+    }
+
+    fn warn(&mut self, text: &str) -> Result<(), Error> {
+        self.sink.warn(self.place(), text)
+    }
+
+    fn host<'r>(&self, row: &'r Row) -> Result<&'r str, Failure>
+    where
+        'a: 'r,
+    {
+        match row.optional_text("server_host")? {
+            Some(host) => Ok(host),
+            None => Ok(self.source.host.as_deref().ok_or(Error::HostNeeded)?),
+        }
+    }
+
+    fn owner(&self, row: &Row) -> Result<Owner, Failure> {
+        Ok(Owner::account(row.text("username")?, self.host(row)?))
+    }
+}
+
+/// The value of a column that may be NULL or missing.
+fn optional<'r>(row: &'r Row, column: &str) -> Result<&'r str, String> {
+    Ok(row.optional_text(column)?.unwrap_or_default())
+}
+
+fn non_empty(text: &str) -> Option<String> {
+    (!text.is_empty()).then(|| text.to_owned())
+}
+
+fn parse_xml(xml: &[u8]) -> Result<Element, String> {
+    Element::parse_stored(xml).map_err(|error| format!("its XML cannot be read: {error}"))
+}
+
+/// The element with a declaration of its namespace, even if that is `jabber:client`.
+fn standalone(element: &Element) -> String {
+    let mut xml = String::new();
+    element.write(&mut xml, "");
+    xml
+}
+
+/// An address that is written as `{User, Server, Resource}`.
+fn address(term: &Term) -> Result<String, String> {
+    let parts: Option<Vec<&str>> = term.elements().iter().map(Term::text).collect();
+    let Some([user, server, resource]) = parts.as_deref() else {
+        return Err("an address is not a tuple of three texts".to_owned());
+    };
+    let at = if user.is_empty() { "" } else { "@" };
+    let slash = if resource.is_empty() { "" } else { "/" };
+    Ok([*user, at, *server, slash, *resource].concat())
+}
+
+/// The values of a form's field for an option of a room or a node.
+fn field_values(term: &Term) -> Option<Vec<String>> {
+    let value = |term: &Term| match term {
+        Term::Atom(name) if name == "true" => Some("1".to_owned()),
+        Term::Atom(name) if name == "false" => Some("0".to_owned()),
+        other => other.text().map(str::to_owned),
+    };
+    match term {
+        Term::List(terms) => terms.iter().map(value).collect(),
+        single => Some(vec![value(single)?]),
+    }
+}

@@ -1,0 +1,193 @@
+//! Rooms. One Erlang term holds a room's options, affiliations and subject.
+
+use super::{Outcome, Reader, address, field_values, non_empty, parse_xml, standalone};
+use crate::dump::Row;
+use crate::erlang::{self, Term};
+use crate::held::HeldRow;
+use crate::record::{Affiliation, Fields, Kind, Owner, Record, Room, Subject};
+use crate::sink::Error;
+
+/// Each option with its field, after `muc#roomconfig_`, and with ejabberd's default.
+const OPTIONS: [(&str, &str, &str); 17] = [
+    ("title", "roomname", ""),
+    ("description", "roomdesc", ""),
+    ("lang", "lang", ""),
+    ("pubsub", "pubsub", ""),
+    ("allow_change_subj", "changesubject", "1"),
+    ("allow_user_invites", "allowinvites", "0"),
+    ("allowpm", "allowpm", "anyone"),
+    ("anonymous", "whois", "1"),
+    ("mam", "enablearchiving", "0"),
+    ("max_users", "maxusers", "200"),
+    ("members_only", "membersonly", "0"),
+    ("moderated", "moderatedroom", "1"),
+    ("password", "roomsecret", ""),
+    ("password_protected", "passwordprotectedroom", "0"),
+    ("persistent", "persistentroom", "0"),
+    ("presence_broadcast", "presencebroadcast", ""),
+    ("public", "publicroom", "1"),
+];
+
+/// Read by other means, or without an effect that outlasts the move.
+#[rustfmt::skip]
+const OTHER_OPTIONS: &[&str] = &[
+    "affiliations", "allow_private_messages", "allow_subscription", "captcha_whitelist", "enable_hats", "hats_defs",
+    "hibernation_time", "members_by_default", "public_list", "roles", "salt", "subject", "subject_author", "vcard",
+    "vcard_xupdate", "voice_request_min_interval",
+];
+
+/// Features and restrictions that are lost, each with the value that it has in a room that does not use it. For lists, that is
+/// the empty one.
+const UNSUPPORTED: [(&str, &str); 9] = [
+    ("allow_private_messages_from_visitors", "anyone"),
+    ("allow_query_users", "true"),
+    ("allow_visitor_nickchange", "true"),
+    ("allow_visitor_status", "true"),
+    ("allow_voice_requests", "true"),
+    ("captcha_protected", "false"),
+    ("hats_users", ""),
+    ("logging", "false"),
+    ("subscribers", ""),
+];
+
+impl Reader<'_> {
+    pub(super) fn hold_room(&mut self, row: &Row) -> Outcome {
+        let service = row.text("host")?;
+        if row.table() == "muc_room" {
+            return self.hold(row, "", &[service, row.text("name")?, row.text("opts")?]);
+        }
+        self.warn("a registered nickname is kept only in rooms where its user has an affiliation")?;
+        // Since 23.10, `host` can also be the address of one room.
+        let key = format!("{service}/{}", row.text("jid")?);
+        self.hold(row, &key, &[row.text("nick")?])
+    }
+
+    pub(super) fn rooms(&mut self) -> Result<(), Error> {
+        self.each_held("muc_room", Kind::Room, Self::room)
+    }
+
+    fn room(&mut self, row: &HeldRow) -> Outcome {
+        let [service, name, options] = row.values();
+        let owner = Owner::room(name, service);
+        let options = erlang::parse(options.as_bytes())?;
+        if options.properties().next().is_none() {
+            return Err("it has no list of options".into());
+        }
+        for (option, value) in options.properties() {
+            let is_known = OPTIONS.iter().any(|known| known.0 == option);
+            if let Some((_, unused)) = UNSUPPORTED.iter().find(|lost| lost.0 == option) {
+                if value.text().unwrap_or_default() != *unused || !value.elements().is_empty() {
+                    self.warn(&format!("the room option {option} is not imported"))?;
+                }
+            } else if !is_known && !OTHER_OPTIONS.contains(&option) {
+                self.warn(&format!("the room option {option} is unknown"))?;
+            }
+        }
+        let roles = options.property("roles").map(Term::elements);
+        let is_muted =
+            |entry: &Term| entry.elements().last().and_then(Term::text) == Some("visitor");
+        if roles.unwrap_or_default().iter().any(is_muted) {
+            self.warn("the room option roles has visitors, who may no longer be muted")?;
+        }
+        let room = Room {
+            config: config(&options)?,
+            subject: subject(&options),
+            created_at: None,
+        };
+        self.emit(&owner, Record::Room(room))?;
+        let affiliations = options.property("affiliations");
+        for entry in affiliations.map(Term::elements).unwrap_or_default() {
+            let outcome = self.affiliation(&owner, entry);
+            self.settle(service, Kind::Affiliation, outcome)?;
+        }
+        let vcard = options.property("vcard").and_then(Term::text);
+        let outcome = match vcard
+            .and_then(non_empty)
+            .map(|xml| parse_xml(xml.as_bytes()))
+        {
+            Some(Ok(vcard)) => self.emit(
+                &owner,
+                Record::VCard {
+                    xml: standalone(&vcard),
+                },
+            ),
+            Some(Err(reason)) => Err(reason.into()),
+            None => Ok(()),
+        };
+        Ok(self.settle(service, Kind::VCard, outcome)?)
+    }
+
+    /// `{Address, Affiliation}` or `{Address, {Affiliation, Reason}}`.
+    fn affiliation(&mut self, room: &Owner, entry: &Term) -> Outcome {
+        let (jid, affiliation, reason) = match entry.elements() {
+            [jid, Term::Atom(affiliation)] => (jid, affiliation, None),
+            [jid, pair] => match pair.elements() {
+                [Term::Atom(affiliation), reason] => (jid, affiliation, reason.text()),
+                _ => return Err("it has no affiliation".into()),
+            },
+            _ => return Err("it is not a pair of an address and an affiliation".into()),
+        };
+        if affiliation == "none" {
+            return Ok(());
+        }
+        let (jid, Owner { name, host, .. }) = (address(jid)?, room);
+        let mut nicks = Vec::new();
+        for key in [format!("{name}@{host}/{jid}"), format!("{host}/{jid}")] {
+            nicks.extend(self.held.with_key("muc_registered", &key)?);
+        }
+        let nick = nicks.first().filter(|_| affiliation != "outcast");
+        let record = Affiliation {
+            jid,
+            affiliation: affiliation.clone(),
+            nick: nick.and_then(|row| non_empty(row.values::<1>()[0])),
+            reason: reason.and_then(non_empty),
+        };
+        self.emit(room, Record::Affiliation(record))
+    }
+}
+
+fn config(options: &Term) -> Result<Fields, String> {
+    let is = |option, value| options.property(option).and_then(Term::text) == Some(value);
+    let mut config = Fields::new();
+    for (option, field, default) in OPTIONS {
+        let stated = match options.property(option) {
+            Some(term) => {
+                field_values(term).ok_or_else(|| format!("its option {option} cannot be read"))?
+            }
+            None if default.is_empty() => continue,
+            None => vec![default.to_owned()],
+        };
+        let changed = match option {
+            "anonymous" if is(option, "false") => Some("anyone"),
+            "anonymous" => Some("moderators"),
+            // With `members_by_default`, which is on by default, everyone may speak even in a moderated room.
+            "moderated" if !is("members_by_default", "false") => Some("0"),
+            // The option of versions before 23.10.
+            "allowpm" if is("allow_private_messages", "false") => Some("none"),
+            "password" if !is("password_protected", "true") => continue,
+            _ => None,
+        };
+        let values = changed.map_or(stated, |value| vec![value.to_owned()]);
+        config.insert(format!("muc#roomconfig_{field}"), values);
+    }
+    // ejabberd does not show the list of members to other occupants.
+    let moderators = vec!["moderator".to_owned()];
+    config.insert("muc#roomconfig_getmemberlist".to_owned(), moderators);
+    Ok(config)
+}
+
+/// The subject is a text or a list of `{text, Language, Text}`. Its author is a nick or `{Nick, Address}`.
+fn subject(options: &Term) -> Option<Subject> {
+    let subject = options.property("subject")?;
+    let text = match subject.elements().first() {
+        Some(translation) => translation.elements().last()?,
+        None => subject,
+    };
+    let author = options.property("subject_author");
+    let nick = author.and_then(|author| author.elements().first().unwrap_or(author).text());
+    Some(Subject {
+        text: non_empty(text.text()?)?,
+        nick: nick.and_then(non_empty),
+        at: None,
+    })
+}

@@ -1,0 +1,128 @@
+//! Uploaded files. ejabberd stores each as `DOCROOT/USER/SECRET/NAME`, which is also the end of its URL, and has no table of them.
+
+use std::fmt::Write as _;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+
+use super::Reader;
+use crate::files;
+use crate::record::{Kind, Owner, Record, Upload};
+use crate::sink::{Error, Place};
+
+const DIRECTORIES: &str = "upload directories";
+const DEFAULT_URL_PATH: &str = "/upload";
+/// The number of names in the path of a file below the docroot.
+const DEPTH: usize = 3;
+
+impl Reader<'_> {
+    /// Remembers the account's directory for both values of `jid_in_url`: `sha1` and `node`.
+    pub(super) fn hold_upload_directories(&mut self, owner: &Owner) -> Result<(), Error> {
+        if self.source.uploads.is_none() {
+            return Ok(());
+        }
+        let address = format!("{}@{}", owner.name, owner.host);
+        let mut hashed = String::new();
+        for byte in digest(&SHA1_FOR_LEGACY_USE_ONLY, address.as_bytes()).as_ref() {
+            let _ = write!(hashed, "{byte:02x}");
+        }
+        let is_special = |c: char| !c.is_alphanumeric() && !"_.-".contains(c);
+        for name in [hashed, owner.name.replace(is_special, "_")] {
+            let values = [owner.host.as_str(), &owner.name];
+            self.held.add(DIRECTORIES, &name, self.line, &values)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn uploads(&mut self) -> Result<(), Error> {
+        self.line = 0;
+        let Some(root) = &self.source.uploads else {
+            return self
+                .warn("uploaded files are not imported: name ejabberd's docroot with --uploads");
+        };
+        root.read_dir().map_err(|error| Error::read(root, error))?;
+        self.walk(root, root, &[])
+    }
+
+    /// `names` lead from the docroot to `path`.
+    fn walk(&mut self, root: &Path, path: &Path, names: &[&str]) -> Result<(), Error> {
+        let place = Place {
+            file: path,
+            line: 0,
+        };
+        let host = self.source.host.as_deref().unwrap_or_default();
+        let found = match names.len() {
+            DEPTH => self.upload(root, path, names)?,
+            _ => match entries(root, path) {
+                Ok(entries) => {
+                    for entry in entries {
+                        let entry = entry.map_err(|error| Error::read(path, error))?;
+                        let name = entry.file_name().to_string_lossy().into_owned();
+                        self.walk(root, &entry.path(), &[names, &[&name]].concat())?;
+                    }
+                    return Ok(());
+                }
+                Err(error) => Err(error),
+            },
+        };
+        match found {
+            Ok((owner, upload)) => self.sink.record(place, &owner, Record::Upload(upload)),
+            Err(error) => self
+                .sink
+                .skip(place, host, Kind::Upload, &error.to_string()),
+        }
+    }
+
+    fn upload(
+        &self,
+        root: &Path,
+        path: &Path,
+        names: &[&str],
+    ) -> Result<io::Result<(Owner, Upload)>, Error> {
+        let accounts = self.held.with_key(DIRECTORIES, names[0])?;
+        let accounts = || accounts.iter().map(|row| row.values::<2>());
+        let named_host = self.source.host.as_deref();
+        let preferred = accounts().find(|[host, _]| Some(*host) == named_host);
+        let Some([host, user]) = preferred.or(accounts().next()) else {
+            return Ok(Err(io::Error::other("its directory belongs to no account")));
+        };
+        let prefix = url_path(self.source.upload_url.as_deref());
+        Ok(describe(root, path).map(|(file, size, at)| {
+            let upload = Upload {
+                url_path: format!("{prefix}/{}", names.join("/")),
+                name: names[DEPTH - 1].to_owned(),
+                content_type: None,
+                size,
+                at,
+                file,
+            };
+            (Owner::account(user, host), upload)
+        }))
+    }
+}
+
+fn entries(root: &Path, directory: &Path) -> io::Result<std::fs::ReadDir> {
+    files::inside(root, directory)?.read_dir()
+}
+
+/// The resolved path, the size and the time of a regular file.
+fn describe(root: &Path, path: &Path) -> io::Result<(PathBuf, u64, i64)> {
+    let file = files::inside(root, path)?;
+    let metadata = file.metadata()?;
+    if !metadata.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
+    }
+    let age = metadata.modified()?.duration_since(UNIX_EPOCH);
+    let at = i64::try_from(age.unwrap_or_default().as_micros()).unwrap_or_default();
+    Ok((file, metadata.len(), at))
+}
+
+/// The path of a URL, without a final slash. A path may be given instead of the URL.
+fn url_path(url: Option<&str>) -> &str {
+    let url = url.unwrap_or(DEFAULT_URL_PATH);
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let path = rest.find('/').map_or("", |start| &rest[start..]);
+    path.trim_end_matches('/')
+}
