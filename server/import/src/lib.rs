@@ -7,6 +7,7 @@ pub mod erlang;
 pub mod files;
 mod held;
 pub mod lua;
+pub mod openfire;
 pub mod prosody;
 pub mod record;
 pub mod sink;

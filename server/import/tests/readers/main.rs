@@ -1,8 +1,10 @@
 //! Reads sample data of each source.
 
+mod dump;
 mod ejabberd;
 mod erlang;
 mod lua;
 mod metronome;
+mod openfire;
 mod prosody;
 mod xep0227;

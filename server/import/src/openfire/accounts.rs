@@ -1,0 +1,114 @@
+//! Accounts with their credentials, vCards, private XML and last activity.
+
+use eider_xmpp::{Element, ns};
+
+use super::{Failure, Outcome, Reader, non_empty, optional, parse, standalone, time};
+use crate::dump::Row;
+use crate::record::{Account, Keys, Kind, Record};
+use crate::values;
+
+impl Reader<'_> {
+    pub(super) fn account(&mut self, row: &Row) -> Outcome {
+        let owner = self.user(row)?;
+        let password = match optional(row, "encryptedpassword")? {
+            "" => non_empty(optional(row, "plainpassword")?),
+            encrypted => self
+                .passwords
+                .decrypt(encrypted)
+                .filter(|text| !text.is_empty()),
+        };
+        let mut keys = Vec::new();
+        // The keys may be older than the password, which administrators reset by SQL.
+        if password.is_none() {
+            let [stored, server, salt, iterations] =
+                ["storedkey", "serverkey", "salt", "iterations"]
+                    .map(|column| optional(row, column));
+            keys.extend(scram([stored?, server?, salt?, iterations?]));
+            let held = self.held.with_key("ofuserscram", &owner.name)?;
+            keys.extend(held.iter().filter_map(|row| scram(row.values())));
+            if keys.is_empty() {
+                let reason = format!(
+                    "{} has no readable password or keys, and needs a new password",
+                    owner.name
+                );
+                self.skip(Kind::Other, &reason)?;
+            }
+        }
+        let account = Account {
+            password,
+            keys,
+            disabled: self.is_locked_out(&owner.name)?,
+            created_at: time(row, "creationdate")?,
+        };
+        self.emit(&owner, Record::Account(account))
+    }
+
+    fn is_locked_out(&mut self, name: &str) -> Result<bool, Failure> {
+        let flags = self
+            .held
+            .with_key("ofuserflag", &format!("{name}\nlockout"))?;
+        let Some(flag) = flags.first() else {
+            return Ok(false);
+        };
+        let [start, end] = flag.values().map(values::integer);
+        let now = self.dumped_at / 1000;
+        if end.is_some_and(|end| end <= now) {
+            return Ok(false);
+        }
+        if start.is_some_and(|start| start > now) {
+            self.warn(&format!(
+                "the lockout of {name} has not started yet, and is not imported"
+            ))?;
+            return Ok(false);
+        }
+        if end.is_some() {
+            self.warn(&format!(
+                "the lockout of {name} had an end, but the account stays disabled"
+            ))?;
+        }
+        Ok(true)
+    }
+
+    pub(super) fn vcard(&mut self, row: &Row) -> Outcome {
+        let xml = standalone(&parse(row.text("vcard")?)?);
+        self.emit(&self.user(row)?, Record::VCard { xml })
+    }
+
+    /// Before Openfire 4.3. Later versions keep private XML in PEP.
+    pub(super) fn private(&mut self, row: &Row) -> Outcome {
+        let element = parse(row.text("privatedata")?)?;
+        self.emit(&self.user(row)?, private(&element))
+    }
+
+    pub(super) fn last_activity(&mut self, row: &Row) -> Outcome {
+        let presence = parse(optional(row, "offlinepresence")?).ok();
+        let status = presence.and_then(|presence| presence.child_text("status", ns::CLIENT));
+        let record = Record::LastActivity {
+            at: time(row, "offlinedate")?.ok_or("it has no time")?,
+            status: status.unwrap_or_default(),
+        };
+        self.emit(&self.user(row)?, record)
+    }
+}
+
+pub(super) fn private(element: &Element) -> Record {
+    Record::Private {
+        name: element.name().to_owned(),
+        namespace: element.ns().to_owned(),
+        xml: standalone(element),
+    }
+}
+
+fn scram([stored, server, salt, iterations]: [&str; 4]) -> Option<Keys> {
+    let (hash, stored_key) = values::key(stored)?;
+    Some(Keys {
+        hash,
+        salt: values::base64(salt)?,
+        iterations: values::integer(iterations)?
+            .try_into()
+            .ok()
+            .filter(|count| *count > 0)?,
+        stored_key,
+        server_key: values::key(server).filter(|key| key.0 == hash)?.1,
+    })
+}

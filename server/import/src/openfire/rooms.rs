@@ -1,0 +1,196 @@
+//! Rooms with their configuration and affiliations.
+
+use eider_xmpp::ns;
+
+use super::{Failure, Outcome, Reader, non_empty, optional, parse, time};
+use crate::dump::Row;
+use crate::record::{Affiliation, Fields, Owner, Record, Room, Subject};
+
+/// Boolean columns, and their fields after `muc#roomconfig_`.
+const SWITCHES: [(&str, &str); 5] = [
+    ("canchangesubject", "changesubject"),
+    ("publicroom", "publicroom"),
+    ("moderated", "moderatedroom"),
+    ("membersonly", "membersonly"),
+    ("caninvite", "allowinvites"),
+];
+
+/// The same for Openfire's own fields, which start with `x-muc#roomconfig_`.
+const OWN_SWITCHES: [(&str, &str); 3] = [
+    ("usereservednick", "reservednick"),
+    ("canchangenick", "canchangenick"),
+    ("canregister", "registration"),
+];
+
+impl Reader<'_> {
+    pub(super) fn room(&mut self, row: &Row) -> Outcome {
+        let owner = self.room_in(row.text("serviceid")?, row.text("name")?)?;
+        let mut config = Fields::new();
+        let mut set = |field: &str, values: &[&str]| {
+            let values = values.iter().map(|value| (*value).to_owned());
+            config.insert(format!("muc#roomconfig_{field}"), values.collect());
+        };
+        let flag = |on: bool| [if on { "1" } else { "0" }];
+        for (column, field) in SWITCHES {
+            set(field, &flag(row.boolean(column)?));
+        }
+        let password = optional(row, "roompassword")?;
+        let by_plugin = self.properties.get("conversation.roomArchiving");
+        let is_archived = row.boolean("logenabled")? || by_plugin.is_some_and(|on| on == "true");
+        set("persistentroom", &flag(true));
+        set("enablearchiving", &flag(is_archived));
+        set("getmemberlist", &["moderator"]);
+        set("roomname", &[optional(row, "naturalname")?]);
+        set("roomdesc", &[optional(row, "description")?]);
+        set("passwordprotectedroom", &flag(!password.is_empty()));
+        set("roomsecret", &[password]);
+        set(
+            "whois",
+            &[if row.boolean("candiscoverjid")? {
+                "anyone"
+            } else {
+                "moderators"
+            }],
+        );
+        set("allowpm", &[private_messages(row)?]);
+        if let limit @ 1.. = row.integer("maxusers")? {
+            set("maxusers", &[&limit.to_string()]);
+        }
+        let bits = row.integer("rolestobroadcast")?;
+        let roles = [(4, "moderator"), (2, "participant"), (1, "visitor")];
+        let roles = roles
+            .into_iter()
+            .filter_map(|(bit, role)| (bits & bit != 0).then_some(role));
+        set("presencebroadcast", &roles.collect::<Vec<_>>());
+        if time(row, "lockeddate")?.is_some() {
+            set("membersonly", &flag(true));
+            self.warn(&format!(
+                "the room {} was locked, and becomes members-only",
+                owner.name
+            ))?;
+        }
+        for (column, field) in OWN_SWITCHES {
+            let value = flag(row.boolean(column)?).map(str::to_owned);
+            config.insert(format!("x-muc#roomconfig_{field}"), value.into());
+        }
+        let room = Room {
+            config,
+            subject: subject(optional(row, "subject")?),
+            created_at: time(row, "creationdate")?,
+        };
+        self.emit(&owner, Record::Room(room))
+    }
+
+    /// A row of `ofMucAffiliation`, or of `ofMucMember`, which has no column `affiliation`.
+    pub(super) fn affiliation(&mut self, row: &Row) -> Outcome {
+        let owner = self.room_with_id(row.text("roomid")?)?;
+        let jid = row.text("jid")?;
+        let (rank, affiliation) = match row.optional_integer("affiliation")? {
+            Some(10) => ("1", "owner"),
+            Some(20) => ("2", "admin"),
+            Some(40) => ("3", "outcast"),
+            Some(30) | None => ("4", "member"),
+            Some(other) => return Err(format!("its affiliation {other} is unknown").into()),
+        };
+        let (jids, nick) = match group_name(jid) {
+            Some(group) => (self.group_jids(&group)?, None),
+            None => (vec![jid.to_owned()], non_empty(optional(row, "nickname")?)),
+        };
+        for jid in jids {
+            // With groups, one user can have several affiliations.
+            let key = format!("{}\n{jid}", row.text("roomid")?);
+            let earlier = self.held_values("ranks", &key)?;
+            if earlier
+                .iter()
+                .any(|other| other.as_str() < rank || (other == rank && nick.is_none()))
+            {
+                continue;
+            }
+            self.held.add("ranks", &key, row.line(), &[rank])?;
+            let record = Affiliation {
+                jid,
+                affiliation: affiliation.to_owned(),
+                nick: nick.clone(),
+                reason: None,
+            };
+            self.emit(&owner, Record::Affiliation(record))?;
+        }
+        Ok(())
+    }
+
+    fn group_jids(&mut self, group: &str) -> Result<Vec<String>, Failure> {
+        self.warn(&format!(
+            "the room affiliation of the group {group} is given to its current members"
+        ))?;
+        let mut members = self.held_values("ofgroupuser", group)?;
+        for member in members.iter_mut().filter(|member| !member.contains('@')) {
+            *member = format!("{member}@{}", self.host);
+        }
+        Ok(members)
+    }
+
+    pub(super) fn room_with_id(&self, id: &str) -> Result<Owner, Failure> {
+        let rooms = self.held.with_key("ofmucroom", id)?;
+        let [service, name] = rooms
+            .first()
+            .ok_or("its room was temporary or has been deleted")?
+            .values();
+        self.room_in(service, name)
+    }
+
+    fn room_in(&self, service: &str, name: &str) -> Result<Owner, Failure> {
+        let subdomains = self.held_values("ofmucservice", service)?;
+        let subdomain = subdomains
+            .first()
+            .ok_or("its room service is not in ofMucService")?;
+        Ok(Owner::room(name, &format!("{subdomain}.{}", self.host)))
+    }
+}
+
+/// Who may send private messages.
+fn private_messages(row: &Row) -> Result<&'static str, String> {
+    Ok(match row.optional_integer("allowpm")? {
+        Some(1) => "participants",
+        Some(2) => "moderators",
+        Some(3) => "none",
+        _ => "anyone",
+    })
+}
+
+/// Openfire writes a group as a full JID, whose localpart is the group's name in base32hex.
+fn group_name(jid: &str) -> Option<String> {
+    let (encoded, _) = jid.split_once('/')?.0.split_once('@')?;
+    let (mut name, mut bits, mut count) = (Vec::new(), 0_u32, 0);
+    for digit in encoded.trim_end_matches('=').chars() {
+        bits = (bits << 5) | digit.to_digit(32)?;
+        count += 5;
+        if count >= 8 {
+            count -= 8;
+            name.push((bits >> count).to_le_bytes()[0]);
+        }
+    }
+    String::from_utf8(name).ok()
+}
+
+/// Newer versions store the whole stanza that set the subject.
+fn subject(stored: &str) -> Option<Subject> {
+    let stanza = parse(stored)
+        .ok()
+        .filter(|stanza| stanza.is("message", ns::CLIENT));
+    let Some(stanza) = stanza else {
+        return non_empty(stored).map(|text| Subject {
+            text,
+            ..Subject::default()
+        });
+    };
+    let stamp = stanza
+        .child("delay", ns::DELAY)
+        .and_then(|delay| delay.attr("stamp"));
+    Some(Subject {
+        text: non_empty(&stanza.child_text("subject", ns::CLIENT)?)?,
+        nick: stanza
+            .attr("from")
+            .and_then(|from| Some(from.split_once('/')?.1.to_owned())),
+        at: stamp.and_then(|stamp| eider_xmpp::datetime::parse(stamp).ok()),
+    })
+}
