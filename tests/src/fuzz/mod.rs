@@ -4,6 +4,7 @@
 //! `fuzz --help` says how to run it for long; `tests/tests/fuzz.rs` runs every target briefly.
 
 pub mod cost;
+mod dump;
 mod ejabberd;
 mod mutate;
 mod targets;

@@ -44,6 +44,10 @@ pub const TARGETS: &[Target] = &[
     target("erlang", super::ejabberd::term),
     target("ejabberd-xml", super::ejabberd::compressed_xml),
     Target {
+        more_examples: || Some(super::dump::OPENFIRE.to_owned()),
+        ..target("dump", super::dump::feed)
+    },
+    Target {
         more_examples: || Some(eider::config::render::example()),
         ..target("config", config)
     },
