@@ -1,6 +1,5 @@
 //! Reads the data of other XMPP servers into a neutral form.
 
-pub mod batch;
 pub mod dump;
 pub mod ejabberd;
 pub mod erlang;
@@ -8,9 +7,11 @@ pub mod files;
 mod held;
 pub mod lua;
 pub mod openfire;
+pub mod passwords;
 pub mod prosody;
 pub mod record;
 pub mod sink;
+pub mod staging;
 pub mod values;
 pub mod xep0227;
 

@@ -109,7 +109,7 @@ pub enum Record {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Account {
-    /// The command replaces it with keys, so it never reaches the server.
+    /// It never reaches the server: see [`crate::passwords::replace_with_keys`].
     pub password: Option<String>,
     pub keys: Vec<Keys>,
     pub disabled: bool,

@@ -7,4 +7,5 @@ mod lua;
 mod metronome;
 mod openfire;
 mod prosody;
+mod staging;
 mod xep0227;

@@ -1,0 +1,46 @@
+//! Derives SCRAM keys for accounts whose old server kept their passwords.
+
+use std::num::NonZeroU32;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use eider_xmpp::sasl::{ScramHash, ScramKeys, prepare_password};
+
+use crate::record::{Account, Hash, Keys};
+
+/// Derives keys for every hash from the account's password, if it has one. This takes milliseconds.
+///
+/// The salts are random, because predictable ones would tell accounts from decoys. So the keys differ in every run, and the
+/// password is replaced with a fingerprint by which the server sees whether it has changed. Guessing the password from the
+/// fingerprint costs as much as guessing it from the keys.
+///
+/// # Errors
+/// If SASL does not allow the password, which is then removed.
+pub fn replace_with_keys(
+    account: &mut Account,
+    address: &str,
+    salts: [[u8; 16]; 3],
+    iterations: NonZeroU32,
+) -> Result<(), &'static str> {
+    let Some(text) = account.password.take() else {
+        return Ok(());
+    };
+    let password = prepare_password(&text)
+        .map_err(|_| "its password is empty or has characters that SASL forbids")?;
+    let derived = ScramKeys::derive_all(&password, salts, iterations);
+    let keys = |(hash, keys): (Hash, ScramKeys)| Keys {
+        hash,
+        salt: keys.salt,
+        iterations: iterations.get(),
+        stored_key: keys.stored_key,
+        server_key: keys.server_key,
+    };
+    account.keys = [Hash::Sha1, Hash::Sha256, Hash::Sha512]
+        .into_iter()
+        .zip(derived)
+        .map(keys)
+        .collect();
+    let fingerprint = ScramKeys::derive(ScramHash::Sha256, &text, address.as_bytes(), iterations);
+    account.password = Some(STANDARD.encode(fingerprint.stored_key));
+    Ok(())
+}

@@ -1,0 +1,298 @@
+//! Holds all records in a temporary SQLite database, so that they can be checked and sorted with constant memory.
+//!
+//! SQLite creates the file for its owner alone and unlinks it at once, so no password stays behind after `kill -9`.
+
+mod batches;
+mod checks;
+mod report;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use eider_xmpp::jid::{prepare_domain, prepare_localpart};
+use rusqlite::{Connection, OptionalExtension, params};
+
+pub use self::batches::{Cursor, Origin};
+pub use self::checks::{Excess, Limits, Staged};
+pub use self::report::{Counts, Fate, Note};
+use crate::record::{Account, Kind, Owner, Record};
+use crate::sink::{Error, Place, Sink};
+
+/// A batch with one such record still fits into a request.
+const RECORD_BYTES_MAX: usize = 1024 * 1024;
+/// The counts of each host are kept in memory.
+const COUNTS_MAX: usize = 200_000;
+
+/// `owner.head` is its account or room record, and `spelling` the name under which that was found. `record.key` and
+/// `record.digest` are fingerprints of [`Record::key`] and of the whole record. Nothing is ever committed.
+const SCHEMA: &str = "
+    PRAGMA temp_store = FILE;
+    PRAGMA page_size = 16384;
+    PRAGMA journal_mode = OFF;
+    PRAGMA cache_size = -8192;
+    BEGIN;
+    CREATE TABLE owner (
+        id INTEGER PRIMARY KEY, host TEXT, is_room INTEGER, name TEXT, head INTEGER, spelling TEXT,
+        hashes INTEGER DEFAULT 7, rank INTEGER, problem TEXT, UNIQUE (host, is_room, name));
+    CREATE TABLE record (
+        seq INTEGER PRIMARY KEY, owner INTEGER, kind INTEGER, at INTEGER, key INTEGER, digest INTEGER, size INTEGER,
+        file INTEGER, line INTEGER, json TEXT);
+    CREATE TABLE member (owner INTEGER, key INTEGER, name TEXT, PRIMARY KEY (owner, key, name)) WITHOUT ROWID;
+    CREATE TABLE file (id INTEGER PRIMARY KEY, path TEXT);
+    CREATE TABLE skip (host TEXT, kind INTEGER, count INTEGER, file INTEGER, line INTEGER, reason TEXT);
+    CREATE TABLE warning (text TEXT UNIQUE, count INTEGER, file INTEGER, line INTEGER);";
+
+/// The records of one source, and what has become of them.
+pub struct Staging {
+    db: Connection,
+    /// Other hosts are left out.
+    only_host: Option<String>,
+    /// Consecutive records mostly have the same owner and file.
+    last_owner: Option<(Owner, i64, String)>,
+    last_file: Option<(PathBuf, i64)>,
+    counts: BTreeMap<(String, Kind), Counts>,
+}
+
+/// A file's id and a line.
+type Spot = (i64, i64);
+
+impl From<rusqlite::Error> for Error {
+    fn from(error: rusqlite::Error) -> Error {
+        Error::Sink(error.to_string())
+    }
+}
+
+impl From<serde_json::Error> for Error {
+    fn from(error: serde_json::Error) -> Error {
+        Error::Sink(error.to_string())
+    }
+}
+
+fn fingerprint(text: &str) -> i64 {
+    let hash = digest(&SHA256, text.as_bytes());
+    i64::from_le_bytes(std::array::from_fn(|index| hash.as_ref()[index]))
+}
+
+/// An invalid name stays as it is: no host has it, so its data is reported.
+fn prepared_host(host: &str) -> String {
+    prepare_domain(host).map_or_else(|_| host.to_owned(), String::from)
+}
+
+impl Staging {
+    pub fn new(only_host: Option<&str>) -> Result<Staging, Error> {
+        let db = Connection::open("")?;
+        db.execute_batch(SCHEMA)?;
+        db.set_prepared_statement_cache_capacity(32);
+        Ok(Staging {
+            db,
+            only_host: only_host.map(prepared_host),
+            last_owner: None,
+            last_file: None,
+            counts: BTreeMap::new(),
+        })
+    }
+
+    fn run(&self, sql: &str, values: impl rusqlite::Params) -> Result<(), Error> {
+        self.db.prepare_cached(sql)?.execute(values)?;
+        Ok(())
+    }
+
+    /// Whether `--host` selects this host, or the host above this service.
+    fn is_wanted(&self, host: &str, may_be_service: bool) -> bool {
+        let parent = host.split_once('.').filter(|_| may_be_service);
+        self.only_host
+            .as_deref()
+            .is_none_or(|only| only == host || parent.is_some_and(|(_, parent)| parent == only))
+    }
+
+    fn spot(&mut self, place: Place<'_>) -> Result<Spot, Error> {
+        let line = place.line as i64;
+        if let Some((path, id)) = &self.last_file
+            && path.as_os_str() == place.file.as_os_str()
+        {
+            return Ok((*id, line));
+        }
+        self.run(
+            "INSERT INTO file (path) VALUES (?)",
+            [place.file.to_string_lossy()],
+        )?;
+        let id = self.db.last_insert_rowid();
+        self.last_file = Some((place.file.to_owned(), id));
+        Ok((id, line))
+    }
+
+    /// The owner's id and prepared host. Spellings that RFC 7622 makes equal get the same id.
+    fn owner_id(&mut self, owner: &Owner) -> Result<(i64, String), Error> {
+        if let Some((last, id, host)) = &self.last_owner
+            && last == owner
+        {
+            return Ok((*id, host.clone()));
+        }
+        let host = prepared_host(&owner.host);
+        let (name, problem) = match prepare_localpart(&owner.name) {
+            Ok(name) => (name.into_owned(), None),
+            Err(_) if owner.name.is_empty() => (String::new(), None),
+            Err(error) => (
+                owner.name.clone(),
+                Some(format!("the name is not valid (RFC 7622): {error}")),
+            ),
+        };
+        let sql = "SELECT id FROM owner WHERE host = ? AND is_room = ? AND name = ?";
+        let known = self
+            .db
+            .prepare_cached(sql)?
+            .query_row(params![host, owner.is_room, name], |row| row.get(0))
+            .optional()?;
+        let id = match known {
+            Some(id) => id,
+            None => {
+                let sql = "INSERT INTO owner (host, is_room, name, problem) VALUES (?, ?, ?, ?)";
+                self.run(sql, params![host, owner.is_room, name, problem])?;
+                self.db.last_insert_rowid()
+            }
+        };
+        self.last_owner = Some((owner.clone(), id, host.clone()));
+        Ok((id, host))
+    }
+
+    /// Takes the place of the owner's earlier account or room record, with which an account is merged. Returns false if that
+    /// record had another spelling, which makes it another user's.
+    fn merge_head(&self, id: i64, name: &str, record: &mut Record) -> Result<bool, Error> {
+        let sql = "SELECT spelling, seq, json FROM owner JOIN record ON seq = head WHERE id = ?";
+        let earlier: Option<(String, i64, String)> = self
+            .db
+            .prepare_cached(sql)?
+            .query_row([id], |row| row.try_into())
+            .optional()?;
+        if let Some((spelling, seq, json)) = earlier {
+            if spelling != name {
+                let problem = format!(
+                    "RFC 7622 makes {spelling:?} and {name:?} the same name; rename or remove one of them"
+                );
+                self.run(
+                    "UPDATE owner SET problem = ? WHERE id = ?",
+                    params![problem, id],
+                )?;
+                return Ok(false);
+            }
+            if let (Record::Account(account), Record::Account(earlier)) =
+                (&mut *record, serde_json::from_str(&json)?)
+            {
+                merge(account, earlier);
+            }
+            self.run("DELETE FROM record WHERE seq = ?", [seq])?;
+        }
+        if let Record::Account(account) = record {
+            account.keys.sort_by_key(|keys| keys.hash);
+            account.keys.dedup_by_key(|keys| keys.hash);
+            // Only these accounts limit the mechanisms of their host.
+            if !account.disabled && account.password.is_none() && !account.keys.is_empty() {
+                let hashes: i64 = account.keys.iter().map(|keys| 1 << keys.hash as u8).sum();
+                self.run("UPDATE owner SET hashes = ? WHERE id = ?", [hashes, id])?;
+            } else {
+                self.run("UPDATE owner SET hashes = 7 WHERE id = ?", [id])?;
+            }
+        }
+        Ok(true)
+    }
+
+    fn insert(&self, id: i64, spot: Spot, record: &Record, json: &str) -> Result<(), Error> {
+        let (at, size) = match record {
+            Record::Archived(message) | Record::Offline(message) => (message.at, 0),
+            Record::Item(item) => (item.at.unwrap_or(0), 0),
+            Record::Upload(upload) => (upload.at, upload.size as i64),
+            _ => (0, 0),
+        };
+        let digest = fingerprint(json);
+        let key = record.key().map_or(digest, |key| fingerprint(&key));
+        let sql = "INSERT INTO record VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
+        self.run(
+            sql,
+            params![
+                id,
+                record.kind() as u8,
+                at,
+                key,
+                digest,
+                size,
+                spot.0,
+                spot.1,
+                json
+            ],
+        )
+    }
+}
+
+fn merge(account: &mut Account, earlier: Account) {
+    account.password = account.password.take().or(earlier.password);
+    account.keys.extend(earlier.keys);
+    account.disabled |= earlier.disabled;
+    account.created_at = account.created_at.or(earlier.created_at);
+}
+
+impl Sink for Staging {
+    fn record(&mut self, place: Place<'_>, owner: &Owner, mut record: Record) -> Result<(), Error> {
+        let kind = record.kind();
+        let (id, host) = self.owner_id(owner)?;
+        if !self.is_wanted(&host, owner.is_room) {
+            return self.warn(place, &format!("{host} is left out because of --host"));
+        }
+        if owner.name.is_empty() != (kind == Kind::Group) {
+            return self.skip(place, &host, kind, "it names no account or room");
+        }
+        if let Record::Group { name, members } = &mut record {
+            let key = fingerprint(name);
+            for member in members.drain(..) {
+                let member = prepare_localpart(&member).unwrap_or(member.as_str().into());
+                self.run(
+                    "INSERT OR IGNORE INTO member VALUES (?, ?, ?)",
+                    params![id, key, member],
+                )?;
+            }
+        }
+        let is_head = matches!(kind, Kind::Account | Kind::Room);
+        if is_head && !self.merge_head(id, &owner.name, &mut record)? {
+            let reason = format!(
+                "{:?}: RFC 7622 makes it the same name as another one",
+                owner.name
+            );
+            return self.skip(place, &host, kind, &reason);
+        }
+        let json = match serde_json::to_string(&record) {
+            Ok(json) if json.len() <= RECORD_BYTES_MAX => json,
+            Ok(_) => return self.skip(place, &host, kind, "it is larger than 1 MiB"),
+            Err(error) => return self.skip(place, &host, kind, &error.to_string()),
+        };
+        let spot = self.spot(place)?;
+        self.insert(id, spot, &record, &json)?;
+        if is_head {
+            let sql = "UPDATE owner SET head = last_insert_rowid(), spelling = ? WHERE id = ?";
+            self.run(sql, params![owner.name, id])?;
+        }
+        Ok(())
+    }
+
+    fn skip(
+        &mut self,
+        place: Place<'_>,
+        host: &str,
+        kind: Kind,
+        reason: &str,
+    ) -> Result<(), Error> {
+        let host = prepared_host(host);
+        if !host.is_empty() && !self.is_wanted(&host, true) {
+            return Ok(());
+        }
+        if self.counts.len() > COUNTS_MAX {
+            return Err(Error::invalid(place, "the data names too many hosts"));
+        }
+        let spot = self.spot(place)?;
+        self.add_skip(&host, kind, spot, reason)
+    }
+
+    fn warn(&mut self, place: Place<'_>, text: &str) -> Result<(), Error> {
+        let spot = self.spot(place)?;
+        self.add_warning(spot, text)
+    }
+}

@@ -1,0 +1,129 @@
+//! Reads an owner's records back, in batches and in the order in which they are stored.
+
+use std::ops::RangeInclusive;
+
+use rusqlite::params;
+
+use super::{Spot, Staged, Staging};
+use crate::record::{Kind, Record};
+use crate::sink::Error;
+
+/// A batch ends with the record that takes it to one of these limits, because it shares channels with chat.
+const BATCH_BYTES: usize = 256 * 1024;
+const BATCH_RECORDS: usize = 1_000;
+
+/// A record's kind, time and sequence number.
+type Position = (u8, i64, i64);
+
+/// Where a record was found, and how large it is.
+#[derive(Debug, Clone, Copy)]
+pub struct Origin {
+    pub kind: Kind,
+    pub bytes: usize,
+    pub(super) spot: Spot,
+}
+
+impl Origin {
+    /// The same place, for reporting a part of the record.
+    #[must_use]
+    pub fn other(self) -> Origin {
+        Origin {
+            kind: Kind::Other,
+            ..self
+        }
+    }
+}
+
+/// A position among an owner's records.
+#[derive(Debug)]
+pub struct Cursor {
+    owner: i64,
+    last_kind: u8,
+    /// The ends of the latest batch and of the one before.
+    after: Position,
+    before: Position,
+    is_done: bool,
+}
+
+impl Cursor {
+    pub fn new(staged: &Staged, kinds: RangeInclusive<Kind>) -> Cursor {
+        let start = (*kinds.start() as u8, i64::MIN, 0);
+        Cursor {
+            owner: staged.id,
+            last_kind: *kinds.end() as u8,
+            after: start,
+            before: start,
+            is_done: false,
+        }
+    }
+
+    /// Whether the latest batch was the last.
+    pub fn is_done(&self) -> bool {
+        self.is_done
+    }
+}
+
+impl Staging {
+    /// The next records, and the origin of each.
+    pub fn batch(&self, cursor: &mut Cursor) -> Result<(Vec<Record>, Vec<Origin>), Error> {
+        let (mut records, mut origins, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let sql = "SELECT kind, at, seq, key, file, line, json FROM record
+            WHERE owner = ?1 AND (kind, at) >= (?2, ?3) AND (kind, at, seq) > (?2, ?3, ?4) AND kind <= ?5 ORDER BY kind, at, seq";
+        let mut query = self.db.prepare_cached(sql)?;
+        cursor.before = cursor.after;
+        let (kind, at, seq) = cursor.after;
+        let mut rows = query.query(params![cursor.owner, kind, at, seq, cursor.last_kind])?;
+        while let Some(row) = rows.next()? {
+            if bytes >= BATCH_BYTES || records.len() >= BATCH_RECORDS {
+                return Ok((records, origins));
+            }
+            let (kind, at, seq, key, file, line, json): (u8, i64, i64, i64, i64, i64, String) =
+                row.try_into()?;
+            let mut record: Record = serde_json::from_str(&json)?;
+            if let Record::Group { name, members } = &mut record {
+                *members = self.members(cursor.owner, key, name, (file, line))?;
+            }
+            bytes += json.len();
+            cursor.after = (kind, at, seq);
+            origins.push(Origin {
+                kind: record.kind(),
+                bytes: json.len(),
+                spot: (file, line),
+            });
+            records.push(record);
+        }
+        cursor.is_done = true;
+        Ok((records, origins))
+    }
+
+    /// The members of a group, without those whose accounts were skipped.
+    fn members(&self, owner: i64, key: i64, group: &str, spot: Spot) -> Result<Vec<String>, Error> {
+        let sql = "SELECT member.name, account.id IS NOT NULL FROM member JOIN owner host ON host.id = member.owner
+            LEFT JOIN owner account ON (account.host, account.is_room, account.name) = (host.host, 0, member.name)
+            WHERE member.owner = ? AND key = ?";
+        let mut query = self.db.prepare_cached(sql)?;
+        let mut members = Vec::new();
+        for member in query.query_map([owner, key], |row| <(String, bool)>::try_from(row))? {
+            match member? {
+                (name, true) => members.push(name),
+                _ => self.add_warning(
+                    spot,
+                    &format!("a member of the group {group} has no imported account"),
+                )?,
+            }
+        }
+        Ok(members)
+    }
+
+    /// Skips the latest batch, and all records of its owner that follow it.
+    pub fn reject(&mut self, cursor: &Cursor, reason: &str) -> Result<(), Error> {
+        let (kind, at, seq) = cursor.before;
+        let sql = "DELETE FROM record WHERE owner = ? AND (kind, at, seq) <= (?, ?, ?)";
+        self.run(sql, params![cursor.owner, kind, at, seq])?;
+        self.run(
+            "UPDATE owner SET problem = ? WHERE id = ?",
+            params![reason, cursor.owner],
+        )?;
+        self.skip_owners("id = ?", [cursor.owner])
+    }
+}

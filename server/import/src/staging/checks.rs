@@ -1,0 +1,191 @@
+//! Decides which owners can be imported, and answers the questions that come before anything is written.
+
+use rusqlite::params;
+
+use super::{COUNTS_MAX, Staging};
+use crate::record::{Hash, Kind, Owner};
+use crate::sink::Error;
+
+/// An export without any of these is probably incomplete.
+const USUAL_KINDS: [Kind; 4] = [Kind::Contact, Kind::VCard, Kind::Item, Kind::Archived];
+
+/// Of records with the same key, the last stays. Accounts with the fewest keys are sent first, so that a host loses a mechanism
+/// with its first account, and a continued import finds nothing more to withdraw. Rooms and groups follow the accounts.
+const FINISH: &str = "
+    CREATE TABLE repeated AS
+        SELECT owner, kind, key, max(seq) AS last, digest FROM record GROUP BY 1, 2, 3 HAVING count(*) > 1;
+    CREATE INDEX repeated_key ON repeated (owner, kind, key);
+    CREATE TABLE replaced AS
+        SELECT seq, r.digest != d.digest AS differs FROM record r CROSS JOIN repeated d USING (owner, kind, key) WHERE seq < last;
+    UPDATE owner SET problem = iif(is_room, 'the data has no such room', 'the data has no such account')
+        WHERE head IS NULL AND problem IS NULL AND name != '';
+    UPDATE owner SET rank = CASE WHEN name = '' THEN 5 WHEN is_room THEN 4
+        ELSE (hashes & 1) + (hashes >> 1 & 1) + (hashes >> 2) END;
+    CREATE INDEX owner_order ON owner (rank, id);";
+
+/// An owner that can be imported.
+#[derive(Debug, Clone)]
+pub struct Staged {
+    pub(super) id: i64,
+    rank: i64,
+    /// Prepared by RFC 7622.
+    pub owner: Owner,
+}
+
+/// The limits that maintenance applies to each owner. `None` is no limit.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Limits {
+    pub messages_since: Option<i64>,
+    pub messages: Option<u64>,
+    pub uploads_since: Option<i64>,
+    pub upload_bytes: Option<u64>,
+}
+
+/// What exceeds the [`Limits`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Excess {
+    pub messages: u64,
+    pub upload_bytes: u64,
+}
+
+impl Staging {
+    /// Ends the reading: drops repeated records, and skips those of owners that are missing, invalid or ambiguous.
+    pub fn finish(&mut self) -> Result<(), Error> {
+        self.db.execute_batch(FINISH)?;
+        let sql = "INSERT INTO skip SELECT host, kind, 1, file, line, name || ': a later message has the same id'
+            FROM replaced CROSS JOIN record USING (seq) JOIN owner ON id = owner WHERE differs AND kind IN (?, ?)";
+        self.add_skips(sql, [Kind::Archived as u8, Kind::Offline as u8])?;
+        self.db.execute_batch(
+            "DELETE FROM record WHERE seq IN (SELECT seq FROM replaced);
+            CREATE INDEX record_order ON record (owner, kind, at);",
+        )?;
+        self.skip_owners("problem IS NOT NULL", [])
+    }
+
+    /// Reports the records of the owners that match `condition`, with each owner's problem, and forgets them.
+    pub(super) fn skip_owners(
+        &mut self,
+        condition: &str,
+        values: impl rusqlite::Params + Copy,
+    ) -> Result<(), Error> {
+        let sql = format!(
+            "INSERT INTO skip SELECT host, kind, count, file, line, iif(name = '', '', name || ': ') || problem FROM (
+                SELECT host, name, problem, kind, count(*) AS count, min(seq), file, line
+                FROM owner CROSS JOIN record ON owner = id WHERE {condition} GROUP BY id, kind)"
+        );
+        self.add_skips(&sql, values)?;
+        self.run(&format!("DELETE FROM owner WHERE {condition}"), values)
+    }
+
+    /// Skips all accounts of a host, or all rooms of a service.
+    pub fn reject_domain(
+        &mut self,
+        domain: &str,
+        is_room: bool,
+        reason: &str,
+    ) -> Result<(), Error> {
+        let sql = "UPDATE owner SET problem = ? WHERE host = ? AND is_room = ?";
+        self.run(sql, params![reason, domain, is_room])?;
+        self.skip_owners("host = ? AND problem IS NOT NULL", [domain])
+    }
+
+    /// The hosts, and with `true` the room services.
+    pub fn domains(&self) -> Result<Vec<(String, bool)>, Error> {
+        let mut query = self
+            .db
+            .prepare("SELECT DISTINCT host, is_room FROM owner ORDER BY 1, 2 LIMIT ?")?;
+        let domains = query.query_map([COUNTS_MAX as i64], |row| row.try_into())?;
+        Ok(domains.collect::<Result<_, _>>()?)
+    }
+
+    /// A page of owners, in the order in which they are imported.
+    pub fn owners(&self, after: Option<&Staged>, limit: u32) -> Result<Vec<Staged>, Error> {
+        let (rank, id) = after.map_or((0, 0), |staged| (staged.rank, staged.id));
+        let sql = "SELECT id, rank, host, name, is_room FROM owner WHERE (rank, id) > (?, ?) ORDER BY rank, id LIMIT ?";
+        let mut query = self.db.prepare_cached(sql)?;
+        let owners = query.query_map(params![rank, id, limit], |row| {
+            Ok(Staged {
+                id: row.get(0)?,
+                rank: row.get(1)?,
+                owner: Owner {
+                    host: row.get(2)?,
+                    name: row.get(3)?,
+                    is_room: row.get(4)?,
+                },
+            })
+        })?;
+        Ok(owners.collect::<Result<_, _>>()?)
+    }
+
+    pub(super) fn number(&self, sql: &str, values: impl rusqlite::Params) -> Result<u64, Error> {
+        let number: i64 = self
+            .db
+            .prepare_cached(sql)?
+            .query_row(values, |row| row.get(0))?;
+        Ok(number.max(0) as u64)
+    }
+
+    /// The number of records that can be imported.
+    pub fn records(&self) -> Result<u64, Error> {
+        self.number(
+            "SELECT count(*) FROM owner CROSS JOIN record ON owner = id",
+            [],
+        )
+    }
+
+    /// The number of owners that can be imported.
+    pub fn owner_count(&self) -> Result<u64, Error> {
+        self.number("SELECT count(*) FROM owner", [])
+    }
+
+    /// The number of accounts whose keys have to be derived from a password.
+    pub fn passwords(&self) -> Result<u64, Error> {
+        let sql = "SELECT count(*) FROM owner JOIN record ON seq = head WHERE json ->> '$.account.password' IS NOT NULL";
+        self.number(sql, [])
+    }
+
+    /// The kinds that nearly every host has, and this one lacks.
+    pub fn missing_kinds(&self, host: &str) -> Result<Vec<Kind>, Error> {
+        let sql = "SELECT EXISTS (SELECT 1 FROM owner CROSS JOIN record ON owner = id WHERE host = ? AND kind = ?)";
+        let mut missing = Vec::new();
+        for kind in USUAL_KINDS {
+            if self.number(sql, params![host, kind as u8])? == 0 {
+                missing.push(kind);
+            }
+        }
+        Ok(missing)
+    }
+
+    /// The number of enabled accounts of a host that have keys, but none for this hash.
+    pub fn accounts_without(&self, host: &str, hash: Hash) -> Result<u64, Error> {
+        let sql = "SELECT count(*) FROM owner WHERE host = ? AND hashes >> ? & 1 = 0";
+        self.number(sql, params![host, hash as u8])
+    }
+
+    /// What maintenance would remove from the owners of a host or a service.
+    pub fn excess(&self, domain: &str, limits: Limits) -> Result<Excess, Error> {
+        let beyond = |measure: &str, kind: Kind, since: Option<i64>, most: Option<u64>| {
+            let sql = format!(
+                "SELECT CAST(total(part) AS INTEGER) FROM (
+                    SELECT max(total({measure} * (at < ?)), total({measure}) - ?) AS part
+                    FROM owner CROSS JOIN record ON owner = id WHERE host = ? AND kind = ? GROUP BY id)"
+            );
+            let most = most
+                .and_then(|most| i64::try_from(most).ok())
+                .unwrap_or(i64::MAX);
+            self.number(
+                &sql,
+                params![since.unwrap_or(i64::MIN), most, domain, kind as u8],
+            )
+        };
+        Ok(Excess {
+            messages: beyond("1", Kind::Archived, limits.messages_since, limits.messages)?,
+            upload_bytes: beyond(
+                "size",
+                Kind::Upload,
+                limits.uploads_since,
+                limits.upload_bytes,
+            )?,
+        })
+    }
+}

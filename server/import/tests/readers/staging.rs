@@ -1,0 +1,157 @@
+//! Staging: merging, checks, and the order and size of batches.
+
+use std::path::Path;
+
+use eider_import::record::{Account, Hash, Keys, Message};
+use eider_import::staging::{Cursor, Limits, Staging};
+use eider_import::{Kind, Owner, Place, Record, Sink, values};
+
+fn staged(records: Vec<(&str, Record)>) -> Staging {
+    let mut staging = Staging::new(None).unwrap();
+    for ((name, record), line) in records.into_iter().zip(1..) {
+        let place = Place {
+            file: Path::new("dump"),
+            line,
+        };
+        staging
+            .record(place, &Owner::account(name, "Example.org"), record)
+            .unwrap();
+    }
+    staging.finish().unwrap();
+    staging
+}
+
+fn account(hashes: &[Hash]) -> Record {
+    let keys = |hash: &Hash| Keys {
+        hash: *hash,
+        salt: vec![1],
+        iterations: 1,
+        stored_key: vec![2],
+        server_key: vec![3],
+    };
+    Record::Account(Account {
+        keys: hashes.iter().map(keys).collect(),
+        ..Account::default()
+    })
+}
+
+fn message(id: &str, at: i64) -> Record {
+    Record::Archived(Message {
+        id: Some(id.to_owned()),
+        at,
+        ..Message::default()
+    })
+}
+
+fn skips(staging: &Staging) -> Vec<String> {
+    let mut all = Vec::new();
+    staging
+        .skips(&mut |_, _, note| all.push(format!("{} {} {}", note.line, note.count, note.reason)))
+        .unwrap();
+    all
+}
+
+#[test]
+fn accounts_are_merged_and_those_with_fewest_keys_come_first() {
+    let staging = staged(vec![
+        ("anna", account(&[Hash::Sha256])),
+        ("bert", account(&[Hash::Sha1])),
+        ("anna", account(&[Hash::Sha1])),
+    ]);
+    let lacking = [Hash::Sha1, Hash::Sha256, Hash::Sha512]
+        .map(|hash| staging.accounts_without("example.org", hash).unwrap());
+    assert_eq!(lacking, [0, 1, 2]);
+    let first = staging.owners(None, 1).unwrap();
+    let second = staging.owners(first.last(), 5).unwrap();
+    assert_eq!((&*first[0].owner.name, second.len()), ("bert", 1));
+    let mut cursor = Cursor::new(&second[0], Kind::Account..=Kind::Offline);
+    assert_eq!(
+        staging.batch(&mut cursor).unwrap().0,
+        [account(&[Hash::Sha1, Hash::Sha256])]
+    );
+}
+
+#[test]
+fn data_without_a_usable_owner_is_reported() {
+    let group = |member: &str| Record::Group {
+        name: "Team".to_owned(),
+        members: vec![member.to_owned()],
+    };
+    let staging = staged(vec![
+        ("gone", message("a", 1)),
+        ("gone", message("b", 2)),
+        ("a b", account(&[])),
+        ("anna", account(&[])),
+        ("anna", message("a", 1)),
+        ("Anna", message("a", 1)),
+        ("anna", message("b", 2)),
+        ("anna", message("b", 3)),
+        ("", group("Anna")),
+        ("", group("gone")),
+    ]);
+    let skips = skips(&staging);
+    assert!(
+        skips[0].starts_with("3 1 a b: the name is not valid"),
+        "{skips:?}"
+    );
+    assert_eq!(
+        skips[1..],
+        [
+            "7 1 anna: a later message has the same id",
+            "1 2 gone: the data has no such account"
+        ]
+    );
+    assert_eq!(staging.records().unwrap(), 4);
+    let host = staging.owners(None, 5).unwrap().pop().unwrap();
+    let mut cursor = Cursor::new(&host, Kind::Group..=Kind::Group);
+    assert_eq!(staging.batch(&mut cursor).unwrap().0, [group("anna")]);
+}
+
+#[test]
+fn batches_follow_time_and_a_refusal_skips_the_rest() {
+    let mut records: Vec<_> = (0..2_500)
+        .map(|number| ("anna", message(&number.to_string(), 9 - number % 10)))
+        .collect();
+    records.push(("anna", account(&[])));
+    let mut staging = staged(records);
+    let limits = Limits {
+        messages_since: Some(1),
+        messages: Some(2_400),
+        ..Limits::default()
+    };
+    assert_eq!(staging.excess("example.org", limits).unwrap().messages, 250);
+
+    let anna = staging.owners(None, 1).unwrap().remove(0);
+    let mut cursor = Cursor::new(&anna, Kind::Account..=Kind::Offline);
+    let first = staging.batch(&mut cursor).unwrap().0;
+    assert_eq!(
+        first[..3],
+        [account(&[]), message("9", 0), message("19", 0)]
+    );
+    assert_eq!(first[999], message("2486", 3));
+    assert_eq!(staging.batch(&mut cursor).unwrap().0[0], message("2496", 3));
+    assert!(!cursor.is_done());
+    staging.reject(&cursor, "removed").unwrap();
+    assert_eq!(
+        staging.counts()[&("example.org".to_owned(), Kind::Archived)].skipped,
+        1_501
+    );
+}
+
+#[test]
+fn keys_and_numbers_are_read_in_every_form() {
+    let key = values::key("e9d94660c39d65c38fbad91c358f14da0eef2bd6");
+    assert_eq!(key.as_ref().map(|key| key.0), Some(Hash::Sha1));
+    let (once, twice) = (
+        "6dlGYMOdZcOPutkcNY8U2g7vK9Y=",
+        "NmRsR1lNT2RaY09QdXRrY05ZOFUyZzd2SzlZPQ==",
+    );
+    assert_eq!([values::key(once), values::key(twice)], [key.clone(), key]);
+    assert_eq!([once, twice].map(values::is_encoded_twice), [false, true]);
+    assert_eq!(values::key("e9d9"), None);
+    let numbers = ["4096.0", "004096", "4.096e3", "4096.5", "inf", ""].map(values::integer);
+    assert_eq!(
+        numbers,
+        [Some(4096), Some(4096), Some(4096), None, None, None]
+    );
+}
