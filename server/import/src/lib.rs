@@ -4,6 +4,7 @@ pub mod dump;
 pub mod ejabberd;
 pub mod erlang;
 pub mod files;
+pub mod format;
 mod held;
 pub mod lua;
 pub mod openfire;

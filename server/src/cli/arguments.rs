@@ -131,6 +131,11 @@ enum Command {
     Restore(cli::restore::Restore),
     /// Write accounts and rooms for another server (XEP-0227); the server may be running
     Export(cli::export::Export),
+    /// Import accounts, rooms and messages from Prosody, ejabberd, Openfire or XEP-0227 files
+    ///
+    /// Only reads PATH, and works whether or not the server is running. Run it again to continue an interrupted import, or to
+    /// get what has changed on the old server.
+    Import(cli::import::Import),
     /// Move the data to another database
     #[command(subcommand)]
     Storage(cli::storage::Storage),
@@ -177,6 +182,7 @@ impl Command {
             Command::Serve | Command::Init(_) | Command::Dev(_) | Command::Idle => true,
             Command::Backup(_) | Command::Restore(_) | Command::Storage(_) => true,
             Command::Export(_) => true,
+            Command::Import(_) => true,
             Command::Config(_) => self.is_about_a_server(),
             _ => false,
         }
@@ -261,6 +267,7 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
             Command::Export(command) => cli::export::run(global, command).await,
             Command::Backup(command) => cli::backup::run(global, command).await,
             Command::Restore(command) => cli::restore::run(global, command).await,
+            Command::Import(command) => cli::import::run(global, command).await,
             Command::Storage(command) => cli::storage::run(global, command).await,
             Command::Log(command) => cli::log::run(global, command).await,
             Command::Trace { account } => cli::trace::run(global, account).await,

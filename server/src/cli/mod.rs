@@ -20,6 +20,7 @@ mod group;
 mod hook;
 mod host;
 mod idle;
+mod import;
 mod init;
 mod input;
 mod invite;
@@ -75,7 +76,7 @@ Exit codes:
   5  The server is not running
   6  Invalid configuration
   7  The database cannot be used
-  8  `eider check` or `eider reload` found problems";
+  8  `eider check` or `eider reload` found problems, or `eider import` skipped data";
 
 /// Options of every subcommand.
 #[derive(Debug, Clone, Args)]

@@ -76,7 +76,23 @@ pub async fn ask_with(
         return global.remote.ask(&request, on_reply).await;
     }
     let socket = find_socket(global, &request)?;
-    let client = ControlClient::start(&socket, &request).await.map_err(|e| {
+    if let Some(result) = ask_running(&socket, &request, &mut on_reply).await? {
+        return Ok(result);
+    }
+    let declaration = request.declaration();
+    let offline = Offline::open(global, declaration.needs, declaration.changes).await?;
+    let result = offline.ask(request, &mut on_reply).await;
+    offline.close().await;
+    result
+}
+
+/// Sends the request over the control socket. Returns `None` if no server is running.
+pub(super) async fn ask_running(
+    socket: &Path,
+    request: &Request,
+    on_reply: &mut impl FnMut(Reply),
+) -> Result<Option<Value>, Failure> {
+    let client = ControlClient::start(socket, request).await.map_err(|e| {
         let what = format!(
             "cannot connect to the control socket {}: {e}",
             socket.display()
@@ -88,11 +104,11 @@ pub async fn ask_with(
         }
     })?;
     let Some(mut client) = client else {
-        return offline(global, request, on_reply).await;
+        return Ok(None);
     };
     loop {
         match client.next().await {
-            Ok(Some(Reply::Done { result })) => return Ok(result),
+            Ok(Some(Reply::Done { result })) => return Ok(Some(result)),
             Ok(Some(Reply::Failed { failure })) => return Err(failure),
             Ok(Some(reply)) => on_reply(reply),
             Ok(None) => {
@@ -118,53 +134,78 @@ fn find_socket(global: &Global, request: &Request) -> Result<PathBuf, Failure> {
     }
 }
 
-async fn offline(
-    global: &Global,
-    request: Request,
-    mut on_reply: impl FnMut(Reply),
-) -> Result<Value, Failure> {
-    let declaration = request.declaration();
-    if declaration.needs == Needs::Server {
-        return Err(not_running());
-    }
-    let config = global.load()?;
-    match declaration.needs {
-        Needs::NewOrExistingDatabase => announce_if_new(&config).await?,
-        _ => require_database(&config).await?,
-    }
-    let _directory = own_data_directory(&config.data_directory).await?;
-    if declaration.changes {
-        recovery::alone(&config).await?;
-    }
-    let storage = eider_storage::open(&config.storage_config()).await?;
-    let config = crate::admin::hosts::offline_config(&*storage, config).await?;
-    let config = ConfigSource::Fixed(Arc::new(config));
-    let commands = Arc::new(Commands {
-        storage: storage.clone(),
-        config,
-        live: None,
-        home: None,
-    });
-    let (sender, mut replies) = mpsc::channel(64);
-    // Owns the sender: it goes with the work, which ends the reading below.
-    let work = async move { commands.run(Caller::CONTROL_SOCKET, request, &sender).await };
-    let read = async {
-        let mut last = Err(Failure::new(
-            FailureKind::Failed,
-            "the request got no reply",
-        ));
-        while let Some(reply) = replies.recv().await {
-            match reply {
-                Reply::Done { result } => last = Ok(result),
-                Reply::Failed { failure } => last = Err(failure),
-                reply => on_reply(reply),
-            }
+/// The database of a stopped server, which handles requests in this process.
+pub(super) struct Offline {
+    commands: Arc<Commands>,
+    _directory: DataDirectory,
+}
+
+impl Offline {
+    /// Opens the database for requests with these needs.
+    pub(super) async fn open(
+        global: &Global,
+        needs: Needs,
+        changes: bool,
+    ) -> Result<Self, Failure> {
+        if needs == Needs::Server {
+            return Err(not_running());
         }
+        let config = global.load()?;
+        match needs {
+            Needs::NewOrExistingDatabase => announce_if_new(&config).await?,
+            _ => require_database(&config).await?,
+        }
+        let directory = own_data_directory(&config.data_directory).await?;
+        if changes {
+            recovery::alone(&config).await?;
+        }
+        let storage = eider_storage::open(&config.storage_config()).await?;
+        let config = crate::admin::hosts::offline_config(&*storage, config).await?;
+        let config = ConfigSource::Fixed(Arc::new(config));
+        let commands = Arc::new(Commands {
+            storage,
+            config,
+            live: None,
+            home: None,
+        });
+        Ok(Self {
+            commands,
+            _directory: directory,
+        })
+    }
+
+    /// Handles the request, hands over every reply but the last, and returns the last.
+    pub(super) async fn ask(
+        &self,
+        request: Request,
+        on_reply: &mut impl FnMut(Reply),
+    ) -> Result<Value, Failure> {
+        let commands = &self.commands;
+        let (sender, mut replies) = mpsc::channel(64);
+        // Owns the sender: it goes with the work, which ends the reading below.
+        let work = async move { commands.run(Caller::CONTROL_SOCKET, request, &sender).await };
+        let read = async {
+            let mut last = Err(Failure::new(
+                FailureKind::Failed,
+                "the request got no reply",
+            ));
+            while let Some(reply) = replies.recv().await {
+                match reply {
+                    Reply::Done { result } => last = Ok(result),
+                    Reply::Failed { failure } => last = Err(failure),
+                    reply => on_reply(reply),
+                }
+            }
+            last
+        };
+        let ((), last) = tokio::join!(work, read);
         last
-    };
-    let ((), last) = tokio::join!(work, read);
-    storage.close().await;
-    last
+    }
+
+    /// Closes the database, and unlocks the data directory.
+    pub(super) async fn close(self) {
+        self.commands.storage.close().await;
+    }
 }
 
 /// How often and how long a command waits for another one, or for a server that is stopping.

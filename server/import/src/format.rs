@@ -1,0 +1,167 @@
+//! Recognises which server's data a file or a directory holds.
+
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use crate::dump::{self, Dump};
+use crate::{Error, Place, Progress, Sink, Source, ejabberd, files, openfire, prosody, xep0227};
+
+/// How deep a directory is searched. Metronome keeps `HOST/pep/USER/NODE.dat`.
+const DEPTH_MAX: usize = 3;
+
+/// The tables by which a database is recognised.
+const TABLES: [(&str, Format); 8] = [
+    ("prosody", Format::Prosody),
+    ("prosodyarchive", Format::Prosody),
+    ("metronome", Format::Prosody),
+    ("users", Format::Ejabberd),
+    ("rosterusers", Format::Ejabberd),
+    ("archive_prefs", Format::Ejabberd),
+    ("muc_room", Format::Ejabberd),
+    ("ofuser", Format::Openfire),
+];
+
+/// The readers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Format {
+    /// Also Snikket and Metronome.
+    Prosody,
+    Ejabberd,
+    Openfire,
+    Xep0227,
+}
+
+/// A source that has been recognised.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Recognised {
+    pub format: Format,
+    /// What the reader is given.
+    pub path: PathBuf,
+    /// The size of the files that it will read.
+    pub bytes: u64,
+}
+
+impl Format {
+    pub fn label(self) -> &'static str {
+        match self {
+            Format::Prosody => "Prosody",
+            Format::Ejabberd => "ejabberd",
+            Format::Openfire => "Openfire",
+            Format::Xep0227 => "XEP-0227",
+        }
+    }
+
+    pub fn read(self, source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
+        match self {
+            Format::Prosody => prosody::read(source, sink),
+            Format::Ejabberd => ejabberd::read(source, sink),
+            Format::Openfire => openfire::read(source, sink),
+            Format::Xep0227 => xep0227::read(source, sink),
+        }
+    }
+}
+
+/// Recognises a source by its content, and a directory by the names of its files.
+pub fn recognise(path: &Path) -> Result<Recognised, Error> {
+    let unreadable = |error| Error::read(path, error);
+    let refused = |reason| {
+        Error::invalid(
+            Place {
+                file: path,
+                line: 0,
+            },
+            reason,
+        )
+    };
+    let metadata = path.metadata().map_err(unreadable)?;
+    let found = |format, bytes| {
+        Ok(Recognised {
+            format,
+            path: path.to_owned(),
+            bytes,
+        })
+    };
+    if metadata.is_dir() {
+        let mut survey = Survey::default();
+        survey.visit(path, 0).map_err(unreadable)?;
+        return match survey {
+            _ if prosody::is_directory(path) => found(Format::Prosody, survey.prosody),
+            Survey {
+                openfire: Some(script),
+                ..
+            } => recognise(&script),
+            Survey {
+                xml: Some(bytes), ..
+            } => found(Format::Xep0227, bytes),
+            Survey {
+                has_mnesia: true, ..
+            } => Err(refused(
+                "this is a Mnesia database; export it with `ejabberdctl export2sql HOST FILE`",
+            )),
+            _ => Err(refused(
+                "this directory holds neither Prosody's data nor XEP-0227 files",
+            )),
+        };
+    }
+    let mut start = Vec::new();
+    let file = files::open(path, &Progress::default()).map_err(unreadable)?;
+    file.take(1024)
+        .read_to_end(&mut start)
+        .map_err(unreadable)?;
+    // Byte-order marks and the zeros of UTF-16 come before the first character.
+    let first = start.iter().find(|byte| byte.is_ascii_graphic());
+    if first == Some(&b'<') {
+        return found(Format::Xep0227, metadata.len());
+    } else if !dump::is_dump(path) {
+        return Err(refused(
+            "this is not an SQL dump, an SQLite database or an XEP-0227 file",
+        ));
+    }
+    let table = Dump::open(path)?.find_table(&TABLES.map(|(name, _)| name))?;
+    match TABLES
+        .iter()
+        .find(|(name, _)| Some(*name) == table.as_deref())
+    {
+        Some((_, format)) => found(*format, metadata.len()),
+        None => Err(refused(
+            "this database has none of the tables of Prosody, ejabberd or Openfire",
+        )),
+    }
+}
+
+/// What a directory holds. The numbers are the sizes of files.
+#[derive(Default)]
+struct Survey {
+    prosody: u64,
+    xml: Option<u64>,
+    openfire: Option<PathBuf>,
+    has_mnesia: bool,
+}
+
+impl Survey {
+    /// Does not follow links. The reader reports the subdirectories that cannot be read.
+    fn visit(&mut self, directory: &Path, depth: usize) -> io::Result<()> {
+        for entry in directory.read_dir()? {
+            let entry = entry?;
+            let metadata = entry.metadata()?;
+            if metadata.is_dir() {
+                if depth < DEPTH_MAX {
+                    let _ = self.visit(&entry.path(), depth + 1);
+                }
+                continue;
+            }
+            let name = entry.file_name();
+            let name = name.to_string_lossy();
+            match name.trim_end_matches(".gz").rsplit_once('.') {
+                Some((_, "dat" | "list" | "sqlite" | "sql")) => self.prosody += metadata.len(),
+                Some((_, "xml")) => *self.xml.get_or_insert(0) += metadata.len(),
+                Some(("openfire", "script")) if metadata.is_file() => {
+                    self.openfire = Some(entry.path())
+                }
+                Some(("schema", "DAT")) => self.has_mnesia = true,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,160 @@
+//! `eider import`: reads another server's data, checks it, and sends it to the server or its database.
+
+mod checks;
+mod estimate;
+mod report;
+mod send;
+mod target;
+
+use std::path::PathBuf;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use eider_import::format::{Recognised, recognise};
+use eider_import::staging::Staging;
+use eider_import::{Error, Source};
+
+use self::target::Target;
+use super::progress_bar::ProgressBar;
+use super::{Global, output};
+use crate::admin::protocol::{Failure, FailureKind};
+use crate::config::Config;
+
+/// The time between two updates of the progress bar while the source is read.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
+
+#[derive(Debug, Args)]
+pub struct Import {
+    /// Prosody's data directory or SQLite file, an SQL dump, Openfire's embedded database, or an XEP-0227 file or tree
+    path: PathBuf,
+    /// Import only this host and its rooms; also the host of data that does not name one
+    #[arg(long, value_name = "NAME")]
+    host: Option<String>,
+    /// Write nothing; report what was found, and estimate time and disk space
+    #[arg(long)]
+    dry_run: bool,
+    /// Go on even if a host with users must then stop offering a SCRAM mechanism
+    #[arg(long)]
+    withdraw_mechanisms: bool,
+    /// Also import accounts and rooms that were imported before and have been removed since
+    #[arg(long)]
+    recreate: bool,
+    /// ejabberd's directory of uploaded files (`docroot`)
+    #[arg(long, value_name = "DIRECTORY")]
+    uploads: Option<PathBuf>,
+    /// The URL of those files (`get_url` or `put_url`), if its path is not /upload
+    #[arg(long, value_name = "URL", requires = "uploads")]
+    upload_url: Option<String>,
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        let what = report::printable(&error.to_string());
+        match error {
+            Error::Read { source, .. } if source.kind() == std::io::ErrorKind::NotFound => {
+                Failure::new(FailureKind::NotFound, what)
+            }
+            Error::Read { .. } | Error::Invalid { .. } => Failure::new(FailureKind::Failed, what)
+                .hint("nothing was imported; correct this, and run the same command again"),
+            Error::HostNeeded => Failure::usage(what),
+            Error::Sink(_) => Failure::new(FailureKind::Failed, what).hint(
+                "free some space in $TMPDIR (by default /var/tmp) or set it to another directory, and run the same command again",
+            ),
+        }
+    }
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// Why the import stopped, or `Findings` if it skipped something.
+pub async fn run(global: &Global, import: Import) -> Result<(), Failure> {
+    let (config, started) = (global.load_without_secrets()?, Instant::now());
+    let mut staging = read(global, &import, recognise(&import.path)?)?;
+    let reading = started.elapsed();
+    report::warnings(global, &staging)?;
+    let target = Target::open(global, &config, import.dry_run).await?;
+    let job = Job {
+        global,
+        config: &config,
+        import: &import,
+        target: &target,
+    };
+    let removed = job.run(&mut staging, reading).await;
+    target.close().await;
+    report::finish(global, &staging, import.dry_run, removed?)
+}
+
+/// Reads the whole source.
+fn read(global: &Global, import: &Import, recognised: Recognised) -> Result<Staging, Failure> {
+    let Recognised {
+        format,
+        path,
+        bytes,
+    } = recognised;
+    if !global.json {
+        output::line(format_args!(
+            "Reading {} data from {}",
+            format.label(),
+            path.display()
+        ));
+    }
+    let source = Source {
+        uploads: import.uploads.clone(),
+        upload_url: import.upload_url.clone(),
+        ..Source::new(path, import.host.as_deref())
+    };
+    let mut staging = Staging::new(import.host.as_deref())?;
+    let (mut bar, progress) = (
+        ProgressBar::new(global, "Reading", bytes),
+        source.progress.clone(),
+    );
+    std::thread::scope(|scope| {
+        let (_reading, finished) = mpsc::channel::<()>();
+        scope.spawn(move || {
+            while finished.recv_timeout(PROGRESS_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                bar.show(progress.bytes());
+            }
+        });
+        format.read(&source, &mut staging)?;
+        staging.finish()
+    })?;
+    if staging.records()? == 0 && staging.counts().is_empty() {
+        report::warnings(global, &staging)?;
+        let what = format!("{} holds nothing to import", source.path.display());
+        return Err(Failure::new(FailureKind::NotFound, what)
+            .hint("check the path, and the name after --host"));
+    }
+    Ok(staging)
+}
+
+/// One run of the command, after the source has been read.
+#[derive(Clone, Copy)]
+struct Job<'a> {
+    global: &'a Global,
+    config: &'a Config,
+    import: &'a Import,
+    target: &'a Target,
+}
+
+impl Job<'_> {
+    /// Returns the number of values that were removed because the old server no longer has them.
+    async fn run(self, staging: &mut Staging, reading: Duration) -> Result<u64, Failure> {
+        let missing = checks::check(self, staging).await?;
+        if self.import.dry_run {
+            estimate::print(self, staging, reading)?;
+            return Ok(0);
+        }
+        send::all(self, staging, &missing)
+            .await
+            .map_err(|mut failure| {
+                let again = "run the same command again to continue";
+                failure.hint = Some(match failure.hint.take() {
+                    Some(hint) => format!("{hint}; then {again}"),
+                    None => again.to_owned(),
+                });
+                failure
+            })
+    }
+}
