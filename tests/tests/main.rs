@@ -26,6 +26,7 @@ mod hooks;
 mod hostile;
 mod hosts;
 mod import_batches;
+mod import_command;
 mod invitations;
 mod loss;
 mod mechanisms;

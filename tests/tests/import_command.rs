@@ -1,0 +1,262 @@
+//! `eider import` as an administrator runs it: the report, bad input, a second pass, a crash, and a cluster.
+
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use eider_tests::harness::{Cluster, Kind, Server};
+use eider_tests::scripts::client::{Client, PATIENCE, Way};
+use eider_tests::scripts::run::PASSWORD;
+use serde_json::Value;
+
+/// The keys of the password `pencil` in RFC 5802 §5.
+const OLD_KEYS: &str = "<scram-credentials xmlns='urn:xmpp:pie:0#scram' mechanism='SCRAM-SHA-1'>\
+    <iter-count>4096.0</iter-count><salt>QSXCR+Q6sek8bf92</salt><server-key>D+CSWLOshSulAsxiupA+qs2/fTE=</server-key>\
+    <stored-key>6dlGYMOdZcOPutkcNY8U2g7vK9Y=</stored-key></scram-credentials>";
+
+/// An account on one line, with contacts and so many archived messages.
+fn user(name: &str, contacts: &[&str], messages: usize) -> String {
+    let item = |name: &&str| format!("<item jid='{name}@localhost' subscription='both'/>");
+    let result = |number| {
+        format!(
+            "<result xmlns='urn:xmpp:mam:2' id='old-{number}'><forwarded xmlns='urn:xmpp:forward:0'>\
+             <delay xmlns='urn:xmpp:delay' stamp='2020-01-01T00:00:00Z'/><message xmlns='jabber:client' type='chat' \
+             from='zoe@example.net/a' to='{name}@localhost'><body>{number}</body></message></forwarded></result>"
+        )
+    };
+    format!(
+        "<user name='{name}' password='{PASSWORD}'><query xmlns='jabber:iq:roster'>{}</query>\
+         <archive xmlns='urn:xmpp:pie:0#mam'>{}</archive></user>",
+        contacts.iter().map(item).collect::<String>(),
+        (0..messages).map(result).collect::<String>()
+    )
+}
+
+/// An XEP-0227 document with the first account on line 2.
+fn document(users: &[String]) -> String {
+    let users = users.join("\n");
+    format!(
+        "<server-data xmlns='urn:xmpp:pie:0'><host jid='localhost'>\n{users}\n</host></server-data>"
+    )
+}
+
+fn save(server: &Server, content: &str) -> Result<PathBuf> {
+    let path = server.directory.join("old-data");
+    std::fs::write(&path, content)?;
+    Ok(path)
+}
+
+#[derive(Debug)]
+struct Report {
+    code: Option<i32>,
+    lines: Vec<Value>,
+}
+
+impl Report {
+    /// Imported, unchanged and skipped.
+    fn counts(&self, kind: &str) -> [u64; 3] {
+        let mut counts = self.lines.iter().map(|line| &line["counts"]);
+        let row = counts.find(|row| row["kind"] == kind && row["host"] == "localhost");
+        ["imported", "unchanged", "skipped"]
+            .map(|key| row.and_then(|row| row[key].as_u64()).unwrap_or(0))
+    }
+
+    fn has(&self, key: &str, text: &str) -> bool {
+        self.lines
+            .iter()
+            .any(|line| line[key].to_string().contains(text))
+    }
+}
+
+fn import(server: &Server, content: &str, flags: &[&str]) -> Result<Report> {
+    let mut command = server.command_line()?;
+    command
+        .args(["--json", "import"])
+        .arg(save(server, content)?)
+        .args(flags);
+    let output = command.output()?;
+    let text = String::from_utf8(output.stdout)?;
+    Ok(Report {
+        code: output.status.code(),
+        lines: text
+            .lines()
+            .map(serde_json::from_str)
+            .collect::<Result<_, _>>()?,
+    })
+}
+
+fn contacts(server: &Server, name: &str) -> Result<Vec<String>> {
+    let listed = server.told(&["roster", "list", &format!("{name}@localhost")])?;
+    let jids = listed.iter().filter_map(|one| one["jid"].as_str());
+    Ok(jids.map(|jid| jid.replace("@localhost", "")).collect())
+}
+
+fn database(server: &Server) -> PathBuf {
+    server.directory.join("data/eider.sqlite")
+}
+
+fn archived(server: &Server) -> Result<i64> {
+    let connection = rusqlite::Connection::open(database(server))?;
+    Ok(connection.query_row("SELECT count(*) FROM archive", [], |row| row.get(0))?)
+}
+
+#[test]
+fn dry_runs_and_bad_input_write_nothing() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "archive.retention_days = 30")?;
+    let whole = document(&[user("anna", &["bert"], 3), user("bert", &[], 0)]);
+    let report = import(&server, &whole, &["--dry-run"])?;
+    ensure!(
+        report.code == Some(0) && report.counts("archived") == [3, 0, 0],
+        "{report:?}"
+    );
+    ensure!(report.has("estimate", "database_bytes"), "{report:?}");
+    ensure!(report.has("warning", "no vCards"), "{report:?}");
+    ensure!(
+        report.has("warning", "will delete 3 of the archived messages"),
+        "{report:?}"
+    );
+
+    let dump = "INSERT INTO users (username, password) VALUES ('anna', 'secret');\n";
+    for (content, flags, code, reason) in [
+        (&whole[..whole.len() - 40], &[][..], 1, "old-data:3"),
+        ("Dear diary", &[], 1, "not an SQL dump"),
+        (
+            "CREATE TABLE shop (id int);\n",
+            &[],
+            1,
+            "none of the tables",
+        ),
+        (dump, &[], 2, "--host"),
+        (&whole, &["--host", "example.com"], 3, "nothing to import"),
+    ] {
+        let report = import(&server, content, flags)?;
+        ensure!(
+            report.code == Some(code) && report.has("failure", reason),
+            "{report:?}"
+        );
+    }
+    ensure!(!database(&server).exists());
+
+    let report = import(&server, dump, &["--host", "example.com"])?;
+    ensure!(
+        report.code == Some(8) && report.has("skipped", "eider host add example.com"),
+        "{report:?}"
+    );
+    server.told(&["host", "add", "example.com", "--no-dns"])?;
+    let report = import(&server, dump, &["--host", "example.com"])?;
+    ensure!(
+        report.code == Some(0) && report.has("counts", "\"imported\":1"),
+        "{report:?}"
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_second_pass_brings_only_what_changed() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let vcard = "<vCard xmlns='vcard-temp'><FN>Bert</FN></vCard></user>";
+    let first = [
+        user("anna", &["bert", "carl"], 3),
+        user("bert", &[], 0).replace("</user>", vcard),
+        user("Dora", &["anna"], 0),
+        user("ｄora", &[], 0),
+    ];
+    let report = import(&server, &document(&first), &[])?;
+    ensure!(
+        report.code == Some(8) && report.counts("account") == [2, 0, 2],
+        "{report:?}"
+    );
+    ensure!(report.counts("contact") == [2, 0, 1], "{report:?}");
+    for text in ["Dora", "ｄora", "\"line\":4", "\"line\":5"] {
+        ensure!(report.has("skipped", text), "{text}: {report:?}");
+    }
+
+    server.run()?;
+    let second = [user("anna", &["bert", "emil"], 5), user("bert", &[], 0)];
+    let report = import(&server, &document(&second), &[])?;
+    ensure!(
+        report.code == Some(0) && report.counts("account") == [0, 2, 0],
+        "{report:?}"
+    );
+    ensure!(report.counts("contact") == [1, 1, 0], "{report:?}");
+    ensure!(report.counts("archived") == [2, 3, 0], "{report:?}");
+    ensure!(contacts(&server, "anna")? == ["bert", "emil"]);
+    // This export has no vCards at all, so it removes none.
+    let shown = format!("{:?}", server.told(&["vcard", "show", "bert@localhost"])?);
+    ensure!(shown.contains("Bert"), "{shown}");
+    Client::log_in(Way::Direct, &server, ("anna", PASSWORD), "desk").await?;
+
+    let old = document(&[format!("<user name='finn'>{OLD_KEYS}</user>")]);
+    let report = import(&server, &old, &[])?;
+    ensure!(
+        report.code == Some(1) && report.has("failure", "SCRAM-SHA-256"),
+        "{report:?}"
+    );
+    let report = import(&server, &old, &["--withdraw-mechanisms"])?;
+    ensure!(
+        report.code == Some(0) && report.counts("account") == [1, 0, 0],
+        "{report:?}"
+    );
+    Client::log_in(Way::Direct, &server, ("finn", "pencil"), "desk").await?;
+    Ok(())
+}
+
+#[test]
+fn a_killed_import_continues() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    // Creates the database, so that it can be watched.
+    import(&server, &document(&[user("anna", &[], 0)]), &[])?;
+    let users = ["anna", "bert", "carl"].map(|name| user(name, &["zoe"], 1_000));
+    let whole = document(&users);
+    let mut command = server.command_line()?;
+    command.arg("import").arg(save(&server, &whole)?);
+    let mut child = command
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()?;
+    let began = Instant::now();
+    while archived(&server).unwrap_or(0) == 0 && began.elapsed() < 4 * PATIENCE {
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    child.kill()?;
+    child.wait()?;
+    let before = u64::try_from(archived(&server)?)?;
+    ensure!(before > 0);
+
+    let report = import(&server, &whole, &[])?;
+    ensure!(report.code == Some(0), "{report:?}");
+    ensure!(
+        report.counts("archived") == [3_000 - before, before, 0],
+        "{report:?}"
+    );
+    ensure!(archived(&server)? == 3_000);
+    ensure!(contacts(&server, "carl")? == ["zoe"]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn any_member_imports_for_the_whole_cluster() -> Result<()> {
+    let cluster = Cluster::start(3, "")?;
+    let names = ["anna", "bert", "carl", "dora", "emil", "finn"];
+    let whole = document(&names.map(|name| user(name, &["zoe"], 4)));
+    let report = import(&cluster.members[0], &whole, &[])?;
+    ensure!(
+        report.code == Some(0) && report.counts("archived") == [24, 0, 0],
+        "{report:?}"
+    );
+    let report = import(&cluster.members[1], &whole, &[])?;
+    ensure!(
+        report.code == Some(0) && report.counts("archived") == [0, 24, 0],
+        "{report:?}"
+    );
+    let third = cluster.members.last().context("no member")?;
+    for name in names {
+        let mut client = Client::log_in(Way::Direct, third, (name, PASSWORD), "desk").await?;
+        let answer = client
+            .ask("set", "q", "<query xmlns='urn:xmpp:mam:2'/>")
+            .await?;
+        ensure!(answer.to_string().contains("old-3"), "{answer}");
+    }
+    Ok(())
+}
