@@ -82,6 +82,10 @@ pub fn recognise(path: &Path) -> Result<Recognised, Error> {
         })
     };
     if metadata.is_dir() {
+        if dump::is_dump(path) {
+            // The directory format of pg_dump, for which this explains the conversion.
+            Dump::open(path)?;
+        }
         let mut survey = Survey::default();
         survey.visit(path, 0).map_err(unreadable)?;
         return match survey {
