@@ -260,3 +260,21 @@ async fn any_member_imports_for_the_whole_cluster() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn openfire_users_log_in_with_their_old_passwords() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let dump = include_str!("../../server/import/tests/data/openfire.sql");
+    let report = import(&server, &dump.replace("example.org", "localhost"), &[])?;
+    ensure!(report.code == Some(0), "{report:?}");
+    for (kind, count) in [("account", 4), ("item", 2), ("offline", 1), ("group", 1)] {
+        ensure!(report.counts(kind) == [count, 0, 0], "{kind}: {report:?}");
+    }
+    server.run()?;
+    for login in [("juliet", "wherefore-ärt-🌹"), ("romeo", "pencil")] {
+        Client::log_in(Way::Direct, &server, login, "desk").await?;
+    }
+    let locked_out = Client::log_in(Way::Direct, &server, ("tybalt", "rapier"), "desk");
+    ensure!(locked_out.await.is_err());
+    Ok(())
+}
