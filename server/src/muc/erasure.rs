@@ -7,10 +7,11 @@ use eider_storage::{ArchivedRow, Commit, Tombstone};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::retraction;
+use eider_xmpp::payload::{retraction, stanza_id};
 use eider_xmpp::stanza::Stanza;
 
 use super::task::Task;
+use crate::account::stanza_ids::imported_id;
 use crate::clock;
 
 impl Task {
@@ -30,18 +31,25 @@ impl Task {
             .with_attr("type", "groupchat")
             .with_child(retracted);
         let blank = Stanza::from_element(&blank);
-        let mut commit = Commit::default();
+        let (mut commit, mut ids) = (Commit::default(), Vec::new());
         for row in rows {
-            let (pos, bytes) = (row.pos, blank.as_bytes().clone());
+            let (pos, mut bytes) = (row.pos, blank.as_bytes().clone());
+            let said = Stanza::parse_stored(row.bytes.clone()).ok();
+            // Clients know an imported message by its old id.
+            let old_id = said.and_then(|said| imported_id(&said, address.as_str()));
+            if let Some(id) = &old_id {
+                let id = stanza_id::fragment(address.as_str(), id);
+                bytes = blank.rewrite().append(&id).build().into_bytes();
+            }
+            ids.push(old_id.unwrap_or_else(|| self.shared.ids.messages.encode(owner, pos.0)));
             commit.tombstones.push(Tombstone { owner, pos, bytes });
         }
         // The address goes last, so that an interrupted run finds the rows again.
         let storage = self.shared.storage.clone();
         storage.archive_commit(commit).await.ok()?;
         let room = self.room()?;
-        for row in rows {
-            let id = room.ids.messages.encode(owner, row.pos.0);
-            room.history.remove(&address, &id);
+        for id in &ids {
+            room.history.remove(&address, id);
         }
         storage
             .erasure_replace_sender(owner, sender.as_str(), address.as_str(), last.pos)
