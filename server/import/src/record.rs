@@ -237,6 +237,10 @@ pub struct Upload {
     pub at: i64,
     /// The file, as returned by [`crate::files::inside`].
     pub file: PathBuf,
+    /// XEP-0363 §5: `profile`, `permanent` or `ephemeral`, unless it is for a message.
+    pub purpose: Option<String>,
+    /// When an ephemeral file expires.
+    pub expires_at: Option<i64>,
 }
 
 /// The rows of the report, in the order in which an owner's records are stored.

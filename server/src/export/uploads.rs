@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use eider_storage::{AccountSummary, Upload};
+use eider_storage::{AccountSummary, Upload, UploadPurpose};
 use eider_xmpp::element::Element;
 use eider_xmpp::{datetime, ns};
 use futures_util::StreamExt as _;
@@ -102,6 +102,13 @@ impl Export {
 
     fn upload(&self, upload: &Upload) -> Element {
         let host = self.config.host(&upload.host);
+        let purpose = match upload.purpose {
+            UploadPurpose::Message => None,
+            UploadPurpose::Profile => Some("profile"),
+            UploadPurpose::Ephemeral => Some("ephemeral"),
+            UploadPurpose::Permanent => Some("permanent"),
+        };
+        let expires = (upload.purpose == UploadPurpose::Ephemeral).then_some(upload.expires_at.0);
         Element::new("upload", ns::EIDER_EXPORT)
             .with_attr_opt(
                 "url",
@@ -114,6 +121,8 @@ impl Export {
             .with_attr("name", &upload.name)
             .with_attr_opt("type", upload.content_type.as_deref())
             .with_attr("size", upload.size.to_string())
+            .with_attr_opt("purpose", purpose)
+            .with_attr_opt("expires", expires.map(datetime::format))
             .with_attr("created", datetime::format(upload.made_at.0))
     }
 }

@@ -97,6 +97,7 @@ impl Reader<'_> {
                 size,
                 at,
                 file,
+                ..Upload::default()
             };
             (Owner::account(user, host), upload)
         }))

@@ -33,6 +33,7 @@ impl Reader<'_> {
             size: 0,
             at: entry.at,
             file: format!("{stem}.bin").into(),
+            ..Upload::default()
         };
         let directory = format!("{service}/http_file_share");
         self.uploaded_file(At { host, user, ..at }, &directory, upload)
@@ -57,6 +58,7 @@ impl Reader<'_> {
             size: 0,
             at: when,
             file: format!("{slot}/{name}").into(),
+            ..Upload::default()
         };
         self.uploaded_file(at, directory, upload)
     }

@@ -141,6 +141,8 @@ impl Reader<'_> {
                 .map_err(|_| "its size is invalid")?,
             at: time(tag.attr("created")).ok_or("its time is invalid")?,
             file,
+            purpose: optional(tag, "purpose"),
+            expires_at: time(tag.attr("expires")),
         }))
     }
 }

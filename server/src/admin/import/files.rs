@@ -52,7 +52,16 @@ async fn describe(
         .storage()
         .account_id(jid.domain(), jid.localpart().unwrap_or_default());
     let made_at = convert::time(Some(given.at));
-    let expires_at = end(&context.config, Purpose::Message, made_at);
+    let (asked, purpose) = match given.purpose.as_deref() {
+        Some("profile") => (Purpose::Profile, UploadPurpose::Profile),
+        Some("permanent") => (Purpose::Permanent, UploadPurpose::Permanent),
+        Some("ephemeral") => (
+            Purpose::Ephemeral(given.expires_at.unwrap_or(i64::MAX)),
+            UploadPurpose::Ephemeral,
+        ),
+        _ => (Purpose::Message, UploadPurpose::Message),
+    };
+    let expires_at = end(&context.config, asked, made_at);
     if expires_at <= clock::timestamp() {
         return Err("it is older than the option uploads.message_days allows"
             .to_owned()
@@ -72,7 +81,7 @@ async fn describe(
         name: file_name(convert::plain(&given.name)?),
         content_type: given.content_type.clone().filter(is_type),
         size: given.size,
-        purpose: UploadPurpose::Message,
+        purpose,
         made_at,
         stored_at: None,
         expires_at,
