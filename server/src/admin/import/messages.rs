@@ -23,11 +23,14 @@ use super::owner::{Owner, Values};
 use crate::account::message::kind;
 use crate::admin::operations::import::ImportOutcome;
 use crate::clock;
+use crate::config::Engine;
 use crate::muc::importing::Speakers;
 use crate::sessions::ledger::Holders;
 
 /// The limit on an old id.
 const ID_BYTES_MAX: usize = 256;
+/// Rows per transaction on a running server with SQLite, whose only writer also commits the messages of its users.
+const SHARED_WRITER_ROWS: usize = 64;
 
 /// A message from the old server.
 pub(super) struct Old<'a> {
@@ -181,12 +184,29 @@ pub(super) async fn store(
     let keys: Vec<String> = messages.iter().map(|old| old.key.clone()).collect();
     let known = storage.import_positions(owner.id, &keys).await?;
     let known: HashSet<String> = known.into_iter().map(|(key, _)| key).collect();
-    messages.retain(|old| !known.contains(&old.key));
+    let mut seen = HashSet::new();
+    messages.retain(|old| {
+        let is_first = seen.insert(old.key.clone());
+        if !is_first {
+            outcome.skip(old.index, "an earlier message has the same id".to_owned());
+        }
+        is_first && !known.contains(&old.key)
+    });
     if messages.is_empty() {
         return Ok(());
     }
     owner.is_changed = true;
-    store_new(owner, &messages, outcome).await
+    let is_shared = owner.context.commands.live.is_some()
+        && matches!(owner.config.storage.engine, Engine::Sqlite);
+    let step = if is_shared {
+        SHARED_WRITER_ROWS
+    } else {
+        messages.len()
+    };
+    for some in messages.chunks(step) {
+        store_new(owner, some, outcome).await?;
+    }
+    Ok(())
 }
 
 async fn store_new(
@@ -210,16 +230,13 @@ async fn store_new(
     let is_in_use = not_after.is_some()
         || acked_up_to >= next
         || !owner.accounts.sessions.of(owner.jid.as_str()).is_empty();
-    let (mut history, mut late, mut keys) = (Commit::default(), Commit::default(), HashSet::new());
+    let (mut history, mut late) = (Commit::default(), Commit::default());
     for old in messages {
         let at = convert::time(Some(old.message.at)).max(not_before);
         let is_late = not_after.is_some_and(|live| at > live) || (old.is_offline && is_in_use);
-        let added = match (keys.insert(&old.key), is_late) {
-            (false, _) => Err("an earlier message has the same id".to_owned()),
-            (true, true) => add(owner, speakers.as_ref(), old, clock::timestamp(), &mut late),
-            (true, false) => {
-                add(owner, speakers.as_ref(), old, at, &mut history).map(|()| not_before = at)
-            }
+        let added = match is_late {
+            true => add(owner, speakers.as_ref(), old, clock::timestamp(), &mut late),
+            false => add(owner, speakers.as_ref(), old, at, &mut history).map(|()| not_before = at),
         };
         match added {
             Ok(()) => outcome.stored.push(old.index),
