@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 import ejabberd
+import out
 import prosody
 from servers import NEW_ADDRESS, OLD_ADDRESS, Domain, Eider, Source
 from steps import step
@@ -60,6 +61,8 @@ async def move(name: str, source: Source, eider: Eider, chance: random.Random | 
 
 
 async def main(binary: Path, directory: Path, words: list[str]) -> None:
+    if words == ["out"]:
+        return await out.round_trips(directory / "out", Domain(directory), binary)
     names = SHORT if words == ["short"] else [word for word in words if word != "kill"] or list(SOURCES)
     unknown = [name for name in names if name.removesuffix("-sid") not in SOURCES]
     if unknown:
@@ -73,6 +76,8 @@ async def main(binary: Path, directory: Path, words: list[str]) -> None:
     for name in names:
         source = SOURCES[name.removesuffix("-sid")](directory / name / "old", domain, sid=name.endswith("-sid"))
         await move(name, source, Eider(directory / name / "eider", domain, binary), chance)
+    if not words:
+        await out.round_trips(directory / "out", domain, binary)
 
 
 if __name__ == "__main__":
