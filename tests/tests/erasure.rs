@@ -4,12 +4,15 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use eider_import::Record;
+use eider_import::record::{Message, Room};
 use eider_tests::harness::{Cluster, Kind, Server};
 use eider_tests::scripts::client::{Client, PATIENCE, Way};
 use eider_tests::scripts::run::PASSWORD;
 use tokio::task::block_in_place;
 
 use crate::commands::{logged, refused, run};
+use crate::import_batches::{history, import};
 
 const ROOM: &str = "r@conference.localhost";
 const AGAIN: &str = "erased an account again";
@@ -116,6 +119,51 @@ async fn a_later_account_of_the_same_name_is_kept() -> Result<()> {
     let left = run(&server, "user list --names", "").await?;
     ensure!(left == "anna@localhost\n", "{left}");
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn imported_room_messages_are_erased_and_keep_their_ids() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let users = ["anna", "bert"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    let said = |id: &str, nick: &str, sender: &str, text: &str| {
+        Record::Archived(Message {
+            id: Some(id.to_owned()),
+            at: 1_600_000_000_000_000,
+            peer: Some(sender.to_owned()),
+            xml: format!(
+                "<message xmlns='jabber:client' from='{ROOM}/{nick}'><body>{text}</body></message>"
+            ),
+        })
+    };
+    let [nick, resource, text] = TRACES;
+    let records = [
+        Record::Room(Room::default()),
+        said("hers", nick, &format!("anna@localhost/{resource}"), text),
+        said("his", "bert", "bert@localhost", "an answer"),
+    ];
+    ensure!(import(&server, ROOM, 1, &records).await?.stored == [0, 1, 2]);
+    let mut bert = Client::log_in(Way::Direct, &server, ("bert", PASSWORD), "desk").await?;
+    let join = format!(
+        "<presence to='{ROOM}/bert'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    bert.send(join.as_bytes()).await?;
+    bert.until(|node| node.to_string().contains("<subject"))
+        .await?;
+
+    let said = run(&server, "user erase anna@localhost --room-messages", "").await?;
+    ensure!(said.contains("(messages: 1, rooms: 1)"), "{said}");
+    let notice = bert
+        .until(|node| node.to_string().contains("<retract "))
+        .await?;
+    ensure!(notice.to_string().contains("'hers'"), "{notice}");
+    // The old server still has the message.
+    ensure!(import(&server, ROOM, 2, &records).await?.stored.is_empty());
+    let (ids, all) = history(&mut bert, ROOM, "").await?;
+    ensure!(ids.len() == 3 && ids[..2] == ["hers", "his"], "{all}");
+    ensure!(all.contains("an answer"), "{all}");
+    server.terminate()?;
+    has_no_traces(&server.directory.join("data/eider.sqlite"))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
