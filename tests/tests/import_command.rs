@@ -182,6 +182,12 @@ async fn a_second_pass_brings_only_what_changed() -> Result<()> {
     ensure!(report.counts("contact") == [1, 1, 0], "{report:?}");
     ensure!(report.counts("archived") == [2, 3, 0], "{report:?}");
     ensure!(contacts(&server, "anna")? == ["bert", "emil"]);
+    let audit = server.told(&["audit"])?;
+    let operations: Vec<_> = audit
+        .iter()
+        .filter_map(|entry| entry["operation"].as_str())
+        .collect();
+    ensure!(operations == ["import-start"; 2], "{operations:?}");
     // This export has no vCards at all, so it removes none.
     let shown = format!("{:?}", server.told(&["vcard", "show", "bert@localhost"])?);
     ensure!(shown.contains("Bert"), "{shown}");

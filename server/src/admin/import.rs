@@ -95,7 +95,7 @@ impl ImportOutcome {
 }
 
 /// An older member would deliver imported messages with two stanza-ids.
-fn check_upgraded(accounts: &AccountChanges) -> Result<(), Failure> {
+pub(super) fn check_upgraded(accounts: &AccountChanges) -> Result<(), Failure> {
     if !accounts.sessions.peers.has_older_member() {
         return Ok(());
     }

@@ -18,6 +18,7 @@ use eider_import::{Error, Source};
 use self::target::Target;
 use super::progress_bar::ProgressBar;
 use super::{Global, output};
+use crate::admin::operations::import::ImportStart;
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::config::Config;
 
@@ -146,6 +147,12 @@ impl Job<'_> {
             estimate::print(self, staging, reading)?;
             return Ok(0);
         }
+        let start = ImportStart {
+            path: self.import.path.display().to_string(),
+            host: self.import.host.clone(),
+            recreate: self.import.recreate,
+        };
+        self.target.ask(start).await?;
         send::all(self, staging, &missing)
             .await
             .map_err(|mut failure| {

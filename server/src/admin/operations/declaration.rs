@@ -131,6 +131,12 @@ impl Declaration {
         self
     }
 
+    /// Keeps a change out of the audit log, because it is one of many steps of an operation that is recorded.
+    pub const fn unaudited(mut self) -> Self {
+        self.is_audited = false;
+        self
+    }
+
     /// Sets [`Tag::request`].
     pub const fn tagged(mut self, request: &'static str) -> Self {
         self.tag.request = request;

@@ -1,4 +1,6 @@
-//! The operations with which `eider import` stores what it has read. Both can be repeated without storing anything twice.
+//! The operations with which `eider import` stores what it has read. They can be repeated without storing anything twice.
+//!
+//! The audit log has one entry for a run. An entry for each batch or file would push all others out of it.
 
 use eider_import::record::{Kind, Record, Upload};
 use serde::{Deserialize, Serialize};
@@ -8,9 +10,23 @@ use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::admin::import;
 use crate::admin::protocol::Failure;
 
-pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<ImportBatch>(), Entry::of::<ImportFile>()];
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<ImportStart>(),
+    Entry::of::<ImportBatch>(),
+    Entry::of::<ImportFile>(),
+];
 
 inputs! {
+    /// Records the start of an import in the audit log, and checks that the server can accept it.
+    pub struct ImportStart {
+        /// The path of the data.
+        pub path: String,
+        /// The only host that is imported; by default, all that the data has.
+        pub host: Option<String>,
+        /// Whether accounts and rooms that were removed are imported again.
+        pub recreate: bool,
+    }
+
     /// Stores records of one account or room from another server.
     pub struct ImportBatch {
         /// The bare JID of the account or room.
@@ -41,9 +57,29 @@ inputs! {
     }
 }
 
+impl Operation for ImportStart {
+    type Output = ();
+    const DECLARATION: Declaration = Declaration::changes("server", "import-start")
+        .needs(Needs::NewOrExistingDatabase)
+        .control_socket_only();
+
+    fn concerns(&self) -> Vec<&str> {
+        Vec::from_iter(self.host.as_deref())
+    }
+
+    fn audit(&self) -> Value {
+        json!(self)
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        import::check_upgraded(&context.accounts())
+    }
+}
+
 impl Operation for ImportBatch {
     type Output = ImportOutcome;
     const DECLARATION: Declaration = Declaration::changes("server", "import-batch")
+        .unaudited()
         .on(Placement::Home)
         .needs(Needs::NewOrExistingDatabase)
         .control_socket_only();
@@ -64,6 +100,7 @@ impl Operation for ImportBatch {
 impl Operation for ImportFile {
     type Output = ImportOutcome;
     const DECLARATION: Declaration = Declaration::changes("server", "import-file")
+        .unaudited()
         .needs(Needs::Database)
         .control_socket_only();
 

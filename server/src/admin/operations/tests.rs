@@ -109,6 +109,7 @@ token-remove {"request":"token-remove","name":"eider_hunter2-0123456789012345678
 console-link {"request":"console-link","scopes":["all"],"hosts":["one.example"]}
 audit-list {"request":"audit-list","host":"one.example","after":"1","limit":5}
 certificate-renew {"request":"certificate-renew","host":"one.example"}
+import-start {"request":"import-start","path":"/a","host":"one.example","recreate":false}
 import-batch {"request":"import-batch","owner":"a@one.example","is_room":false,"pass":1,"records":[{"v_card":{"xml":"hunter2"}}],"last":true,"keep":["vcard"],"recreate":false}
 import-file {"request":"import-file","owner":"a@one.example","upload":{"url_path":"/hunter2/a","name":"a","content_type":"a/b","size":1,"at":1,"file":"/a","purpose":"ephemeral","expires_at":2}}
 transfer-list {"request":"transfer-list","host":"one.example","account":"a@one.example","month":"2026-03","limit":5}
@@ -254,6 +255,7 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "backup",
             "export",
             "source-test",
+            "import-start",
             "import-batch",
             "import-file",
             "upload-slot",
