@@ -222,6 +222,8 @@ async fn an_account_follows_the_old_server(server: &Server) -> Result<()> {
         archived("five", 1 << 32),
         offline("four", 4),
     ]);
+    // Eider's own export has the live message too.
+    second.push(archived(&live[0], 5));
     ensure!(import(server, ANNA, 3, &second).await?.stored == [9, 10, 11]);
     let got = text(&exchange(&mut anna, "", "text of four").await?);
     ensure!(
@@ -322,9 +324,21 @@ async fn what_is_removed_stays_removed(server: &Server) -> Result<()> {
     Ok(())
 }
 
+async fn what_is_erased_stays_erased(server: &Server) -> Result<()> {
+    const DORA: &str = "dora@localhost";
+    run(server, &format!("user erase {DORA} --room-messages"), "").await?;
+    let done = import(server, DORA, 5, &[account()]).await?;
+    ensure!(done.refused.is_some_and(|reason| reason.contains("erased")));
+    let records = [said("hers", DORA, 20, ""), said("other", ANNA, 21, "")];
+    let done = import(server, ROOM, 5, &records).await?;
+    ensure!(done.stored == [1] && done.skipped.len() == 1, "{done:?}");
+    Ok(())
+}
+
 async fn passes(server: &Server) -> Result<()> {
     an_account_follows_the_old_server(server).await?;
     a_room_keeps_its_ids(server).await?;
+    what_is_erased_stays_erased(server).await?;
     what_is_removed_stays_removed(server).await
 }
 

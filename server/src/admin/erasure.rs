@@ -1,6 +1,7 @@
 //! Erases accounts, and erases them again if a restore brings them back.
 
 pub mod list;
+pub mod lookup;
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;

@@ -11,12 +11,15 @@ mod messages;
 mod owner;
 mod pep;
 mod room;
+mod unwanted;
 
 use eider_import::record::Record;
 use eider_storage::Error;
 
 pub use self::files::file;
 use self::owner::Owner;
+use self::unwanted::Unwanted;
+use super::erasure::lookup::ErasedAccounts;
 use super::operations::Context;
 use super::operations::import::{ImportBatch, ImportOutcome, ImportSkip};
 use super::protocol::{Failure, FailureKind};
@@ -120,12 +123,13 @@ pub async fn batch(context: &Context, batch: ImportBatch) -> Result<ImportOutcom
         let what = format!("{} is moving to another member", batch.owner);
         return Err(Failure::new(FailureKind::Database, what).hint("run the command again"));
     };
+    let erased = ErasedAccounts::load(context.storage()).await?;
     let mut outcome = ImportOutcome::default();
-    let mut owner = match Owner::open(context, &accounts, &batch, &mut outcome).await {
+    let mut owner = match Owner::open(context, &accounts, &batch, &erased, &mut outcome).await {
         Ok(owner) => owner,
         Err(problem) => return ImportOutcome::refusal(problem),
     };
-    let stored = Box::pin(store(&mut owner, &batch, &mut outcome)).await;
+    let stored = Box::pin(store(&mut owner, &batch, &erased, &mut outcome)).await;
     // Also after an error, because a part may have been stored.
     owner.invalidate().await;
     stored.map_err(failure)?;
@@ -135,10 +139,16 @@ pub async fn batch(context: &Context, batch: ImportBatch) -> Result<ImportOutcom
 async fn store(
     owner: &mut Owner<'_>,
     batch: &ImportBatch,
+    erased: &ErasedAccounts,
     outcome: &mut ImportOutcome,
 ) -> Result<(), Error> {
     let (mut values, mut messages) = (Vec::new(), Vec::new());
+    let unwanted = Unwanted::load(owner, &batch.records, erased).await?;
     for (record, index) in batch.records.iter().zip(0..) {
+        if let Some(reason) = unwanted.reason(owner, record) {
+            outcome.skip(index, reason.to_owned());
+            continue;
+        }
         match record {
             Record::Archived(message) => messages.push(messages::Old::new(index, message, false)),
             Record::Offline(message) if !batch.is_room => {

@@ -16,6 +16,7 @@ use super::merge::{Key, digest_of};
 use super::room::RoomValues;
 use super::{Problem, convert};
 use crate::account::changes::AccountChanges;
+use crate::admin::erasure::lookup::ErasedAccounts;
 use crate::admin::operations::Context;
 use crate::admin::operations::import::{ImportBatch, ImportOutcome};
 use crate::config::{Config, Host};
@@ -123,6 +124,7 @@ async fn claim(
     host: &Host,
     jid: &BareJid,
     batch: &ImportBatch,
+    is_erased: bool,
 ) -> Result<(AccountId, Values, bool), Problem> {
     let mark = storage
         .import_marks(NO_OWNER, &[name_key(jid)])
@@ -136,6 +138,14 @@ async fn claim(
     };
     let mut found = find(storage, jid, batch.is_room).await?;
     let is_new = found.is_none();
+    let is_imported =
+        |(id, _): &(AccountId, Values)| mark.as_deref() == Some(&id.0.to_be_bytes()[..]);
+    if let Some((id, values)) = found.take_if(|found| is_imported(found)) {
+        return Ok((id, values, false));
+    }
+    if is_erased && (is_new || !batch.recreate) {
+        return Err(format!("{jid} was erased on Eider; to import it anyway, create it with `eider user add`, and add --recreate").into());
+    }
     if is_new {
         if mark.as_ref().is_some_and(|mark| mark != CREATING) && !batch.recreate {
             return Err(was_removed().into());
@@ -145,9 +155,6 @@ async fn claim(
         found = find(storage, jid, batch.is_room).await?;
     }
     let (id, values) = found.ok_or_else(was_removed)?;
-    if mark.as_deref() == Some(&id.0.to_be_bytes()[..]) {
-        return Ok((id, values, false));
-    }
     let is_unfinished = is_new || mark.as_deref() == Some(CREATING);
     let is_ours = match &values {
         _ if is_new => true,
@@ -194,11 +201,13 @@ impl<'a> Owner<'a> {
         context: &'a Context,
         accounts: &'a AccountChanges,
         batch: &ImportBatch,
+        erased: &ErasedAccounts,
         outcome: &mut ImportOutcome,
     ) -> Result<Owner<'a>, Problem> {
         let (config, storage) = (&*context.config, context.storage());
         let (jid, host) = locate(config, &batch.owner, batch.is_room)?;
-        let (id, values, is_unfinished) = claim(storage, host, &jid, batch).await?;
+        let is_erased = erased.has(jid.as_str());
+        let (id, values, is_unfinished) = claim(storage, host, &jid, batch, is_erased).await?;
         let has_first = is_unfinished && !batch.records.is_empty();
         outcome.stored.extend(has_first.then_some(0));
         Ok(Owner {
