@@ -301,6 +301,36 @@ async fn a_room_keeps_its_ids(server: &Server) -> Result<()> {
     Ok(())
 }
 
+async fn retractions_follow_the_old_server(server: &Server) -> Result<()> {
+    let (eve, finn) = ("eve@far.example", "finn@far.example");
+    let first = [("kept", 10), ("own", 11), ("rude", 12)];
+    let first = first.map(|(id, seconds)| said(id, eve, seconds, ""));
+    ensure!(import(server, ROOM, 2, &first).await?.stored.len() == 3);
+    let retract = |id: &str| format!("<retract xmlns='urn:xmpp:message-retract:1' id='{id}'/>");
+    let older = "<apply-to xmlns='urn:xmpp:fasten:0' id='rude'><moderated xmlns='urn:xmpp:message-moderate:0'>\
+                 <retract xmlns='urn:xmpp:message-retract:0'/></moderated></apply-to>";
+    let second = [
+        said("r1", finn, 13, &retract("kept")),
+        said("r2", eve, 14, &retract("own")),
+        said("r3", eve, 15, &retract("own")),
+        said("r4", ANNA, 16, older),
+    ];
+    ensure!(import(server, ROOM, 2, &second).await?.stored.len() == 4);
+    let mut anna = log_in(server).await?;
+    let join = format!(
+        "<presence to='{ROOM}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    let joined = text(&exchange(&mut anna, &join, "Old topic").await?);
+    for all in [joined, history(&mut anna, ROOM, "spam").await?.1] {
+        let is_readable = |id: &str| all.contains(&format!("text of {id}"));
+        ensure!(
+            is_readable("kept") && !is_readable("own") && !is_readable("rude"),
+            "{all}"
+        );
+    }
+    Ok(())
+}
+
 async fn what_is_removed_stays_removed(server: &Server) -> Result<()> {
     run(server, &format!("user remove {ANNA}"), "").await?;
     let done = import(server, ANNA, 4, &[account()]).await?;
@@ -338,6 +368,7 @@ async fn what_is_erased_stays_erased(server: &Server) -> Result<()> {
 async fn passes(server: &Server) -> Result<()> {
     an_account_follows_the_old_server(server).await?;
     a_room_keeps_its_ids(server).await?;
+    retractions_follow_the_old_server(server).await?;
     what_is_erased_stays_erased(server).await?;
     what_is_removed_stays_removed(server).await
 }

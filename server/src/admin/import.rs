@@ -10,6 +10,7 @@ mod merge;
 mod messages;
 mod owner;
 mod pep;
+mod retractions;
 mod room;
 mod unwanted;
 
@@ -167,6 +168,7 @@ async fn store(
     merge::values(owner, batch.pass, values, outcome).await?;
     owner.finish().await?;
     messages::store(owner, batch.pass, messages, outcome).await?;
+    retractions::apply(owner, &batch.records).await?;
     if batch.last {
         outcome.removed = merge::remove_stale(owner, batch.pass, &batch.keep).await?;
     }

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use aws_lc_rs::{hmac, rand};
-use eider_storage::{AccountId, Error, RoomSettings, Storage};
+use eider_storage::{AccountId, Error, RoomSettings, Storage, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
 use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::payload::retraction;
 use eider_xmpp::stanza::{Child, MessageType, Stanza};
 use tokio::sync::oneshot;
 
@@ -16,6 +17,7 @@ use super::affiliation::check_holder;
 use super::avatar::hashes;
 use super::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
 use super::creating::initial_config;
+use super::moderation::tombstone;
 use super::presence::is_the_rooms;
 use super::room::occupant_id;
 use super::service::Rooms;
@@ -138,6 +140,17 @@ pub fn check_affiliation(jid: &BareJid, name: &str) -> Result<(), String> {
     let affiliation = Affiliation::from_name(name).filter(|one| *one != Affiliation::None);
     let affiliation = affiliation.ok_or_else(|| format!("{name:?} is not an affiliation"))?;
     check_holder(jid, affiliation).map_err(|error| error.text.unwrap_or_default())
+}
+
+/// The tombstone of a message that the one with the id `by` has retracted. `None` if it is a tombstone or a retraction itself.
+pub fn retracted(said: &Stanza, room: &BareJid, by: Option<&str>, at: Timestamp) -> Option<Stanza> {
+    let stays =
+        |child: Child<'_>| child.is("retract", ns::RETRACTION) || retraction::is_the_rooms(&child);
+    if said.children().any(stays) {
+        return None;
+    }
+    let retracted = retraction::retracted(by, at.0, None);
+    Some(tombstone(said, room.as_str(), &[retracted.into()]))
 }
 
 /// Gives the imported messages of one room their occupant ids.

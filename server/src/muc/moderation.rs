@@ -44,7 +44,7 @@ fn refuse(condition: StanzaCondition, text: &str) -> StanzaError {
 }
 
 /// XEP-0424 §4: of a message only who has said it, and when, is left; and its origin-id, by which its client may send it again.
-fn tombstone(said: &Stanza, room: &str, retracted: &[Fragment]) -> Stanza {
+pub(super) fn tombstone(said: &Stanza, room: &str, retracted: &[Fragment]) -> Stanza {
     let goes = |child: &Child<'_>| {
         let is_left = child.is("occupant-id", ns::OCCUPANT_ID)
             || child.is("delay", ns::DELAY)
