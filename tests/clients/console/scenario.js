@@ -190,6 +190,17 @@ await step("an account is added and removed by keyboard, after a confirmation", 
   await shows(page, "#status", "The account was removed");
   if ((await page.$eval("table", (table) => table.textContent)).includes(account)) throw new Error("it is still listed");
 });
+await step("an account is erased with its room messages, and the result says what remains", async () => {
+  const account = `paris@${HOST}`;
+  await api("user-add", { account, password: env.EIDER_PASSWORD });
+  await visit(`/accounts/show?account=${account}`);
+  await open("Erase");
+  await page.select("dialog[open] select", "all");
+  await inspect("erase-account", "Not even a backup");
+  await follow("Erase account");
+  await shows(page, "body", "its room messages, with their nickname");
+  await inspect("erased-account", "other people's archives");
+});
 await step("an invitation has a QR code with its link", async () => {
   await visit("/invitations");
   await open("Create invitation");
