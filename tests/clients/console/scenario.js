@@ -198,7 +198,7 @@ await step("an account is erased with its room messages, and the result says wha
   await page.select("dialog[open] select", "all");
   await inspect("erase-account", "Not even a backup");
   await follow("Erase account");
-  await shows(page, "body", "its room messages, with their nickname");
+  await shows(page, "body", "\nits room messages, with their nickname");
   await inspect("erased-account", "other people's archives");
 });
 await step("an invitation has a QR code with its link", async () => {

@@ -115,6 +115,14 @@ pub fn any(key: &str, value: &Value) -> Cell {
         (_, Some(bytes)) if key.ends_with("bytes") => cell::size(bytes),
         (_, Some(seconds)) if key.ends_with("_seconds") => cell::duration(seconds),
         (Value::String(time), _) if cell::seconds_until(time).is_some() => cell::exact_time(time),
+        // Commas cannot separate items that contain commas.
+        (Value::Array(items), _)
+            if items
+                .iter()
+                .any(|item| item.as_str().is_some_and(|text| text.contains(", "))) =>
+        {
+            cell::text(Vec::from_iter(items.iter().map(plain)).join("\n"))
+        }
         _ => cell::text(plain(value)),
     }
 }
