@@ -209,6 +209,15 @@ async fn a_second_pass_brings_only_what_changed() -> Result<()> {
 }
 
 #[test]
+fn accounts_that_cannot_log_in_are_announced() -> Result<()> {
+    let login = "login = { plain = false, mechanisms = ['SCRAM-SHA-256'] }";
+    let old = document(&[format!("<user name='finn'>{OLD_KEYS}</user>")]);
+    let report = import(&Server::plan(Kind::Eider, login)?, &old, &["--dry-run"])?;
+    ensure!(report.has("warning", "cannot log in"), "{report:?}");
+    Ok(())
+}
+
+#[test]
 fn a_killed_import_continues() -> Result<()> {
     let server = Server::plan(Kind::Eider, "")?;
     // Creates the database, so that it can be watched.

@@ -12,12 +12,12 @@ use crate::admin::operations::mechanisms::MechanismList;
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::cli::output;
 use crate::clock;
-use crate::config::Host;
+use crate::config::{Host, Mechanism};
 
-const MECHANISMS: [(Hash, &str); 3] = [
-    (Hash::Sha512, "SCRAM-SHA-512"),
-    (Hash::Sha256, "SCRAM-SHA-256"),
-    (Hash::Sha1, "SCRAM-SHA-1"),
+const MECHANISMS: [(Hash, Mechanism, &str); 3] = [
+    (Hash::Sha512, Mechanism::ScramSha512, "SCRAM-SHA-512"),
+    (Hash::Sha256, Mechanism::ScramSha256, "SCRAM-SHA-256"),
+    (Hash::Sha1, Mechanism::ScramSha1, "SCRAM-SHA-1"),
 ];
 
 /// The kinds that the source lacks altogether, by host.
@@ -141,8 +141,13 @@ async fn check_mechanisms(job: Job<'_>, staging: &Staging, host: &Host) -> Resul
         return Ok(());
     }
     let (mut withdrawn, mut accounts) = (Vec::new(), 0);
-    for (hash, mechanism) in MECHANISMS {
+    let mut can_log_in = job.config.login.plain;
+    for (hash, configured, mechanism) in MECHANISMS {
+        if !job.config.login.mechanisms.contains(&configured) {
+            continue;
+        }
         let lacking = staging.accounts_without(name, hash)?;
+        can_log_in |= lacking == 0;
         if lacking > 0
             && now
                 .as_ref()
@@ -151,6 +156,11 @@ async fn check_mechanisms(job: Job<'_>, staging: &Staging, host: &Host) -> Resul
             withdrawn.push(mechanism);
             accounts = lacking.max(accounts);
         }
+    }
+    if !can_log_in {
+        let what = "no mechanism in login.mechanisms suits all imported accounts, so some cannot log in; add SCRAM-SHA-1, or turn on login.plain";
+        warn(job.global, &format!("{name}: {what}"));
+        return Ok(());
     }
     if withdrawn.is_empty() {
         return Ok(());
