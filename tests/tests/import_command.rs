@@ -260,6 +260,8 @@ async fn any_member_imports_for_the_whole_cluster() -> Result<()> {
         report.code == Some(0) && report.counts("archived") == [24, 0, 0],
         "{report:?}"
     );
+    cluster.stands_a_death()?;
+    cluster.members[0].kill();
     let report = import(&cluster.members[1], &whole, &[])?;
     ensure!(
         report.code == Some(0) && report.counts("archived") == [0, 24, 0],

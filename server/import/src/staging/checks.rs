@@ -32,6 +32,13 @@ pub struct Staged {
     pub owner: Owner,
 }
 
+impl Staged {
+    /// Owners of the same rank can be imported in any order.
+    pub fn has_rank_of(&self, other: &Staged) -> bool {
+        self.rank == other.rank
+    }
+}
+
 /// The limits that maintenance applies to each owner. `None` is no limit.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Limits {

@@ -1,5 +1,6 @@
-//! Sends the staged records, one account or room at a time. The server knows what it has, so any request can be repeated.
+//! Sends the staged records by account and room. The server knows what it has, so any request can be repeated.
 
+use std::cell::{Cell, RefCell};
 use std::fs::File;
 use std::io;
 use std::num::NonZeroU32;
@@ -11,12 +12,14 @@ use eider_import::passwords::replace_with_keys;
 use eider_import::record::{Account, Upload};
 use eider_import::staging::{Cursor, Fate, Origin, Staged, Staging};
 use eider_import::{Kind, Owner, Record};
+use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::Job;
 use super::checks::MissingKinds;
-use crate::admin::operations::Operation;
+use super::target::Target;
 use crate::admin::operations::groups::{GroupAdd, GroupSet, GroupShow};
 use crate::admin::operations::import::{ImportBatch, ImportFile, ImportOutcome};
+use crate::admin::operations::{Operation, Placement};
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::cli::progress_bar::ProgressBar;
 use crate::config::Config;
@@ -27,6 +30,9 @@ pub const OWNERS_PER_PAGE: u32 = 500;
 /// Together they outlast the failover of a cluster member or of the database.
 const ATTEMPTS: u32 = 20;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// With the server stopped, this many owners are imported at once, so that the database writes while messages are converted.
+const OWNERS_AT_ONCE: usize = 4;
 
 /// In the progress bar, a batch of one account counts like this many records.
 const OWNER_WEIGHT: u64 = 100;
@@ -39,27 +45,28 @@ pub async fn all(
 ) -> Result<u64, Failure> {
     let total = staging.records()? + staging.owner_count()? * OWNER_WEIGHT;
     let mut page = staging.owners(None, OWNERS_PER_PAGE)?;
-    let mut sender = Sender {
+    let sender = Sender {
         job,
-        staging,
+        staging: RefCell::new(staging),
         pass: clock::timestamp().0,
-        bar: ProgressBar::new(job.global, "Importing", total),
-        done: 0,
-        removed: 0,
+        bar: RefCell::new(ProgressBar::new(job.global, "Importing", total)),
+        done: Cell::new(0),
+        removed: Cell::new(0),
+    };
+    let at_once = match job.target {
+        Target::Running(_) => 1,
+        Target::Stopped(_) | Target::New => OWNERS_AT_ONCE,
     };
     while !page.is_empty() {
-        for staged in &page {
-            let keep = missing
-                .get(&staged.owner.host)
-                .map_or(&[][..], Vec::as_slice);
-            if staged.owner.name.is_empty() || sender.batches(staged, keep).await? {
-                sender.files_and_groups(staged).await?;
-            }
-            sender.advance(OWNER_WEIGHT);
+        for peers in page.chunk_by(Staged::has_rank_of) {
+            stream::iter(peers)
+                .map(Ok)
+                .try_for_each_concurrent(at_once, |staged| sender.owner(staged, missing))
+                .await?;
         }
-        page = sender.staging.owners(page.last(), OWNERS_PER_PAGE)?;
+        page = (sender.staging.borrow()).owners(page.last(), OWNERS_PER_PAGE)?;
     }
-    Ok(sender.removed)
+    Ok(sender.removed.get())
 }
 
 /// Replaces an account's password with keys.
@@ -77,35 +84,50 @@ pub fn derive_keys(
     )
 }
 
+/// Whether a failure is one of those that a failover causes. Until then, requests for the homes of a dead member fail.
+fn may_pass<O: Operation>(kind: FailureKind) -> bool {
+    match kind {
+        FailureKind::Database | FailureKind::OutcomeUnknown => true,
+        FailureKind::Failed => matches!(O::DECLARATION.placement, Placement::Home),
+        _ => false,
+    }
+}
+
 fn address(owner: &Owner) -> String {
     format!("{}@{}", owner.name, owner.host)
 }
 
 struct Sender<'a> {
     job: Job<'a>,
-    staging: &'a mut Staging,
+    staging: RefCell<&'a mut Staging>,
     pass: i64,
-    bar: ProgressBar,
-    done: u64,
-    removed: u64,
+    bar: RefCell<ProgressBar>,
+    done: Cell<u64>,
+    removed: Cell<u64>,
 }
 
 impl Sender<'_> {
-    fn advance(&mut self, units: u64) {
-        self.done += units;
-        self.bar.show(self.done);
+    fn advance(&self, units: u64) {
+        self.done.update(|done| done + units);
+        self.bar.borrow_mut().show(self.done.get());
+    }
+
+    async fn owner(&self, staged: &Staged, missing: &MissingKinds) -> Result<(), Failure> {
+        let keep = missing
+            .get(&staged.owner.host)
+            .map_or(&[][..], Vec::as_slice);
+        if staged.owner.name.is_empty() || self.batches(staged, keep).await? {
+            self.files_and_groups(staged).await?;
+        }
+        self.advance(OWNER_WEIGHT);
+        Ok(())
     }
 
     async fn ask<O: Operation + Clone>(&self, operation: &O) -> Result<O::Output, Failure> {
         let mut attempts = 1;
         loop {
             match self.job.target.ask(operation.clone()).await {
-                Err(failure)
-                    if attempts < ATTEMPTS
-                        && matches!(
-                            failure.kind,
-                            FailureKind::Database | FailureKind::OutcomeUnknown
-                        ) => {}
+                Err(failure) if attempts < ATTEMPTS && may_pass::<O>(failure.kind) => {}
                 result => return result,
             }
             attempts += 1;
@@ -114,11 +136,11 @@ impl Sender<'_> {
     }
 
     /// Sends all of an owner's records but its uploads. Returns false if the server refuses the owner.
-    async fn batches(&mut self, staged: &Staged, keep: &[Kind]) -> Result<bool, Failure> {
+    async fn batches(&self, staged: &Staged, keep: &[Kind]) -> Result<bool, Failure> {
         let owner = address(&staged.owner);
         let mut cursor = Cursor::new(staged, Kind::Account..=Kind::Offline);
         while !cursor.is_done() {
-            let (mut records, origins) = self.staging.batch(&mut cursor)?;
+            let (mut records, origins) = self.staging.borrow().batch(&mut cursor)?;
             if let (Some(Record::Account(account)), Some(origin)) =
                 (records.first_mut(), origins.first())
             {
@@ -135,7 +157,7 @@ impl Sender<'_> {
             };
             let outcome = self.ask(&batch).await?;
             if let Some(reason) = &outcome.refused {
-                self.staging.reject(&cursor, reason)?;
+                self.staging.borrow_mut().reject(&cursor, reason)?;
                 return Ok(false);
             }
             self.settle(&staged.owner, &origins, &outcome)?;
@@ -143,22 +165,18 @@ impl Sender<'_> {
         Ok(true)
     }
 
-    fn prepare(
-        &mut self,
-        owner: &Owner,
-        account: &mut Account,
-        origin: Origin,
-    ) -> Result<(), Failure> {
+    fn prepare(&self, owner: &Owner, account: &mut Account, origin: Origin) -> Result<(), Failure> {
         let derived = derive_keys(self.job.config, account, &address(owner));
         match derived {
             _ if !account.keys.is_empty() => {}
-            Ok(()) => self.staging.remark(
+            Ok(()) => self.staging.borrow_mut().remark(
                 origin,
                 "an account has no password; set one with `eider user passwd`",
             )?,
             Err(reason) => {
                 let reason = format!("{reason}; set another with `eider user passwd`");
                 self.staging
+                    .borrow_mut()
                     .settle(owner, origin.other(), Fate::Skipped(&reason))?;
             }
         }
@@ -166,7 +184,7 @@ impl Sender<'_> {
     }
 
     fn settle(
-        &mut self,
+        &self,
         owner: &Owner,
         origins: &[Origin],
         outcome: &ImportOutcome,
@@ -187,24 +205,25 @@ impl Sender<'_> {
             }
         }
         for (origin, fate) in origins.iter().zip(fates) {
-            self.staging.settle(owner, *origin, fate)?;
+            self.staging.borrow_mut().settle(owner, *origin, fate)?;
         }
         for note in &outcome.notes {
             if let Some(origin) = origins.get(note.index as usize) {
-                self.staging.remark(*origin, &note.reason)?;
+                self.staging.borrow_mut().remark(*origin, &note.reason)?;
             }
         }
-        self.removed += u64::from(outcome.removed);
+        self.removed
+            .update(|removed| removed + u64::from(outcome.removed));
         self.advance(origins.len() as u64);
         Ok(())
     }
 
     /// Each of these takes a request of its own.
-    async fn files_and_groups(&mut self, staged: &Staged) -> Result<(), Failure> {
+    async fn files_and_groups(&self, staged: &Staged) -> Result<(), Failure> {
         let owner = &staged.owner;
         let mut cursor = Cursor::new(staged, Kind::Upload..=Kind::Group);
         while !cursor.is_done() {
-            let (records, origins) = self.staging.batch(&mut cursor)?;
+            let (records, origins) = self.staging.borrow().batch(&mut cursor)?;
             for (record, origin) in records.into_iter().zip(origins) {
                 let outcome = match record {
                     Record::Upload(upload) => self.file(owner, upload).await?,
