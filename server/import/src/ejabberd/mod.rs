@@ -43,6 +43,10 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     for warning in dump.warnings() {
         reader.warn(&warning)?;
     }
+    // ejabberd writes the two tables together, and `export2sql` has no other sign of its end.
+    if rows.tables().contains("vcard") && !rows.tables().contains("vcard_search") {
+        reader.warn("the dump may be truncated: it lacks vcard_search, the table that export2sql writes last")?;
+    }
     reader.contacts()?;
     reader.shared_groups()?;
     reader.privacy_lists()?;

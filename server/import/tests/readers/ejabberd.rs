@@ -102,6 +102,20 @@ fn only_the_schema_without_hosts_needs_one() {
 }
 
 #[test]
+fn an_export_that_ends_among_the_vcards_gets_a_warning() {
+    let vcard =
+        "insert into vcard(username, vcard) values ('anna', '<vCard xmlns=''vcard-temp''/>');\n";
+    let is_suspect = |statements: &str| {
+        let found = collect(&source("cut", statements));
+        found.warnings.iter().any(|text| text.contains("truncated"))
+    };
+    assert!(is_suspect(vcard));
+    assert!(!is_suspect(&format!(
+        "{vcard}insert into vcard_search(username) values ('anna');\n"
+    )));
+}
+
+#[test]
 fn a_request_alone_is_no_contact() {
     let found = collect(&source("roster",
         "insert into rostergroups(username, jid, grp) values ('anna', 'ben@x', 'A'), ('anna', 'ben@x', 'B'), ('eve', 'ben@x', 'C');
