@@ -33,6 +33,8 @@ impl Reader<'_> {
         } else {
             account.password = non_empty(password);
         }
+        // For groups with `@all@`.
+        self.hold(row, &owner.host, &[&owner.name])?;
         self.hold_upload_directories(&owner)?;
         self.emit(&owner, Record::Account(account))
     }

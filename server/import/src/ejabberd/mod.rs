@@ -5,6 +5,7 @@
 mod accounts;
 pub mod compressed;
 mod contacts;
+mod groups;
 mod messages;
 mod pep;
 mod privacy;
@@ -115,6 +116,7 @@ impl<'a> Reader<'a> {
             "archive_prefs" => self.preferences(row),
             "spool" => self.offline(row),
             "muc_room" | "muc_registered" => self.hold_room(row),
+            "sr_group" | "sr_user" => self.hold_group(row),
             _ if name.starts_with("pubsub") => self.hold_node(row),
             _ if name.starts_with("privacy") => self.hold_privacy(row),
             _ => self.hold_contact(row),

@@ -161,6 +161,28 @@ fn a_group_is_taken_only_if_its_members_saw_each_other() {
 }
 
 #[test]
+fn a_group_of_all_users_gets_every_account_and_sees_other_groups() {
+    let groups = r#"insert into sr_group(name, opts) values ('sales', '[]'), ('old', '[disabled,{displayed_groups,[<<"old">>]}]'),
+        ('all', '[{displayed_groups,[<<"all">>,<<"sales@example.org">>,<<"old">>]},{all_users,true}]');
+        insert into sr_user(jid, grp) values ('anna@example.org', 'sales');
+        insert into users(username, password) values ('anna', 'x'), ('anna', 'x'), ('ben', 'x')"#;
+    let group = |name: &str, members: &[&str]| Record::Group {
+        name: name.into(),
+        members: members.iter().map(|name| (*name).into()).collect(),
+    };
+    let (sales, all) = (group("sales", &["anna"]), group("all", &["anna", "ben"]));
+    let found = collect(&source("all", &format!("{groups};")));
+    assert_eq!(found.of("example.org", Kind::Group), [&sales, &all]);
+    assert!(found.skips[0].1.ends_with("old is disabled"), "{found:?}");
+    assert!(found.warnings[0].contains("sales was also shown"));
+
+    let more: Vec<_> = (0..499).map(|n| format!("('u{n}', 'x')")).collect();
+    let found = collect(&source("all", &format!("{groups}, {};", more.join(","))));
+    assert_eq!(found.of("example.org", Kind::Group), [&sales]);
+    assert!(found.skips[1].1.ends_with("more than 500 members"));
+}
+
+#[test]
 fn a_default_list_that_only_blocks_is_the_block_list() {
     let found = collect(&source("privacy",
         "insert into privacy_default_list(username, name) values ('anna', 'Blocked'), ('ben', 'Mixed');

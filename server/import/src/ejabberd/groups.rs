@@ -1,0 +1,124 @@
+//! Shared roster groups. The members of Eider's groups see each other; in ejabberd they see the groups in `displayed_groups`.
+
+use std::collections::BTreeSet;
+
+use super::{Failure, Outcome, Reader, non_empty};
+use crate::dump::Row;
+use crate::erlang::{self, Term};
+use crate::held::HeldRow;
+use crate::record::{Kind, Owner, Record};
+use crate::sink::Error;
+
+/// The most members that a group can have on Eider.
+const MEMBERS_MAX: usize = 500;
+
+// Held under the key of a group, once for each group that displays it.
+const SHOWN_TO_MEMBERS: &str = "shown to members";
+const SHOWN_TO_OTHERS: &str = "shown to others";
+
+impl Reader<'_> {
+    pub(super) fn hold_group(&mut self, row: &Row) -> Outcome {
+        let host = self.host(row)?;
+        if row.table() == "sr_user" {
+            let key = format!("{host}/{}", row.text("grp")?);
+            return self.hold(row, &key, &[row.text("jid")?]);
+        }
+        let (id, text) = (row.text("name")?, row.text("opts")?);
+        let options = erlang::parse(text.as_bytes())?;
+        if options
+            .elements()
+            .iter()
+            .any(|option| option.text() == Some("disabled"))
+        {
+            return Err(format!("the group {id} is disabled").into());
+        }
+        let has_everybody = is_on(&options, "all_users") || is_on(&options, "online_users");
+        let displayed = options.property("displayed_groups").map(Term::elements);
+        for shown in displayed.unwrap_or_default().iter().filter_map(Term::text) {
+            let (shown, its_host) = shown.split_once('@').unwrap_or((shown, host));
+            let key = format!("{its_host}/{shown}");
+            if its_host == host && (shown == id || has_everybody) {
+                self.held.add(SHOWN_TO_MEMBERS, &key, self.line, &[])?;
+            }
+            if (shown, its_host) != (id, host) {
+                self.held.add(SHOWN_TO_OTHERS, &key, self.line, &[])?;
+            }
+        }
+        self.hold(row, &format!("{host}/{id}"), &[host, id, text])
+    }
+
+    pub(super) fn shared_groups(&mut self) -> Result<(), Error> {
+        self.each_held("sr_group", Kind::Group, Self::shared_group)
+    }
+
+    fn shared_group(&mut self, row: &HeldRow) -> Outcome {
+        let [host, id, options] = row.values();
+        let options = erlang::parse(options.as_bytes())?;
+        if self.held.with_key(SHOWN_TO_MEMBERS, &row.key)?.is_empty() {
+            return Err(format!("the members of the group {id} do not see each other").into());
+        }
+        let members = if is_on(&options, "all_users") {
+            self.all_accounts(host, id)?
+        } else if is_on(&options, "online_users") {
+            return Err(format!("the group {id} has no fixed list of members").into());
+        } else {
+            self.listed_members(row)?
+        };
+        let text = |name| options.property(name).and_then(Term::text);
+        let label = text("label").or(text("name")).and_then(non_empty);
+        let name = label.unwrap_or_else(|| id.to_owned());
+        // Groups with equal names would be merged, and their members would see each other.
+        let label_key = format!("{host}/{name}");
+        let is_taken = !self.held.with_key("group names", &label_key)?.is_empty();
+        self.held.add("group names", &label_key, row.line, &[])?;
+        let name = if is_taken {
+            format!("{name} ({id})")
+        } else {
+            name
+        };
+        self.emit(&Owner::host(host), Record::Group { name, members })
+    }
+
+    /// The members of a group with `@all@`. An account can have several rows.
+    fn all_accounts(&mut self, host: &str, id: &str) -> Result<Vec<String>, Failure> {
+        let mut names = BTreeSet::new();
+        self.held.each("users", Some(host), &mut |account| {
+            if names.len() <= MEMBERS_MAX {
+                names.extend(account.values::<1>().map(str::to_owned));
+            }
+            Ok(())
+        })?;
+        if names.len() > MEMBERS_MAX {
+            return Err(format!("the group {id} has more than {MEMBERS_MAX} members").into());
+        }
+        self.warn(&format!(
+            "the group {id} gets all imported accounts; new accounts do not join it automatically"
+        ))?;
+        Ok(names.into_iter().collect())
+    }
+
+    fn listed_members(&mut self, group: &HeldRow) -> Result<Vec<String>, Error> {
+        let [host, id] = group.values();
+        if !self.held.with_key(SHOWN_TO_OTHERS, &group.key)?.is_empty() {
+            self.warn(&format!(
+                "the group {id} was also shown to non-members, who no longer see it"
+            ))?;
+        }
+        let mut members = Vec::new();
+        for member in self.held.with_key("sr_user", &group.key)? {
+            let [jid] = member.values();
+            match jid.split_once('@') {
+                Some((user, domain)) if domain == host => members.push(user.to_owned()),
+                _ => {
+                    let reason = format!("{jid} in the group {id} is not an account of its host");
+                    self.settle(host, Kind::Group, Err(reason.into()))?;
+                }
+            }
+        }
+        Ok(members)
+    }
+}
+
+fn is_on(options: &Term, name: &str) -> bool {
+    options.property(name).and_then(Term::text) == Some("true")
+}
