@@ -161,3 +161,60 @@ class PostgresHosts(Postgres):
 
     def settings(self) -> dict[str, Any]:
         return super().settings() | {"new_sql_schema": True, "auth_scram_hash": "sha256"}
+
+
+class Sqlite(Mnesia):
+    """Dumped with `sqlite3 .dump`."""
+
+    def settings(self) -> dict[str, Any]:
+        return super().settings() | {
+            "auth_method": "sql",
+            "default_db": "sql",
+            "sql_type": "sqlite",
+            "sql_database": f"{self.directory}/ejabberd.db",
+            "sql_query_timeout": 60,
+        }
+
+    def dump(self, file: Path) -> None:
+        run("sqlite3", self.directory / "ejabberd.db", ".timeout 60000", f".output {file}", ".dump")
+
+    def stop_and_export(self) -> list[str | Path]:
+        return Source.stop_and_export(self)
+
+
+class Mariadb(Mnesia):
+    """With `compress_xml`, dumped with `mariadb-dump`."""
+
+    client = ("--no-defaults", "--host=127.0.0.1", "--default-character-set=utf8mb4")
+
+    def settings(self) -> dict[str, Any]:
+        settings = super().settings()
+        settings["modules"]["mod_mam"]["compress_xml"] = True
+        return settings | {
+            "auth_method": "sql",
+            "default_db": "sql",
+            "sql_type": "mysql",
+            "sql_server": "127.0.0.1",
+            "sql_database": "ejabberd",
+            "sql_pool_size": 2,
+            "sql_query_timeout": 60,
+        }
+
+    def start(self, users: list[str]) -> None:
+        self.database = Server(self.directory.with_name("mariadb"), self.domain)
+        places = [f"--datadir={self.database.directory}", f"--socket={self.database.directory}/socket"]
+        self.database.spawn(
+            "mariadbd", "--no-defaults", "--user=root", "--skip-grant-tables", "--bind-address=127.0.0.1", *places
+        )
+        self.database.wait_for_port("127.0.0.1", 3306)
+        tables = run(*self.enter, "cat", "/usr/share/ejabberd/sql/mysql.sql")
+        run("mariadb", *self.client, said=f"CREATE DATABASE ejabberd; USE ejabberd;\n{tables}")
+        super().start(users)
+
+    def dump(self, file: Path) -> None:
+        run("mariadb-dump", *self.client, "--single-transaction", "--hex-blob", f"--result-file={file}", "ejabberd")
+
+    def stop_and_export(self) -> list[str | Path]:
+        arguments = Source.stop_and_export(self)
+        self.database.stop()
+        return arguments

@@ -20,6 +20,8 @@ SOURCES: dict[str, type[Source]] = {
     "ejabberd-mnesia": ejabberd.Mnesia,
     "ejabberd-postgres": ejabberd.Postgres,
     "ejabberd-postgres-hosts": ejabberd.PostgresHosts,
+    "ejabberd-sqlite": ejabberd.Sqlite,
+    "ejabberd-mariadb": ejabberd.Mariadb,
 }
 SHORT = ["prosody-files", "ejabberd-mnesia"]
 KILLS_PER_IMPORT = 10
