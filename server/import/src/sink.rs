@@ -103,6 +103,18 @@ pub trait Sink {
     fn skip(&mut self, place: Place<'_>, host: &str, kind: Kind, reason: &str)
     -> Result<(), Error>;
 
+    /// [`Sink::skip`] if the owner is known. A later pass removes nothing of a kind that it could not read completely, and
+    /// this limits that to one owner instead of the whole host.
+    fn skip_of(
+        &mut self,
+        place: Place<'_>,
+        owner: &Owner,
+        kind: Kind,
+        reason: &str,
+    ) -> Result<(), Error> {
+        self.skip(place, &owner.host, kind, reason)
+    }
+
     /// Reports something that loses no record, such as an unknown field. Equal texts are printed once, with their number.
     fn warn(&mut self, place: Place<'_>, text: &str) -> Result<(), Error>;
 }

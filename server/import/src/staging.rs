@@ -25,7 +25,8 @@ const RECORD_BYTES_MAX: usize = 1024 * 1024;
 const COUNTS_MAX: usize = 200_000;
 
 /// `owner.head` is its account or room record, and `spelling` the name under which that was found. `record.key` and
-/// `record.digest` are fingerprints of [`Record::key`] and of the whole record. Nothing is ever committed.
+/// `record.digest` are fingerprints of [`Record::key`] and of the whole record. `unread` has the kinds that were not
+/// read completely; an empty host or name stands for all. Nothing is ever committed.
 const SCHEMA: &str = "
     PRAGMA temp_store = FILE;
     PRAGMA page_size = 16384;
@@ -39,6 +40,7 @@ const SCHEMA: &str = "
         seq INTEGER PRIMARY KEY, owner INTEGER, kind INTEGER, at INTEGER, key INTEGER, digest INTEGER, size INTEGER,
         file INTEGER, line INTEGER, json TEXT);
     CREATE TABLE member (owner INTEGER, key INTEGER, name TEXT, PRIMARY KEY (owner, key, name)) WITHOUT ROWID;
+    CREATE TABLE unread (host TEXT, name TEXT, kind INTEGER, PRIMARY KEY (host, name, kind)) WITHOUT ROWID;
     CREATE TABLE file (id INTEGER PRIMARY KEY, path TEXT);
     CREATE TABLE skip (host TEXT, kind INTEGER, count INTEGER, file INTEGER, line INTEGER, reason TEXT);
     CREATE TABLE warning (text TEXT UNIQUE, count INTEGER, file INTEGER, line INTEGER);";
@@ -261,8 +263,8 @@ impl Sink for Staging {
         }
         let json = match serde_json::to_string(&record) {
             Ok(json) if json.len() <= RECORD_BYTES_MAX => json,
-            Ok(_) => return self.skip(place, &host, kind, "it is larger than 1 MiB"),
-            Err(error) => return self.skip(place, &host, kind, &error.to_string()),
+            Ok(_) => return self.skip_of(place, owner, kind, "it is larger than 1 MiB"),
+            Err(error) => return self.skip_of(place, owner, kind, &error.to_string()),
         };
         let spot = self.spot(place)?;
         self.insert(id, spot, &record, &json)?;
@@ -280,12 +282,28 @@ impl Sink for Staging {
         kind: Kind,
         reason: &str,
     ) -> Result<(), Error> {
-        let host = prepared_host(host);
+        self.skip_of(place, &Owner::host(host), kind, reason)
+    }
+
+    fn skip_of(
+        &mut self,
+        place: Place<'_>,
+        owner: &Owner,
+        kind: Kind,
+        reason: &str,
+    ) -> Result<(), Error> {
+        let host = prepared_host(&owner.host);
         if !host.is_empty() && !self.is_wanted(&host, true) {
             return Ok(());
         }
         if self.counts.len() > COUNTS_MAX {
             return Err(Error::invalid(place, "the data names too many hosts"));
+        }
+        // One bad row must not make everybody receive their delivered messages again.
+        if kind != Kind::Offline || !owner.name.is_empty() || place.line == 0 {
+            let name = prepare_localpart(&owner.name).unwrap_or(owner.name.as_str().into());
+            let sql = "INSERT OR IGNORE INTO unread VALUES (?, ?, ?)";
+            self.run(sql, params![host, name, kind as u8])?;
         }
         let spot = self.spot(place)?;
         self.add_skip(&host, kind, spot, reason)

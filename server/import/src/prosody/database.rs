@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 use super::{At, Entry, Reader, scratch_error, stanzas, stores, time};
 use crate::dump::{Dump, Row};
 use crate::lua::Value;
-use crate::{Error, Kind, Place};
+use crate::{Error, Kind, Owner, Place};
 
 /// The rows of one user in one store, which are one Lua table.
 struct Table {
@@ -63,7 +63,8 @@ impl Reader<'_> {
                 Ok(value) => table.entries.push((Value::from(&*key), value)),
                 Err(reason) => {
                     let (place, kind) = (Place { file, line }, stores::kind(&table.store));
-                    self.sink.skip(place, &table.host, kind, &reason)?;
+                    let owner = Owner::account(&table.user, &table.host);
+                    self.sink.skip_of(place, &owner, kind, &reason)?;
                     // Without one of its rows, a disabled account might be enabled, or a private room open.
                     if matches!(kind, Kind::Account | Kind::Room) {
                         table.entries.insert(0, (Value::Nil, Value::Nil));

@@ -7,7 +7,7 @@ use eider_xmpp::datetime;
 
 use super::{At, Entry, Reader, stanzas, stores, string, time};
 use crate::lua::{self, Value};
-use crate::{Error, Kind, Place, Sink, files, values};
+use crate::{Error, Place, Sink, files, values};
 
 /// A directory with one file for each user, or the file of a host.
 pub(super) struct Store {
@@ -28,18 +28,18 @@ pub(super) fn stores(root: &Path, sink: &mut dyn Sink) -> Result<Vec<Store>, Err
             continue;
         }
         let host = decode(&name);
-        if !is_inside(root, &host_path, &host, sink)? {
+        if !is_inside(root, &host_path, &host, "", sink)? {
             continue;
         }
         for path in children(&host_path)? {
-            if !is_inside(root, &path, &host, sink)? {
-                continue;
-            }
             let is_directory = path.is_dir();
             let name = match is_directory {
                 true => decode(&file_name(&path)),
                 false => decode(&file_name(&path.with_extension(""))),
             };
+            if !is_inside(root, &path, &host, &name, sink)? {
+                continue;
+            }
             let store = |name, path| Store {
                 host: host.clone(),
                 name,
@@ -50,7 +50,7 @@ pub(super) fn stores(root: &Path, sink: &mut dyn Sink) -> Result<Vec<Store>, Err
             // Metronome has stores named `pep/USER` and `stanza_log/DATE`.
             if is_directory && matches!(&*name, "pep" | "stanza_log") {
                 for inner in children(&path)? {
-                    if inner.is_dir() && is_inside(root, &inner, &host, sink)? {
+                    if inner.is_dir() && is_inside(root, &inner, &host, &name, sink)? {
                         found.push(store(format!("{name}/{}", file_name(&inner)), inner));
                     }
                 }
@@ -61,12 +61,18 @@ pub(super) fn stores(root: &Path, sink: &mut dyn Sink) -> Result<Vec<Store>, Err
 }
 
 /// Reports a symbolic link that leads out of the data directory.
-fn is_inside(root: &Path, file: &Path, host: &str, sink: &mut dyn Sink) -> Result<bool, Error> {
+fn is_inside(
+    root: &Path,
+    file: &Path,
+    host: &str,
+    store: &str,
+    sink: &mut dyn Sink,
+) -> Result<bool, Error> {
     let Some(Err(error)) = file.is_symlink().then(|| files::inside(root, file)) else {
         return Ok(true);
     };
     let reason = format!("the link is not followed: {error}");
-    sink.skip(Place { file, line: 0 }, host, Kind::Other, &reason)?;
+    sink.skip(Place { file, line: 0 }, host, stores::kind(store), &reason)?;
     Ok(false)
 }
 
@@ -161,7 +167,7 @@ impl Reader<'_> {
                 };
                 if !self.is_wanted(at)?
                     || self.is_superseded(at)?
-                    || !is_inside(&self.root, file, at.host, self.sink)?
+                    || !is_inside(&self.root, file, at.host, at.store, self.sink)?
                 {
                     continue;
                 }

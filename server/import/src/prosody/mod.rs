@@ -181,7 +181,10 @@ impl Reader<'_> {
     }
 
     fn skip(&mut self, at: At<'_>, kind: Kind, reason: &str) -> Result<(), Error> {
-        self.sink.skip(at.place, at.host, kind, reason)
+        // Metronome has the user in the name of the store.
+        let user = at.store.strip_prefix("pep/").map(directory::decode);
+        let owner = Owner::account(user.as_deref().unwrap_or(at.user), at.host);
+        self.sink.skip_of(at.place, &owner, kind, reason)
     }
 
     /// Warns of the fields of a table that are not among the space-separated `known` ones.

@@ -163,6 +163,26 @@ impl Staging {
         Ok(missing)
     }
 
+    /// The kinds of which the source may have more for this owner than could be read. Earlier imports of them must stay.
+    pub fn unread_kinds(&self, owner: &Owner) -> Result<Vec<Kind>, Error> {
+        let sql = "SELECT DISTINCT kind FROM unread WHERE host IN (?, '') AND name IN (?, '') ORDER BY kind";
+        let mut query = self.db.prepare_cached(sql)?;
+        let mut kinds = Vec::new();
+        for kind in query.query_map([&owner.host, &owner.name], |row| row.get::<_, u8>(0))? {
+            let kind = Kind::ALL[usize::from(kind?)];
+            kinds.push(kind);
+            // Some sources store these together, or derive one from the other.
+            kinds.extend_from_slice(match kind {
+                Kind::Contact => &[Kind::Request],
+                Kind::Node => &[Kind::Item, Kind::VCard],
+                Kind::Item => &[Kind::VCard],
+                Kind::PrivacyList => &[Kind::Blocked],
+                _ => &[],
+            });
+        }
+        Ok(kinds)
+    }
+
     /// The number of enabled accounts of a host that have keys, but none for this hash.
     pub fn accounts_without(&self, host: &str, hash: Hash) -> Result<u64, Error> {
         let sql = "SELECT count(*) FROM owner WHERE host = ? AND hashes >> ? & 1 = 0";

@@ -155,3 +155,22 @@ fn keys_and_numbers_are_read_in_every_form() {
         [Some(4096), Some(4096), Some(4096), None, None, None]
     );
 }
+
+#[test]
+fn unreadable_data_protects_its_owner_or_else_the_host() {
+    let mut staging = Staging::new(None).unwrap();
+    let (file, host) = (Path::new("dump"), "example.org");
+    let place = Place { file, line: 1 };
+    staging
+        .skip_of(place, &Owner::account("Anna", host), Kind::Contact, "bad")
+        .unwrap();
+    staging.skip(place, host, Kind::Private, "bad").unwrap();
+    staging.skip(place, host, Kind::Offline, "bad").unwrap();
+    let unread = |name, host| staging.unread_kinds(&Owner::account(name, host)).unwrap();
+    assert_eq!(
+        unread("anna", host),
+        [Kind::Contact, Kind::Request, Kind::Private]
+    );
+    assert_eq!(unread("bert", host), [Kind::Private]);
+    assert_eq!(unread("anna", "example.com"), []);
+}

@@ -41,7 +41,7 @@ pub async fn check(job: Job<'_>, staging: &mut Staging) -> Result<MissingKinds, 
         if is_room {
             continue;
         }
-        let kinds = staging.missing_kinds(&domain)?;
+        let mut kinds = staging.missing_kinds(&domain)?;
         if !kinds.is_empty() {
             let labels: Vec<_> = kinds.iter().map(|kind| kind.label()).collect();
             let labels = labels.join(", no ");
@@ -53,6 +53,10 @@ pub async fn check(job: Job<'_>, staging: &mut Staging) -> Result<MissingKinds, 
             );
         }
         check_mechanisms(job, staging, &host).await?;
+        if kinds.contains(&Kind::Item) {
+            // Removing a node would remove its items.
+            kinds.push(Kind::Node);
+        }
         missing.insert(domain, kinds);
     }
     Ok(missing)

@@ -113,10 +113,9 @@ impl Sender<'_> {
     }
 
     async fn owner(&self, staged: &Staged, missing: &MissingKinds) -> Result<(), Failure> {
-        let keep = missing
-            .get(&staged.owner.host)
-            .map_or(&[][..], Vec::as_slice);
-        if staged.owner.name.is_empty() || self.batches(staged, keep).await? {
+        let mut keep = self.staging.borrow().unread_kinds(&staged.owner)?;
+        keep.extend(missing.get(&staged.owner.host).into_iter().flatten());
+        if staged.owner.name.is_empty() || self.batches(staged, &keep).await? {
             self.files_and_groups(staged).await?;
         }
         self.advance(OWNER_WEIGHT);
@@ -167,7 +166,9 @@ impl Sender<'_> {
 
     fn prepare(&self, owner: &Owner, account: &mut Account, origin: Origin) -> Result<(), Failure> {
         let derived = derive_keys(self.job.config, account, &address(owner));
+        let host = self.job.config.host(&owner.host);
         match derived {
+            _ if host.is_some_and(|host| host.is_from_source(&owner.name)) => {}
             _ if !account.keys.is_empty() => {}
             Ok(()) => self.staging.borrow_mut().remark(
                 origin,
