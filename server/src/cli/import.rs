@@ -72,7 +72,7 @@ impl From<Error> for Failure {
 /// Why the import stopped, or `Findings` if it skipped something.
 pub async fn run(global: &Global, import: Import) -> Result<(), Failure> {
     let (config, started) = (global.load_without_secrets()?, Instant::now());
-    let mut staging = read(global, &import, recognise(&import.path)?)?;
+    let mut staging = read(global, &config, &import, recognise(&import.path)?)?;
     let reading = started.elapsed();
     report::warnings(global, &staging)?;
     let target = Target::open(global, &config, import.dry_run).await?;
@@ -88,7 +88,12 @@ pub async fn run(global: &Global, import: Import) -> Result<(), Failure> {
 }
 
 /// Reads the whole source.
-fn read(global: &Global, import: &Import, recognised: Recognised) -> Result<Staging, Failure> {
+fn read(
+    global: &Global,
+    config: &Config,
+    import: &Import,
+    recognised: Recognised,
+) -> Result<Staging, Failure> {
     let Recognised {
         format,
         path,
@@ -119,6 +124,13 @@ fn read(global: &Global, import: &Import, recognised: Recognised) -> Result<Stag
             }
         });
         format.read(&source, &mut staging)?;
+        for host in config
+            .hosts
+            .iter()
+            .filter(|host| host.source.kind.is_some())
+        {
+            staging.add_missing_accounts(&host.name, &host.source.local_accounts)?;
+        }
         staging.finish()
     })?;
     if staging.records()? == 0 && staging.counts().is_empty() {

@@ -37,9 +37,13 @@ const DATABASES: [&str; 6] = [
     "metronome.sql.gz",
 ];
 
-/// Whether `path` looks like a data directory: it has a database, or a host with accounts or rooms.
+/// Whether `path` looks like a data directory: it has a database, or a host with accounts, rosters or rooms.
 pub fn is_directory(path: &Path) -> bool {
-    let has_store = |host: PathBuf| host.join("accounts").is_dir() || host.join("config").is_dir();
+    let has_store = |host: PathBuf| {
+        ["accounts", "roster", "config"]
+            .iter()
+            .any(|store| host.join(store).is_dir())
+    };
     let mut hosts = std::fs::read_dir(path).into_iter().flatten().flatten();
     DATABASES.iter().any(|name| path.join(name).exists())
         || hosts.any(|host| has_store(host.path()))

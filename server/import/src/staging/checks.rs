@@ -3,7 +3,7 @@
 use rusqlite::params;
 
 use super::{COUNTS_MAX, Staging};
-use crate::record::{Hash, Kind, Owner};
+use crate::record::{Account, Hash, Kind, Owner, Record};
 use crate::sink::Error;
 
 /// An export without any of these is probably incomplete.
@@ -56,6 +56,35 @@ pub struct Excess {
 }
 
 impl Staging {
+    /// Adds an account for each user of `host` who has data but no account, except the `local` ones. This is for hosts whose
+    /// users are in LDAP or another account source, and comes before [`Staging::finish`].
+    pub fn add_missing_accounts(&mut self, host: &str, local: &[String]) -> Result<(), Error> {
+        // An unreadable account may be a disabled one.
+        let sql = "SELECT id, name, file, line, min(seq) FROM record CROSS JOIN owner ON id = owner
+            WHERE host = ?1 AND NOT is_room AND head IS NULL AND name != ''
+            AND name NOT IN (SELECT name FROM unread WHERE host = ?1 AND kind = ?2) GROUP BY id";
+        let account = Record::Account(Account::default());
+        let json = serde_json::to_string(&account)?;
+        self.run(
+            &format!("CREATE TABLE headless AS {sql}"),
+            params![host, Kind::Account as u8],
+        )?;
+        let mut query = self
+            .db
+            .prepare("SELECT id, name, file, line FROM headless")?;
+        for row in query.query_map([], |row| <(i64, String, i64, i64)>::try_from(row))? {
+            let (id, name, file, line) = row?;
+            if !local.contains(&name) {
+                self.insert(id, (file, line), &account, &json)?;
+                self.run(
+                    "UPDATE owner SET head = last_insert_rowid() WHERE id = ?",
+                    [id],
+                )?;
+            }
+        }
+        self.run("DROP TABLE headless", [])
+    }
+
     /// Ends the reading: drops repeated records, and skips those of owners that are missing, invalid or ambiguous.
     pub fn finish(&mut self) -> Result<(), Error> {
         self.db.execute_batch(FINISH)?;

@@ -174,3 +174,40 @@ fn unreadable_data_protects_its_owner_or_else_the_host() {
     assert_eq!(unread("bert", host), [Kind::Private]);
     assert_eq!(unread("anna", "example.com"), []);
 }
+
+#[test]
+fn users_of_an_account_source_need_no_account() {
+    let mut staging = Staging::new(None).unwrap();
+    let (file, host) = (Path::new("dump"), "example.org");
+    let place = Place { file, line: 1 };
+    for (name, host) in [
+        ("anna", host),
+        ("bot", host),
+        ("damaged", host),
+        ("bert", "example.com"),
+    ] {
+        staging
+            .record(place, &Owner::account(name, host), message("a", 1))
+            .unwrap();
+    }
+    staging
+        .skip_of(
+            place,
+            &Owner::account("damaged", host),
+            Kind::Account,
+            "bad",
+        )
+        .unwrap();
+    staging
+        .add_missing_accounts(host, &["bot".to_owned()])
+        .unwrap();
+    staging.add_missing_accounts("example.net", &[]).unwrap();
+    staging.finish().unwrap();
+    let owners = staging.owners(None, 5).unwrap();
+    assert_eq!((owners.len(), &*owners[0].owner.name), (1, "anna"));
+    let mut cursor = Cursor::new(&owners[0], Kind::Account..=Kind::Offline);
+    assert_eq!(
+        staging.batch(&mut cursor).unwrap().0,
+        [account(&[]), message("a", 1)]
+    );
+}
