@@ -6,6 +6,7 @@
 
 mod accounts;
 mod archives;
+mod circles;
 mod database;
 mod directory;
 mod metronome;
@@ -76,6 +77,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         has_vcard: HashSet::new(),
         open_profile_nodes: HashSet::new(),
         senders: HashMap::new(),
+        circles: HashMap::new(),
     };
     if let Some(dump) = &database {
         reader.database_tables(dump)?;
@@ -167,6 +169,8 @@ struct Reader<'a> {
     /// The PEP nodes that anybody may read, of those that a vCard is made from.
     open_profile_nodes: HashSet<(Owner, String)>,
     senders: HashMap<Owner, rooms::Senders>,
+    /// The names of Snikket's circles, by host and id.
+    circles: HashMap<Owner, String>,
 }
 
 impl Reader<'_> {

@@ -5,13 +5,14 @@ use crate::lua::Value;
 use crate::{Error, Kind};
 
 /// Caches, indexes and the state of sessions, which nobody misses.
-const INTERNAL: &str = "archive_cleanup accounts_cleanup bob_cache cron csi_config muc_log_cleanup offline_cleanup persistent
-    push_account_list skeletons smacks_h stanza_log_metada stanza_log_metadata state upload_stats vcard_hash";
+const INTERNAL: &str = "archive_cleanup accounts_cleanup audit_status bob_cache cron csi_config muc_log_cleanup offline_cleanup
+    persistent push_account_list server_presence skeletons smacks_h stanza_log_metada stanza_log_metadata state
+    update_notifications upload_stats vcard_hash";
 
 /// Data that administrators set again and that clients renew by themselves. Leaving it out is a warning, not a skip.
 const REPLACEABLE: &str = "account_details account_flags account_roles audit auth_tokens clients cloud_notify fast_tokens
-    group_info group_memberships groups invite_token invites_bootstrap invites_tracking lastlog lastlog2 push push2 redirects
-    roles tombstones update_notifications";
+    firewall_marks gdpr hashes invite_api_keys invite_token invites_bootstrap invites_tracking lastlog lastlog2 push
+    push2_registrations redirects roles tombstones whitelisted_md";
 
 /// What a store holds. [`Kind::Other`] if it is not imported.
 pub(super) fn kind(store: &str) -> Kind {
@@ -28,6 +29,7 @@ pub(super) fn kind(store: &str) -> Kind {
         "archive" | "archive2" | "archiving" | "muc_log" => Kind::Archived,
         "offline" => Kind::Offline,
         "uploads" | "http_upload" => Kind::Upload,
+        "group_info" | "groups" => Kind::Group,
         "pep" => Kind::Node,
         _ if store.starts_with("pep/") => Kind::Node,
         _ if store.starts_with("pep_") => Kind::Item,
@@ -71,6 +73,11 @@ impl Reader<'_> {
             (Kind::PrivacyList, _) => self.privacy(at, table),
             (Kind::ArchivePreferences, _) => self.preferences(at, table.metadata(), table),
             (Kind::LastActivity, _) => self.last_activity(at, table),
+            (Kind::Group, _) if at.store == "groups" => self.circle_members(at, table),
+            (Kind::Group, _) => {
+                self.circle(at, table);
+                Ok(())
+            }
             (Kind::Room, _) => self.room(at, table),
             (Kind::Archived, Some(_)) => self.metronome_room_log(at, table),
             (Kind::Archived, None) if at.store == "archiving" => self.metronome_archive(at, table),

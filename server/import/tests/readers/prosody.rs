@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use eider_import::{Collected, Kind, Source, prosody};
+use eider_import::{Collected, Kind, Record, Source, prosody};
 
 const ROMEO: &str = "romeo@example.org";
 
@@ -216,4 +216,35 @@ fn the_placeholder_of_mod_bookmarks_is_left_out() {
         "return { ['storage:bookmarks'] = { config = { persist_items = false } }, older = true }";
     let found = read(directory("nodes", &[("~/pep/romeo.dat", nodes)]));
     assert_has(&found, ROMEO, Kind::Node, "node: \"older\"");
+}
+
+#[test]
+fn snikkets_circles_become_groups_and_its_state_is_no_skip() {
+    let found = read(directory(
+        "snikket",
+        &[
+            ("~/audit_status.dat", "return { status = 'started' }"),
+            ("~/push2_registrations/romeo.dat", "return {}"),
+            ("~/invite_api_keys.dat", "return {}"),
+            ("~/group_info/default.dat", "return { name = 'All' }"),
+            ("~/group_info/a.dat", "return { name = 'Family' }"),
+            ("~/group_info/b.dat", "return { name = 'Family' }"),
+            ("~/groups/default.dat", "return { romeo = {}, juliet = {} }"),
+            ("~/groups/a.dat", "return { romeo = {} }"),
+            ("~/groups/b.dat", "return { juliet = {} }"),
+        ],
+    ));
+    assert_skips(&found, &[]);
+    let group = |name: &str, members: &[&str]| Record::Group {
+        name: name.to_owned(),
+        members: members.iter().map(|name| (*name).to_owned()).collect(),
+    };
+    assert_eq!(
+        found.of("example.org", Kind::Group),
+        [
+            &group("Family (a)", &["romeo"]),
+            &group("Family (b)", &["juliet"]),
+            &group("All", &["romeo", "juliet"])
+        ]
+    );
 }

@@ -1,0 +1,33 @@
+//! Reads Snikket's circles (`mod_groups_internal`) as shared groups. A circle's id stands where the user usually does.
+
+use super::{At, Reader};
+use crate::lua::Value;
+use crate::{Error, Kind, Owner, Record};
+
+impl Reader<'_> {
+    /// `group_info` has the name.
+    pub(super) fn circle(&mut self, at: At<'_>, table: &Value) {
+        let name = table.get("name").text().unwrap_or(at.user);
+        self.circles.insert(at.account(), name.to_owned());
+    }
+
+    /// `groups` has an entry for each member.
+    pub(super) fn circle_members(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
+        let members = table.named().map(|(name, _)| name.into_owned()).collect();
+        let Some(name) = self.circles.get(&at.account()) else {
+            return self.skip(at, Kind::Group, "the data has no such circle");
+        };
+        // Two circles may have one name. As one group, their members would see each other.
+        let others = self.circles.iter();
+        let namesakes = others.filter(|(other, taken)| other.host == at.host && *taken == name);
+        let name = match namesakes.count() {
+            1 => name.clone(),
+            _ => format!("{name} ({})", at.user),
+        };
+        (self.sink).record(
+            at.place,
+            &Owner::host(at.host),
+            Record::Group { name, members },
+        )
+    }
+}
