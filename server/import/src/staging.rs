@@ -7,7 +7,7 @@ mod checks;
 mod report;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use eider_xmpp::jid::{prepare_domain, prepare_localpart};
@@ -79,6 +79,13 @@ fn fingerprint(text: &str) -> i64 {
 /// An invalid name stays as it is: no host has it, so its data is reported.
 fn prepared_host(host: &str) -> String {
     prepare_domain(host).map_or_else(|_| host.to_owned(), String::from)
+}
+
+/// Sets the directory of all temporary SQLite files of this process. No database may be open yet.
+pub fn set_directory(directory: &Path) -> Result<(), Error> {
+    let (db, name) = (Connection::open_in_memory()?, directory.to_string_lossy());
+    let set = db.pragma_update(None, "temp_store_directory", &*name);
+    set.map_err(|error| Error::Sink(format!("{name}: {error}")))
 }
 
 impl Staging {

@@ -6,14 +6,15 @@ mod report;
 mod send;
 mod target;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use clap::Args;
 use eider_import::format::{Recognised, recognise};
-use eider_import::staging::Staging;
+use eider_import::staging::{self, Staging};
 use eider_import::{Error, Source};
+use rustix::fs::{Access, access};
 
 use self::target::Target;
 use super::progress_bar::ProgressBar;
@@ -41,11 +42,11 @@ pub struct Import {
     /// Also import accounts and rooms that were imported before and have been removed since
     #[arg(long)]
     recreate: bool,
-    /// ejabberd's directory of uploaded files (`docroot`)
+    /// The old server's directory of uploaded files, such as ejabberd's `docroot`
     #[arg(long, value_name = "DIRECTORY")]
     uploads: Option<PathBuf>,
-    /// The URL of those files (`get_url` or `put_url`), if its path is not /upload
-    #[arg(long, value_name = "URL", requires = "uploads")]
+    /// How the URLs of uploaded files start, if their path is not the old server's default
+    #[arg(long, value_name = "URL")]
     upload_url: Option<String>,
 }
 
@@ -60,7 +61,7 @@ impl From<Error> for Failure {
                 .hint("nothing was imported; correct this, and run the same command again"),
             Error::HostNeeded => Failure::usage(what),
             Error::Sink(_) => Failure::new(FailureKind::Failed, what).hint(
-                "free some space in $TMPDIR (by default /var/tmp) or set it to another directory, and run the same command again",
+                "set TMPDIR to a writable directory with enough free space, and run the same command again",
             ),
         }
     }
@@ -72,6 +73,7 @@ impl From<Error> for Failure {
 /// Why the import stopped, or `Findings` if it skipped something.
 pub async fn run(global: &Global, import: Import) -> Result<(), Failure> {
     let (config, started) = (global.load_without_secrets()?, Instant::now());
+    staging::set_directory(&temporary_directory(&config))?;
     let mut staging = read(global, &config, &import, recognise(&import.path)?)?;
     let reading = started.elapsed();
     report::warnings(global, &staging)?;
@@ -85,6 +87,16 @@ pub async fn run(global: &Global, import: Import) -> Result<(), Failure> {
     let removed = job.run(&mut staging, reading).await;
     target.close().await;
     report::finish(global, &staging, import.dry_run, removed?)
+}
+
+/// A container may have no writable directory but its volume.
+fn temporary_directory(config: &Config) -> PathBuf {
+    if let Some(named) = std::env::var_os("TMPDIR").filter(|named| !named.is_empty()) {
+        return named.into();
+    }
+    let mut usual = ["/var/tmp", "/tmp"].into_iter().map(Path::new);
+    let writable = usual.find(|path| access(*path, Access::WRITE_OK).is_ok());
+    writable.unwrap_or(&config.data_directory).to_owned()
 }
 
 /// Reads the whole source.
