@@ -218,6 +218,49 @@ fn accounts_that_cannot_log_in_are_announced() -> Result<()> {
 }
 
 #[test]
+fn users_of_an_account_source_need_no_account_row() -> Result<()> {
+    let hosts = "hosts = [{ name = 'localhost', source = { kind = 'command', command.program = ['false'] } }]";
+    let server = Server::plan(Kind::Eider, hosts)?;
+    let dump = r#"INSERT INTO prosody (host, "user", store, key, type, value)
+        VALUES ('localhost', 'anna', 'roster', 'bert@localhost', 'json', '{"subscription":"both"}');
+"#;
+    let report = import(&server, dump, &[])?;
+    ensure!(report.code == Some(0), "{report:?}");
+    ensure!(contacts(&server, "anna")? == ["bert"]);
+    Ok(())
+}
+
+#[test]
+fn an_unreadable_row_removes_nothing() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let row = |user: &str, rest: &str| {
+        format!(
+            "INSERT INTO prosody (host, \"user\", store, key, type, value) VALUES ('localhost', '{user}', {rest});\n"
+        )
+    };
+    let contact = |user, name: &str, json: &str| {
+        row(
+            user,
+            &format!("'roster', '{name}@localhost', 'json', '{json}'"),
+        )
+    };
+    let both = r#"{"subscription":"both"}"#;
+    let accounts =
+        ["anna", "bert"].map(|user| row(user, "'accounts', 'password', 'string', 'pencil'"));
+    let always = accounts.concat() + &contact("bert", "anna", both);
+    let first = [
+        always.clone(),
+        contact("anna", "bert", both),
+        contact("bert", "carl", both),
+    ];
+    import(&server, &first.concat(), &[])?;
+    let report = import(&server, &(always + &contact("anna", "bert", "{")), &[])?;
+    ensure!(report.code == Some(8), "{report:?}");
+    ensure!(contacts(&server, "anna")? == ["bert"] && contacts(&server, "bert")? == ["anna"]);
+    Ok(())
+}
+
+#[test]
 fn a_killed_import_continues() -> Result<()> {
     let server = Server::plan(Kind::Eider, "")?;
     // Creates the database, so that it can be watched.
