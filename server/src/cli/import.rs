@@ -25,6 +25,8 @@ use crate::config::Config;
 
 /// The time between two updates of the progress bar while the source is read.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
+/// Added to the scheduling priority of the thread that reads the source.
+const NICENESS: i32 = 10;
 
 #[derive(Debug, Args)]
 pub struct Import {
@@ -72,6 +74,8 @@ impl From<Error> for Failure {
 /// # Errors
 /// Why the import stopped, or `Findings` if it skipped something.
 pub async fn run(global: &Global, import: Import) -> Result<(), Failure> {
+    // The old server or Eider may be serving users on this machine. If the system refuses, the import still works.
+    let _ = rustix::process::nice(NICENESS);
     let (config, started) = (global.load_without_secrets()?, Instant::now());
     staging::set_directory(&temporary_directory(&config))?;
     let mut staging = read(global, &config, &import, recognise(&import.path)?)?;

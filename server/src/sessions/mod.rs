@@ -308,6 +308,11 @@ impl Sessions {
         all
     }
 
+    /// Whether no account is online. Unlike [`Sessions::count`], it does not visit every account.
+    pub fn is_empty(&self) -> bool {
+        (self.shards.iter()).all(|shard| shard.lock().entries.is_empty())
+    }
+
     /// The number of sessions.
     pub fn count(&self) -> usize {
         self.shards

@@ -5,6 +5,7 @@
 //! for its debt; clients recognise it in the archive by its stanza-id.
 
 use std::collections::{BTreeMap, HashSet};
+use std::time::{Duration, Instant};
 
 use eider_import::record::Message;
 use eider_storage::{
@@ -23,14 +24,17 @@ use super::owner::{Owner, Values};
 use crate::account::message::kind;
 use crate::admin::operations::import::ImportOutcome;
 use crate::clock;
-use crate::config::Engine;
 use crate::muc::importing::Speakers;
 use crate::sessions::ledger::Holders;
 
 /// The limit on an old id.
 const ID_BYTES_MAX: usize = 256;
-/// Rows per transaction on a running server with SQLite, whose only writer also commits the messages of its users.
-const SHARED_WRITER_ROWS: usize = 64;
+/// While users are online, messages are stored in steps of this many, so that theirs wait for little.
+const STEP_ROWS: usize = 32;
+/// After a step, the import pauses for this many times as long as the step has taken.
+const PAUSE_FACTOR: u32 = 3;
+/// A batch holds up the move of its slot, so its pauses must not add up to long.
+const PAUSE_MAX: Duration = Duration::from_millis(15);
 
 /// A message from the old server.
 pub(super) struct Old<'a> {
@@ -196,15 +200,13 @@ pub(super) async fn store(
         return Ok(());
     }
     owner.is_changed = true;
-    let is_shared = owner.context.commands.live.is_some()
-        && matches!(owner.config.storage.engine, Engine::Sqlite);
-    let step = if is_shared {
-        SHARED_WRITER_ROWS
-    } else {
-        messages.len()
-    };
-    for some in messages.chunks(step) {
+    if owner.accounts.sessions.is_empty() {
+        return store_new(owner, &messages, outcome).await;
+    }
+    for some in messages.chunks(STEP_ROWS) {
+        let began = Instant::now();
         store_new(owner, some, outcome).await?;
+        tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
     }
     Ok(())
 }

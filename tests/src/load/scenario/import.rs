@@ -30,6 +30,10 @@ const CHAT_RATE: u32 = 1_000;
 const WINDOW: Duration = Duration::from_secs(5);
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
 const SOURCE: &str = "export.xml";
+const IMPORT: [&str; 3] = ["import", SOURCE, "--withdraw-mechanisms"];
+/// SCRAM-SHA-1 keys, as most old servers have them. Nobody logs in with them.
+const KEYS: &str =
+    "scram:6dlGYMOdZcOPutkcNY8U2g7vK9Y=,D+CSWLOshSulAsxiupA+qs2/fTE=,QSXCR+Q6sek8bf92,4096";
 
 /// Imports into a stopped and into a running server, on each engine.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
@@ -65,13 +69,13 @@ async fn stopped(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     let mut small = Server::start(Kind::Eider, run.site, &plan).await?;
     small.stop().await?;
     write_source(small.directory(), messages / 10)?;
-    let (_, tenth) = timed(spawn(run, &small, &["import", SOURCE])?).await?;
+    let (_, tenth) = timed(spawn(run, &small, &IMPORT)?).await?;
     drop(small);
 
     let mut server = Server::start(Kind::Eider, run.site, &plan).await?;
     server.stop().await?;
     write_source(server.directory(), messages)?;
-    let (import, memory) = timed(spawn(run, &server, &["import", SOURCE])?).await?;
+    let (import, memory) = timed(spawn(run, &server, &IMPORT)?).await?;
     let storage = match engine {
         Engine::Sqlite => "engine = 'sqlite'".to_owned(),
         Engine::Postgres => format!(
@@ -113,7 +117,7 @@ async fn running(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     let connections = clients.login_all(0..plan.accounts, 8, Wishes::ALL, LOGIN_TIMEOUT);
     let mut chat = Chat::begin(&clients, 0, connections.await?, Pace::Rate(CHAT_RATE))?;
     sleep(run.options.timing().0).await;
-    let mut import = spawn(run, &server, &["import", SOURCE])?;
+    let mut import = spawn(run, &server, &IMPORT)?;
     let (mut with, mut without, mut windows) = (0.0_f64, 0.0_f64, 0);
     while windows == 0 || import.try_wait()?.is_none() {
         with = with.max(p99(&mut chat, &mut server).await?);
@@ -172,7 +176,7 @@ fn write_source(directory: &Path, messages: u32) -> Result<()> {
     for account in 0..messages.div_ceil(MESSAGES_PER_ACCOUNT) {
         writeln!(
             out,
-            "<user name='old{account}' password='pencil'><archive xmlns='urn:xmpp:pie:0#mam'>"
+            "<user name='old{account}' password='{KEYS}'><archive xmlns='urn:xmpp:pie:0#mam'>"
         )?;
         let first = account * MESSAGES_PER_ACCOUNT;
         for number in first..messages.min(first + MESSAGES_PER_ACCOUNT) {
