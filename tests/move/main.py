@@ -9,6 +9,7 @@ from pathlib import Path
 import ejabberd
 import out
 import prosody
+from kills import KILLS_PER_IMPORT, import_with_kills
 from servers import NEW_ADDRESS, OLD_ADDRESS, Domain, Eider, Source
 from steps import step
 from users import NAMES, Users
@@ -24,15 +25,16 @@ SOURCES: dict[str, type[Source]] = {
     "ejabberd-mariadb": ejabberd.Mariadb,
 }
 SHORT = ["prosody-files", "ejabberd-mnesia"]
-KILLS_PER_IMPORT = 10
-# Enough for an import to be killed between two batches.
-BULK_MESSAGES = 2000
+# Before each import. With fewer, it can end before its last kill.
+BULK = 600
 
 
-def import_into(eider: Eider, arguments: list[str | Path], chance: random.Random | None) -> None:
+def import_into(eider: Eider, arguments: list[str | Path], chance: random.Random | None, running: bool) -> None:
     """The import's exit code says that nothing was skipped."""
     if chance:
-        eider.kill_import(arguments, KILLS_PER_IMPORT, chance)
+        return import_with_kills(eider, arguments, chance, running)
+    if running:
+        eider.start()
     eider.run("import", *arguments)
 
 
@@ -42,16 +44,15 @@ async def move(name: str, source: Source, eider: Eider, chance: random.Random | 
     users = Users(domain.certificate)
     with step(f"{name}: clients fill the old server"):
         source.start(NAMES)
-        await users.fill(BULK_MESSAGES if chance else 0)
+        await users.fill(BULK if chance else 0)
     with step(f"{name}: import while it runs, and before Eider has ever run"):
-        import_into(eider, source.export(), chance)
+        import_into(eider, source.export(), chance, running=False)
     with step(f"{name}: the users go on, and it stops"):
         await users.go_on()
         before = await users.leave()
         arguments = source.stop_and_export()
     with step(f"{name}: import again, into a running Eider"):
-        eider.start()
-        import_into(eider, arguments, chance)
+        import_into(eider, arguments, chance, running=True)
     with step(f"{name}: the clients find everything, with the same ids"):
         domain.point_to(NEW_ADDRESS)
         await users.come_back(before)

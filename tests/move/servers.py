@@ -1,10 +1,7 @@
 """The domain that moves, what every old server must provide, and Eider."""
 
-import random
 import shutil
-import signal
 import subprocess
-import time
 from abc import ABC, abstractmethod
 from pathlib import Path
 
@@ -103,6 +100,7 @@ class Eider(Server):
     def __init__(self, directory: Path, domain: Domain, binary: Path) -> None:
         super().__init__(directory, domain)
         self.command: list[str | Path] = [binary, "--config", directory / "eider.toml"]
+        self.database, self.import_log = directory / "data/eider.sqlite", directory / "import.log"
         web = ", ".join(f'{{ address = "{NEW_ADDRESS}", port = {port} }}' for port in WEB_PORTS)
         (directory / "eider.toml").write_text(
             f'data_directory = "{directory}/data"\n[[hosts]]\nname = "{DOMAIN}"\n'
@@ -120,23 +118,3 @@ class Eider(Server):
 
     def run(self, *arguments: str | Path) -> str:
         return run(*self.command, *arguments)
-
-    def kill_import(self, arguments: list[str | Path], times: int, chance: random.Random) -> None:
-        """Kills the import at random moments, each later than the one before, so that they spread over its work."""
-        began = time.monotonic()
-        self.run("import", "--dry-run", *arguments)
-        # A dry run only reads, and writing takes at least as long again.
-        longest = 2 * (time.monotonic() - began)
-        moments = sorted((chance.random() for _ in range(times)), reverse=True)
-        while moments:
-            with open(self.directory / "killed.log", "ab") as log:
-                process = subprocess.Popen([*self.command, "import", *arguments], stdout=log, stderr=log)
-            try:
-                process.wait(moments[-1] * longest)
-            except subprocess.TimeoutExpired:
-                process.kill()
-            if process.wait() == -signal.SIGKILL:
-                moments.pop()
-            else:
-                assert process.returncode == 0, (self.directory / "killed.log").read_text()
-                longest *= 0.7

@@ -17,7 +17,11 @@ ROOM = f"garden@{ROOMS}"
 # Characters that every dump format has to escape in some way.
 AWKWARD = "Grüße 🌹 'single' \"double\" back\\slash \\n <&> ]]>;\n\ttab -- end"
 AVATAR = b"\x89PNG\r\n\x1a\n" + bytes(range(256))
+# An import sends batches of a limited size, so a few long messages give it many.
+PADDING = "x" * 8000
 FILE = bytes(range(256)) * 40
+# The messages that Eider sends to a client that joins a room.
+HISTORY = 50
 PUBSUB, BOOKMARKS, OMEMO = "http://jabber.org/protocol/pubsub", "urn:xmpp:bookmarks:1", "eu.siacs.conversations.axolotl"
 ROOM_OPTIONS = {"roomname": "Capulet's Gärten 🌹", "roomdesc": 'behind the "wall"', "persistentroom": True,
                 "membersonly": True, "publicroom": False, "whois": "anyone"}  # fmt: skip
@@ -38,10 +42,10 @@ async def items(client: Client, owner: Client, node: str) -> Any:
     return {item.get("id"): [tree(child) for child in item] for item in result.iter(f"{{{PUBSUB}}}item")}
 
 
-async def archive(client: Client, room: str | None = None) -> list[tuple[str, str, str, str]]:
+async def archive(client: Client, room: str | None = None, page: int = 5) -> list[tuple[str, str, str, str]]:
     """Id, time in seconds, sender and body of each message. Small pages make the server resolve the ids."""
     found = []
-    async for message in client["xep_0313"].iterate(jid=room and JID(room), rsm={"max": 5}):
+    async for message in client["xep_0313"].iterate(jid=room and JID(room), rsm={"max": page}):
         result = message["mam_result"]
         stanza, time = result["forwarded"]["stanza"], result["forwarded"]["delay"]["stamp"]
         if stanza["body"]:
@@ -58,7 +62,8 @@ class Users:
         self.romeo, self.juliet, self.paris = self.everyone
 
     async def fill(self, bulk: int) -> None:
-        """Before the first import. `bulk` is the number of additional messages."""
+        """Before the first import. `bulk` is the number of additional messages, both now and in `go_on`."""
+        self.bulk, self.page = bulk, 50 if bulk else 5
         for client in self.everyone:
             await client.log_in()
         await self.add_contacts()
@@ -68,11 +73,24 @@ class Users:
         self.url = await romeo["xep_0363"].upload_file(
             "a rosé.bin", len(FILE), "application/octet-stream", input_file=io.BytesIO(FILE), timeout=TIMEOUT
         )
-        for number, text in enumerate([AWKWARD, self.url, "yes", *(f"line {n}" for n in range(4 + bulk))]):
+        for number, text in enumerate([AWKWARD, self.url, "yes", *(f"line {n}" for n in range(4))]):
             await (say(juliet, romeo, text) if number % 2 else say(romeo, juliet, text))
+        await self.add_bulk("early")
         await self.juliet_leaves()
         romeo.send_message(juliet.bare, "read before the move", mtype="chat")
         await romeo.flush()
+
+    async def add_bulk(self, name: str) -> None:
+        """Work for an import that is killed: messages, and a quarter as many contacts and room messages."""
+        romeo, juliet = self.romeo, self.juliet
+        for number in range(self.bulk):
+            romeo.received.clear()
+            juliet.received.clear()
+            text = f"{name} {number} {PADDING}"
+            await (say(juliet, romeo, text) if number % 2 else say(romeo, juliet, text))
+            if number % 4 == 0:
+                await say(romeo, romeo, f"in the room: {text}", room=True)
+                await self.set_contact(f"{name}{number}@example.net", f"name='Guest {number}'")
 
     async def add_contacts(self) -> None:
         romeo, juliet, paris = self.everyone
@@ -143,6 +161,7 @@ class Users:
         romeo, juliet = self.romeo, self.juliet
         await juliet.log_in()
         await juliet.expect_body("read before the move")
+        await self.add_bulk("late")
         await say(juliet, romeo, "after the first import")
         await say(romeo, romeo, "in the room after the first import", room=True)
         await self.set_name("Romeo Montague")
@@ -192,7 +211,8 @@ class Users:
         seen["block list"] = sorted(item.get("jid", "") for item in blocked[0])
         preferences = await romeo.ask("get", "<prefs xmlns='urn:xmpp:mam:2'/>")
         seen["never archived"] = [jid.text for jid in preferences[0].iterfind("{*}never/{*}jid")]
-        seen["romeo's archive"], seen["juliet's archive"] = await archive(romeo), await archive(juliet)
+        for client in (romeo, juliet):
+            seen[f"{client.user}'s archive"] = await archive(client, page=self.page)
         return seen | await self.look_at_room() | {"upload": self.download()}
 
     async def look_at_room(self) -> dict[str, Any]:
@@ -201,7 +221,7 @@ class Users:
         seen = {"room options": {name: values[f"muc#roomconfig_{name}"] for name in ROOM_OPTIONS}}
         for affiliation in ("owner", "member", "outcast"):
             seen[f"room {affiliation}s"] = sorted(map(str, await rooms.get_affiliation_list(ROOM, affiliation)))
-        return seen | {"room archive": await archive(self.romeo, ROOM)}
+        return seen | {"room archive": await archive(self.romeo, ROOM, self.page)}
 
     def download(self) -> bytes:
         secure = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.certificate))
@@ -217,6 +237,9 @@ class Users:
         empty = [name for name, value in seen.items() if not value]
         assert not empty, f"the old server has no {empty}"
         assert seen["upload"] == FILE and seen["room options"] == ROOM_OPTIONS, seen["room options"]
+        assert seen["vCard"] == ["Romeo Montague", "Rómeo"], seen["vCard"]
+        lengths = [len(seen[name]) for name in ("romeo's archive", "juliet's archive", "room archive")]
+        assert lengths == [11 + 2 * self.bulk, 11 + 2 * self.bulk, 8 + self.bulk // 2], lengths
         for client in self.everyone:
             await client.log_out()
         return seen
@@ -226,7 +249,12 @@ class Users:
             await client.log_in(available=False)
         after = await self.look()
         changed = [f"{name}:\n  {before[name]}\n  {after[name]}" for name in before if before[name] != after[name]]
-        assert not changed, "the move has changed " + "\n".join(changed)
+        assert not changed, "the move has changed " + "\n".join(changed).replace(PADDING, "...")
+        # Older clients read their bookmarks from private XML.
+        old = await self.romeo.ask(
+            "get", "<query xmlns='jabber:iq:private'><storage xmlns='storage:bookmarks'/></query>"
+        )
+        assert sorted(room.get("jid", "") for room in old[0][0]) == sorted(before["bookmarks"])
 
     async def receive_what_waits(self, before: dict[str, Any]) -> None:
         romeo, juliet, paris = self.everyone
@@ -241,6 +269,7 @@ class Users:
         messages = [one for one in juliet.received if one.name == "message" and one["body"]]
         bodies = [message["body"] for message in messages]
         assert bodies == ["waiting in the clear", juliet["xep_0384"].fallback_message, "welcome"], bodies
+        assert sum(one["type"] == "subscribe" for one in juliet.received) == 1, juliet.received
         ids = [entry[0] for entry in before["juliet's archive"][-2:]]
         assert [message["stanza_id"]["id"] for message in messages[:2]] == ids, (messages, ids)
         await self.send_encrypted(juliet, romeo, "an answer in secret")
@@ -249,12 +278,12 @@ class Users:
     async def meet_again(self, before: dict[str, Any]) -> None:
         _, subject, _, history = await self.join(self.juliet)
         assert subject["subject"] == "Tonight's 🌙", subject
-        assert [one["body"] for one in history] == [entry[3] for entry in before["room archive"]], history
+        assert [one["body"] for one in history] == [entry[3] for entry in before["room archive"][-HISTORY:]], history
         await self.join(self.romeo)
         await say(self.romeo, self.juliet, "in the room after the move", room=True)
         for name, now in (
-            ("room archive", await archive(self.romeo, ROOM)),
-            ("juliet's archive", await archive(self.juliet)),
+            ("room archive", await archive(self.romeo, ROOM, self.page)),
+            ("juliet's archive", await archive(self.juliet, page=self.page)),
         ):
             assert now[: len(before[name])] == before[name] and len(now) > len(before[name]), (name, now)
             assert max(Counter(entry[0] for entry in now).values()) == 1, (name, now)
