@@ -111,7 +111,7 @@ impl Reader<'_> {
                 Some((user, domain)) if domain == host => members.push(user.to_owned()),
                 _ => {
                     let reason = format!("{jid} in the group {id} is not an account of its host");
-                    self.settle(host, Kind::Group, Err(reason.into()))?;
+                    self.settle(&Owner::host(host), Kind::Group, Err(reason.into()))?;
                 }
             }
         }

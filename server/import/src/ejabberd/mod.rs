@@ -121,20 +121,27 @@ impl<'a> Reader<'a> {
             _ if name.starts_with("privacy") => self.hold_privacy(row),
             _ => self.hold_contact(row),
         };
-        let host = self.host(row).unwrap_or_default();
-        self.settle(host, table.kind, outcome)
+        if outcome.is_ok() {
+            return Ok(());
+        }
+        let user = optional(row, "username").unwrap_or_default();
+        let owner = match user.split_once('@') {
+            Some((name, service)) => Owner::room(name, service),
+            None => Owner::account(user, self.host(row).unwrap_or_default()),
+        };
+        self.settle(&owner, table.kind, outcome)
     }
 
     /// Reports the row if it was skipped.
-    fn settle(&mut self, host: &str, kind: Kind, outcome: Outcome) -> Result<(), Error> {
+    fn settle(&mut self, owner: &Owner, kind: Kind, outcome: Outcome) -> Result<(), Error> {
         match outcome {
             Ok(()) => Ok(()),
-            Err(Failure::Skipped(reason)) => self.sink.skip(self.place(), host, kind, &reason),
+            Err(Failure::Skipped(reason)) => self.sink.skip_of(self.place(), owner, kind, &reason),
             Err(Failure::Fatal(error)) => Err(error),
         }
     }
 
-    /// Converts each held row of a table. The first value of those rows is their host.
+    /// Converts each held row of a table. Their first values are the owner's host and name.
     fn each_held(
         &mut self,
         table: &str,
@@ -145,8 +152,8 @@ impl<'a> Reader<'a> {
         held.each(table, None, &mut |row| {
             self.line = row.line;
             let outcome = convert(self, &row);
-            let [host] = row.values();
-            self.settle(host, kind, outcome)
+            let [host, name] = row.values();
+            self.settle(&Owner::account(name, host), kind, outcome)
         })
     }
 

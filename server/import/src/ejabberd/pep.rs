@@ -42,13 +42,14 @@ impl Reader<'_> {
             self.line = row.line;
             let nodes = held.with_key("pubsub_node", &row.key)?;
             let [host, user, node] = nodes.first().map_or([""; 3], HeldRow::values);
+            let owner = Owner::account(user, host);
             let outcome = match user {
                 _ if nodes.is_empty() => Err("its node is missing".into()),
                 // Its node has been reported.
                 "" => Ok(()),
-                _ => self.item(&row, &Owner::account(user, host), node),
+                _ => self.item(&row, &owner, node),
             };
-            self.settle(host, Kind::Item, outcome)
+            self.settle(&owner, Kind::Item, outcome)
         })
     }
 

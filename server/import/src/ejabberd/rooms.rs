@@ -98,7 +98,7 @@ impl Reader<'_> {
         let affiliations = options.property("affiliations");
         for entry in affiliations.map(Term::elements).unwrap_or_default() {
             let outcome = self.affiliation(&owner, entry);
-            self.settle(service, Kind::Affiliation, outcome)?;
+            self.settle(&owner, Kind::Affiliation, outcome)?;
         }
         let vcard = options.property("vcard").and_then(Term::text);
         let outcome = match vcard
@@ -114,7 +114,7 @@ impl Reader<'_> {
             Some(Err(reason)) => Err(reason.into()),
             None => Ok(()),
         };
-        Ok(self.settle(service, Kind::VCard, outcome)?)
+        Ok(self.settle(&owner, Kind::VCard, outcome)?)
     }
 
     /// `{Address, Affiliation}` or `{Address, {Affiliation, Reason}}`.

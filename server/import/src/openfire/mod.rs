@@ -120,7 +120,14 @@ impl<'a> Reader<'a> {
                 Err(Failure::Skip(_)) if self.host.is_empty() => {}
                 Err(Failure::Skip(reason)) => {
                     let kind = tables::find(row.table()).map_or(Kind::Other, |table| table.kind);
-                    self.skip(kind, &reason)?;
+                    // For nodes and items, `serviceID` is an account's address or the name of a service.
+                    let column = match kind {
+                        Kind::Node | Kind::Item => "serviceid",
+                        _ => "username",
+                    };
+                    let name = optional(&row, column).unwrap_or_default();
+                    let owner = Owner::account(name.split('@').next().unwrap_or(name), &self.host);
+                    self.sink.skip_of(self.place(), &owner, kind, &reason)?;
                 }
                 Err(Failure::Fatal(error)) => return Err(error),
             }

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use eider_import::ejabberd::{compressed, read};
-use eider_import::record::{Account, Contact, Hash, Kind, Message, Record};
-use eider_import::{Collected, Error, Source};
+use eider_import::record::{Account, Contact, Hash, Kind, Message, Owner, Record};
+use eider_import::{Collected, Error, Place, Sink, Source};
 use eider_xmpp::Element;
 
 const ANNA: &str = "anna@example.org";
@@ -351,4 +351,29 @@ fn uploads_belong_to_the_account_of_their_directory() {
             "{found:?}"
         );
     }
+}
+
+#[test]
+fn a_skip_names_its_owner() {
+    struct Owners(Vec<String>);
+    impl Sink for Owners {
+        fn record(&mut self, _: Place<'_>, _: &Owner, _: Record) -> Result<(), Error> {
+            Ok(())
+        }
+        fn skip(&mut self, _: Place<'_>, _: &str, _: Kind, reason: &str) -> Result<(), Error> {
+            panic!("no owner: {reason}")
+        }
+        fn skip_of(&mut self, _: Place<'_>, of: &Owner, _: Kind, _: &str) -> Result<(), Error> {
+            self.0.push(format!("{}@{}", of.name, of.host));
+            Ok(())
+        }
+        fn warn(&mut self, _: Place<'_>, _: &str) -> Result<(), Error> {
+            Ok(())
+        }
+    }
+    let rows = "insert into vcard(username, vcard) values ('anna', '<');
+        insert into rosterusers(username, jid, subscription) values ('ben', 'a@x', '?');";
+    let mut owners = Owners(Vec::new());
+    read(&source("owners", rows), &mut owners).unwrap();
+    assert_eq!(owners.0, [ANNA, "ben@example.org"]);
 }
