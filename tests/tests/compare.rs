@@ -70,7 +70,7 @@ async fn two_runs_share_accounts_and_a_page() -> Result<()> {
     assert!(!std::fs::read_to_string(&path)?.contains("<body>psst"));
     let text = serde_json::to_string(&reports)?;
     assert!(text.contains("mechanism='PLAIN'>[removed]") && text.contains("<body>psst"));
-    assert!(!text.contains("mistakable"));
+    assert!(!text.contains("mistakable") && !text.contains("bad-request"));
     assert!(!text.contains(&BASE64.encode(format!("\0one\0{PASSWORD}"))));
 
     let mut two = Client::log_in(Way::Direct, &server, ("two", PASSWORD), "desk").await?;
@@ -101,6 +101,10 @@ fn only_scripts_known_to_be_harmless_are_played() -> Result<()> {
     for (step, block) in [
         ("sends 1000 times", message),
         ("trickles", message),
+        (
+            "gets",
+            "<iq type='error'><error><bad-request/></error></iq>",
+        ),
         ("sends", "<message to='{a}'>"),
         ("sends", "<message>{repeat 99999 x}</message>"),
         ("sends", "<message to='anna@{host}'/>"),

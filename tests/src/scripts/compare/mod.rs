@@ -75,6 +75,7 @@ pub async fn run(options: &Options) -> Result<bool> {
     let filters = &options.filters;
     scripts
         .retain(|script| filters.is_empty() || filters.iter().any(|one| script.name.contains(one)));
+    scripts.iter_mut().for_each(rules::remove_invalid_requests);
     let remote = Remote::discover(host, accounts, options).await?;
     reset::begin(&remote, &rules).await?;
     let label = options.label.as_ref().unwrap_or(&remote.software);

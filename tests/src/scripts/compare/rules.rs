@@ -130,6 +130,30 @@ pub(super) fn is_sending(step: &Step) -> bool {
     step.words.get(1).is_some_and(|word| word == "sends")
 }
 
+/// Whether a step names an error that answers invalid input.
+fn is_about_invalid_input(step: &Step) -> bool {
+    let mut texts = step.words.iter().chain([&step.body]);
+    texts.any(|text| text.contains("bad-request") || text.contains("jid-malformed"))
+}
+
+/// Removes each invalid request together with its refusal. A row of a table is about that request alone, so it is left out whole.
+pub fn remove_invalid_requests(script: &mut Script) {
+    if script.name.contains(':') {
+        return;
+    }
+    let is_one_request = |step: &mut Step| {
+        is_sending(step) && xml::parse_all(&step.body).is_ok_and(|stanzas| stanzas.len() == 1)
+    };
+    let mut kept = Vec::new();
+    for step in script.steps.drain(..) {
+        let is_refusal = !is_sending(&step) && is_about_invalid_input(&step);
+        if !is_refusal || kept.pop_if(is_one_request).is_none() {
+            kept.push(step);
+        }
+    }
+    script.steps = kept;
+}
+
 /// What a case needs that only a server started by the tests has.
 fn needs_harness(script: &Script) -> Option<&'static str> {
     if !script.servers.is_empty() {
@@ -156,6 +180,7 @@ fn needs_harness(script: &Script) -> Option<&'static str> {
 fn risk(step: &Step) -> Option<&'static str> {
     let words: Vec<&str> = step.words.iter().map(String::as_str).collect();
     match words.as_slice() {
+        _ if is_about_invalid_input(step) => Some("Sends bad input."),
         [_, "sends"] => risk_in(&step.body),
         [_, "sends", times, "times"] if is_at_most(times, MOST_TIMES) => risk_in(&step.body),
         [_, "sends", ..] => Some("Floods the server."),
