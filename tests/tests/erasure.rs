@@ -80,6 +80,8 @@ async fn an_erased_account_stays_erased_after_a_restore() -> Result<()> {
     );
     refused(&server, &format!("{restore}.none"), "--erased-accounts").await?;
     run(&server, &restore, "").await?;
+    let export = format!("export {}", server.directory.join("export").display());
+    refused(&server, &export, "erased accounts").await?;
     server.run()?;
     logged(&server, AGAIN, 1).await?;
     let left = run(&server, "user list --names", "").await?;

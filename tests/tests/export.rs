@@ -8,6 +8,7 @@ use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::{Client, Way};
 use eider_tests::scripts::run::PASSWORD;
 
+use crate::commands::refused;
 use crate::pages::{act, log_in};
 
 /// More than fit into one page of the archive, and into one chunk of a download.
@@ -46,6 +47,7 @@ async fn an_export_is_private_audited_and_the_same_without_a_server() -> Result<
     run(&server, &["user", "disable", "cleo@localhost"]).await?;
     let [all, one] = ["all", "one"].map(|name| server.directory.join(name));
     let [all_text, one_text] = [&all, &one].map(|path| path.to_string_lossy().into_owned());
+    refused(&server, "export anna@localhost", "add the directory").await?;
     let printed = run(&server, &["export", &all_text]).await?;
     assert!(printed.contains("accounts: 3"), "{printed}");
     let file = all.join("localhost/bert.xml");

@@ -203,6 +203,12 @@ async fn returned(
     Ok(all)
 }
 
+/// Whether a restore has brought back accounts that have not been erased again yet.
+pub(super) async fn has_returned(storage: &dyn Storage, config: &Config) -> Result<bool, Failure> {
+    let due = list::read(storage, true).await?;
+    Ok(!returned(storage, config, &due).await?.is_empty())
+}
+
 /// Disables the accounts that a restore has brought back. A server calls this before it accepts connections, because erasing them
 /// needs the keeper and the rooms, and can take long.
 pub async fn disable_returned(storage: &dyn Storage, config: &Config) {

@@ -34,6 +34,12 @@ enum Layout {
 /// # Errors
 /// If it was not written, or something was left out.
 pub async fn run(global: &Global, export: Export) -> Result<(), Failure> {
+    let name = export.directory.to_string_lossy();
+    if export.only.is_none() && name.contains(['.', '@']) && !name.contains('/') && name != "." {
+        let what = format!("{name} looks like a host or an account, and not like a directory");
+        let hint = format!("add the directory, or export everything with `eider export ./{name}`");
+        return Err(Failure::usage(what).hint(hint));
+    }
     let directory = std::path::absolute(&export.directory).map_err(|error| {
         let what = format!("{}: {error}", export.directory.display());
         Failure::new(FailureKind::Usage, what)

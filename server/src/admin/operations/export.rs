@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation};
 use crate::account::changes;
+use crate::admin::erasure;
 use crate::admin::protocol::{Failure, FailureKind, Reply};
 use crate::export::directory::{Selection, create_directory};
 use crate::export::{Error, Export, Reader};
@@ -41,6 +42,11 @@ impl Operation for ExportWrite {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let selection = select(context, self.only.as_deref()).await?;
+        if erasure::has_returned(context.storage(), &context.config).await? {
+            let what = "a restore has brought back erased accounts";
+            let hint = "start the server, and wait until it has erased them again";
+            return Err(Failure::new(FailureKind::Failed, what).hint(hint));
+        }
         let directory = self.directory.as_path();
         prepare(directory).await?;
         let reader = match self.for_prosody {
