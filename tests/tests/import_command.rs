@@ -261,6 +261,21 @@ fn an_unreadable_row_removes_nothing() -> Result<()> {
 }
 
 #[test]
+fn recreating_an_account_reports_the_subscriptions_that_ended_with_it() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let whole = document(&[user("anna", &["bert"], 0), user("bert", &["anna"], 0)]);
+    import(&server, &whole, &[])?;
+    server.run()?;
+    server.told(&["user", "remove", "anna@localhost"])?;
+    let report = import(&server, &whole, &["--recreate"])?;
+    ensure!(
+        report.code == Some(8) && report.counts("contact") == [1, 0, 1],
+        "{report:?}"
+    );
+    Ok(())
+}
+
+#[test]
 fn a_killed_import_continues() -> Result<()> {
     let server = Server::plan(Kind::Eider, "")?;
     // Creates the database, so that it can be watched.

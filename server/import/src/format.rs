@@ -103,7 +103,7 @@ pub fn recognise(path: &Path) -> Result<Recognised, Error> {
                 "this is a Mnesia database; export it with `ejabberdctl export2sql HOST FILE`",
             )),
             _ => Err(refused(
-                "this directory holds neither Prosody's data nor XEP-0227 files",
+                "this directory holds neither Prosody's data nor XEP-0227 files; Prosody's is the directory above those of its hosts",
             )),
         };
     }
@@ -118,7 +118,7 @@ pub fn recognise(path: &Path) -> Result<Recognised, Error> {
         return found(Format::Xep0227, metadata.len());
     } else if !dump::is_dump(path) {
         return Err(refused(
-            "this is not an SQL dump, an SQLite database or an XEP-0227 file",
+            "this is not an SQL dump, an SQLite database or an XEP-0227 file; for Prosody, name its data directory",
         ));
     }
     let table = Dump::open(path)?.find_table(&TABLES.map(|(name, _)| name))?;

@@ -107,7 +107,11 @@ async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool
         value.text.as_deref(),
         mark.get(..DIGEST_BYTES).unwrap_or_default(),
     );
-    if digest_of(text) == imported {
+    // Removing an account ends its affiliations and the subscriptions to it. They are reported, because restoring them could
+    // also undo what a user has revoked.
+    let may_have_ended =
+        owner.is_recreating && matches!(value.key, Key::Contact(_) | Key::Affiliation(_));
+    if digest_of(text) == imported && !may_have_ended {
         return Ok(false);
     }
     let current = owner.get(&value.key).await?;
@@ -117,11 +121,11 @@ async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool
     // An interrupted import may have stored keys with another salt, and not their mark.
     let is_ours = value.key == Key::Credentials && owner.is_unfinished;
     if digest_of(current.as_deref()) != imported && !is_ours {
-        return Err(
-            "it was set or changed on Eider, which keeps its own version"
-                .to_owned()
-                .into(),
-        );
+        let reason = match value.key {
+            Key::Credentials => "its password was set or changed on Eider, which keeps that one",
+            _ => "it was set or changed on Eider, which keeps its own version",
+        };
+        return Err(reason.to_owned().into());
     }
     owner.put(&value.key, text, value.at).await?;
     Ok(true)

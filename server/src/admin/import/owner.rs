@@ -45,6 +45,8 @@ pub(super) struct Owner<'a> {
     pub values: Values,
     /// Whether an import has created it, and has not yet stored a whole batch for it.
     pub is_unfinished: bool,
+    /// Whether the command was given `--recreate`.
+    pub is_recreating: bool,
     /// Whether anything was written.
     pub is_changed: bool,
 }
@@ -220,6 +222,7 @@ impl<'a> Owner<'a> {
             id,
             values,
             is_unfinished,
+            is_recreating: batch.recreate,
             is_changed: is_unfinished,
         })
     }

@@ -81,7 +81,7 @@ async fn host_of(
             "{name} is not a host of this server; add it with `eider host add {name}`"
         )),
         Some(host) if is_room && host.rooms_domain() != domain => Err(format!(
-            "the rooms of {name} are at {}; set its rooms.label to \"{label}\"",
+            "the rooms of {name} are at {}; set its rooms.label to \"{label}\", and reload a running server",
             host.rooms_domain()
         )),
         Some(host) => Ok(host),
