@@ -1,4 +1,4 @@
-//! `eider import`: its time against that of `eider storage copy`, its memory, and the latency of chat beside it.
+//! `eider import`: its time against that of `eider storage copy`, its memory, and the latency of archived chat beside it.
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
@@ -15,7 +15,7 @@ use crate::harness;
 use crate::load::client::Wishes;
 use crate::load::measure::Subject;
 use crate::load::report::Row;
-use crate::load::server::{Engine, HOST, Kind, Plan, Server};
+use crate::load::server::{Archive, Engine, HOST, Kind, Plan, Server};
 
 /// Ends the name of the row that compares the two times.
 pub const TIME_RATIO: &str = "import against storage copy";
@@ -109,6 +109,7 @@ async fn stopped(run: &mut Run<'_>, engine: Engine) -> Result<()> {
 async fn running(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     let plan = Plan {
         engine,
+        archive: Archive::On,
         ..Plan::accounts(2 * run.options.pairs)
     };
     let mut server = Server::start(Kind::Eider, run.site, &plan).await?;
@@ -198,5 +199,6 @@ fn write_source(directory: &Path, messages: u32) -> Result<()> {
         writeln!(out, "</archive></user>")?;
     }
     writeln!(out, "</host></server-data>")?;
-    Ok(out.flush()?)
+    // Otherwise the kernel would write it during the measurement.
+    Ok(out.into_inner()?.sync_all()?)
 }
