@@ -12,28 +12,32 @@ use super::send::{OWNERS_PER_PAGE, derive_keys};
 use crate::admin::protocol::Failure;
 use crate::cli::output;
 
-/// Rough costs on a small server with SQLite. A record's space beyond its own size goes to indexes and to search.
+/// Rough costs on a small server with SQLite and no users online. A record's space beyond its own size goes to indexes and to search.
 const SECONDS_PER_BATCH: f64 = 0.005;
-const SECONDS_PER_RECORD: f64 = 0.000_1;
+const SECONDS_PER_MESSAGE: f64 = 0.000_02;
+const SECONDS_PER_VALUE: f64 = 0.000_1;
 const FILE_BYTES_PER_SECOND: f64 = 50e6;
 const BYTES_PER_RECORD: u64 = 200;
 
 /// Counts every record as imported, and prints the estimate. `reading` is the time that reading the source took.
 pub fn print(job: Job<'_>, staging: &mut Staging, reading: Duration) -> Result<(), Failure> {
-    let (mut batches, mut records, mut bytes, mut file_bytes) = (0_u64, 0_u64, 0_u64, 0_u64);
+    let (mut storing, mut bytes, mut file_bytes) = (0.0, 0_u64, 0_u64);
     let mut page = staging.owners(None, OWNERS_PER_PAGE)?;
     while !page.is_empty() {
         for staged in &page {
             let mut cursor = Cursor::new(staged, Kind::Account..=Kind::Group);
             while !cursor.is_done() {
                 let (batch, origins) = staging.batch(&mut cursor)?;
-                batches += 1;
+                storing += SECONDS_PER_BATCH;
                 for (record, origin) in batch.iter().zip(origins) {
-                    if let Record::Upload(upload) = record {
-                        batches += 1;
-                        file_bytes = file_bytes.saturating_add(upload.size);
-                    }
-                    records += 1;
+                    storing += match record {
+                        Record::Archived(_) | Record::Offline(_) => SECONDS_PER_MESSAGE,
+                        Record::Upload(upload) => {
+                            file_bytes = file_bytes.saturating_add(upload.size);
+                            SECONDS_PER_BATCH
+                        }
+                        _ => SECONDS_PER_VALUE,
+                    };
                     bytes += origin.bytes as u64 + BYTES_PER_RECORD;
                     staging.settle(&staged.owner, origin, Fate::Imported)?;
                 }
@@ -43,8 +47,7 @@ pub fn print(job: Job<'_>, staging: &mut Staging, reading: Duration) -> Result<(
     }
     let seconds = reading.as_secs_f64()
         + staging.passwords()? as f64 * seconds_per_password(job)
-        + batches as f64 * SECONDS_PER_BATCH
-        + records as f64 * SECONDS_PER_RECORD
+        + storing
         + file_bytes as f64 / FILE_BYTES_PER_SECOND;
     let seconds = seconds.ceil() as u64;
     if job.global.json {
@@ -53,7 +56,7 @@ pub fn print(job: Job<'_>, staging: &mut Staging, reading: Duration) -> Result<(
         );
     } else {
         output::line(format_args!(
-            "The import will take about {}, and needs about {} in the database and {} for uploaded files.",
+            "The import will take about {} with no users online, and needs about {} in the database and {} for uploaded files.",
             output::seconds(seconds),
             output::bytes(bytes),
             output::bytes(file_bytes)
