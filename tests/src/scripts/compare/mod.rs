@@ -14,6 +14,11 @@ use page::{Case, Outcome, Report};
 use remote::Remote;
 use rules::Rules;
 use std::path::PathBuf;
+use std::time::Duration;
+use tokio::time::{Instant, sleep_until};
+
+/// Each case logs in several times, and servers limit that. Eider's default is 600 logins per account and minute.
+const CASE_INTERVAL: Duration = Duration::from_millis(600);
 
 /// Plays the harmless protocol scripts against an XMPP server of your own, and writes the results as one HTML page.
 #[derive(Debug, Parser)]
@@ -82,7 +87,7 @@ pub async fn run(options: &Options) -> Result<bool> {
     let mut report = Report::new(label, host, remote.features.iter().cloned().collect());
     // A page that cannot be written should fail now, not after the run.
     page::write(&options.output, &reports)?;
-    let mut ended = Ok(());
+    let (mut ended, mut next_case) = (Ok(()), Instant::now());
     for script in &scripts {
         if let Some((outcome, reason)) = rules
             .excludes(script)
@@ -91,6 +96,8 @@ pub async fn run(options: &Options) -> Result<bool> {
             report.cases.push(Case::new(&script.name, outcome, reason));
             continue;
         }
+        sleep_until(next_case).await;
+        next_case = Instant::now() + CASE_INTERVAL;
         let (case, cleaned) = play::case(script, &remote, &rules).await;
         println!(
             "{:<15} {} ({} ms)",
