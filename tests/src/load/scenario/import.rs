@@ -21,13 +21,14 @@ use crate::load::server::{Archive, Engine, HOST, Kind, Plan, Server};
 pub const TIME_RATIO: &str = "import against storage copy";
 /// Ends the name of the row that compares the memory with that for a tenth of the messages.
 pub const MEMORY_RATIO: &str = "memory against a tenth";
-/// Ends the name of the row that compares the highest p99 of chat during an import with the highest in as long a time after it.
+/// Ends the name of the row that compares the p99 of chat during an import with that before it. Each is a median of windows.
 pub const LATENCY_RATIO: &str = "p99 with import against without";
 
 const MESSAGES_PER_ACCOUNT: u32 = 1_000;
 /// Messages per second beside the import.
 const CHAT_RATE: u32 = 1_000;
 const WINDOW: Duration = Duration::from_secs(5);
+const BASELINE_WINDOWS: usize = 5;
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
 const SOURCE: &str = "export.xml";
 const IMPORT: [&str; 3] = ["import", SOURCE, "--withdraw-mechanisms"];
@@ -118,18 +119,24 @@ async fn running(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     let connections = clients.login_all(0..plan.accounts, 8, Wishes::ALL, LOGIN_TIMEOUT);
     let mut chat = Chat::begin(&clients, 0, connections.await?, Pace::Rate(CHAT_RATE))?;
     sleep(run.options.timing().0).await;
+    // Before the import, because the database does maintenance after it.
+    let (mut without, mut with) = (Vec::new(), Vec::new());
+    for _ in 0..BASELINE_WINDOWS {
+        without.push(p99(&mut chat, &mut server).await?);
+    }
     let mut import = spawn(run, &server, &IMPORT)?;
-    let (mut with, mut without, mut windows) = (0.0_f64, 0.0_f64, 0);
-    while windows == 0 || import.try_wait()?.is_none() {
-        with = with.max(p99(&mut chat, &mut server).await?);
-        windows += 1;
+    while with.is_empty() || import.try_wait()?.is_none() {
+        with.push(p99(&mut chat, &mut server).await?);
     }
     timed(import).await?;
-    for _ in 0..windows {
-        without = without.max(p99(&mut chat, &mut server).await?);
-    }
-    report(run, engine, "p99 with import", with, "ms");
-    report(run, engine, "p99 without import", without, "ms");
+    let [without, with] = [("without", without), ("with", with)].map(|(name, mut all)| {
+        all.sort_by(f64::total_cmp);
+        let (median, highest) = (all[all.len() / 2], all[all.len() - 1]);
+        report(run, engine, &format!("p99 {name} import"), median, "ms");
+        let name = format!("highest p99 {name} import");
+        report(run, engine, &name, highest, "ms");
+        median
+    });
     report(run, engine, LATENCY_RATIO, with / without, "times");
     Ok(())
 }
