@@ -64,6 +64,10 @@ async fn store(
         rows: places(first, history),
         first_message: block * BLOCK_MESSAGES,
     };
+    // Whoever takes the search index's pending list over the limit merges all of it. With a lower limit, that is the import, and
+    // not the archive writer with everybody's messages behind it.
+    let sql = "SET LOCAL gin_pending_list_limit = '1MB'";
+    lease.execute(sqlx::query(sql)).await?;
     if let Some((sql, arguments)) = statement::build(history, &places, &Cleared::default())? {
         lease
             .execute(sqlx::query_with(AssertSqlSafe(sql), arguments))
