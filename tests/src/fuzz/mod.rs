@@ -6,7 +6,7 @@
 pub mod cost;
 mod dump;
 mod ejabberd;
-mod mutate;
+pub(crate) mod mutate;
 mod targets;
 mod xep0227;
 

@@ -122,6 +122,8 @@ struct Process {
     environment: Vec<(&'static str, String)>,
     /// Whether it is of the older version.
     older: bool,
+    /// The binary that it runs instead of the one under test.
+    binary: Option<PathBuf>,
 }
 
 impl Server {
@@ -299,7 +301,10 @@ impl Server {
 
     /// The program with this server's configuration, where that runs.
     fn eider(&self, process: &Process) -> Result<Command> {
-        let program = program(process.older)?.into_os_string();
+        let named = process.binary.clone();
+        let program = named
+            .map_or_else(|| program(process.older), Ok)?
+            .into_os_string();
         let mut words = self.within.iter().map(OsString::from).chain([program]);
         let mut command = isolated(words.next().context("no program")?);
         command.args(words).arg("--config").arg(self.config_file());
@@ -432,6 +437,11 @@ impl Server {
     /// Has the environment of runs from the next on say this too.
     pub fn environment(&self, variables: Vec<(&'static str, String)>) {
         self.process().environment.extend(variables);
+    }
+
+    /// Uses this binary for later starts and commands.
+    pub fn use_binary(&self, binary: &Path) {
+        self.process().binary = Some(binary.to_owned());
     }
 
     /// Where there is an older version, the next start is of the other one.

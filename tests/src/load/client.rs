@@ -13,6 +13,8 @@ use super::connection::{Connection, Endpoint, Management, connect};
 use super::scram::{Exchange, Hash, KeyCache};
 use super::wire::{attribute, contains, text_after};
 
+const RESOURCE: &str = "load";
+
 /// What a client does once it is logged in.
 #[derive(Debug, Clone, Copy)]
 pub struct Wishes {
@@ -58,12 +60,25 @@ impl Clients {
     /// Logs in, binds, asks for the roster and becomes available.
     pub async fn login(&self, index: u32, wishes: Wishes) -> Result<Connection> {
         let (mut connection, features) = self.authenticate(index).await?;
-        self.bind(&mut connection, &features, wishes).await?;
+        self.bind(&mut connection, &features, RESOURCE, wishes)
+            .await?;
+        Ok(connection)
+    }
+
+    /// Logs in as clients do today, with any localpart and resource.
+    pub async fn login_as(&self, name: &str, resource: &str) -> Result<Connection> {
+        let (mut connection, features) = self.authenticate_as(0, name).await?;
+        self.bind(&mut connection, &features, resource, Wishes::ALL)
+            .await?;
         Ok(connection)
     }
 
     /// Up to the features after SASL.
     pub async fn authenticate(&self, index: u32) -> Result<(Connection, Vec<u8>)> {
+        self.authenticate_as(index, &localpart(index)).await
+    }
+
+    async fn authenticate_as(&self, index: u32, name: &str) -> Result<(Connection, Vec<u8>)> {
         let host = &self.endpoint.host;
         let mut connection = connect(&self.endpoint, index).await?;
         let features = connection.open(host).await?;
@@ -73,7 +88,7 @@ impl Clients {
             .find(|h| contains(&features, &format!(">{}<", h.mechanism())));
         let hash =
             hash.with_context(|| format!("no SCRAM in {}", String::from_utf8_lossy(&features)))?;
-        let (exchange, first) = Exchange::begin(hash, &localpart(index))?;
+        let (exchange, first) = Exchange::begin(hash, name)?;
         let mechanism = hash.mechanism();
         connection.push(&format!(
             "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='{mechanism}'>{first}</auth>"
@@ -98,12 +113,13 @@ impl Clients {
         &self,
         connection: &mut Connection,
         features: &[u8],
+        resource: &str,
         wishes: Wishes,
     ) -> Result<()> {
-        connection.push(
+        connection.push(&format!(
             "<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'>\
-             <resource>load</resource></bind></iq>",
-        );
+             <resource>{resource}</resource></bind></iq>"
+        ));
         let bound = connection.answer().await?;
         ensure!(
             attribute(&bound, "type") == Some("result"),
@@ -153,7 +169,8 @@ impl Clients {
                 return Ok((connection, true));
             }
         }
-        self.bind(&mut connection, &features, Wishes::ALL).await?;
+        self.bind(&mut connection, &features, RESOURCE, Wishes::ALL)
+            .await?;
         Ok((connection, false))
     }
 

@@ -9,7 +9,7 @@ use super::scenario::hop::AT_HOME;
 use super::scenario::idle::BY_WEBSOCKET;
 use super::scenario::ready::{READY, RESIDENT, with_rooms};
 use super::scenario::{
-    console, federation, file_proxy, homes, import, pubsub, reconnect, restore, room,
+    console, federation, file_proxy, homes, import, pubsub, reconnect, restore, room, space,
 };
 use super::server::Engine;
 
@@ -161,6 +161,9 @@ fn ratios(found: &mut Found<'_>, value: Figure) {
             (console::CHAT_RATIO, 1.05),
             (console::PAGE_RATIO, 1.5),
             (restore::RATIO, 3.0),
+            (space::STORED_RATIO, 0.5),
+            (space::STORED_RATIO, 2.0 / 3.0),
+            (space::QUERY_RATIO, 1.1),
             (import::TIME_RATIO, 2.0),
             (import::MEMORY_RATIO, 1.1),
             (import::LATENCY_RATIO, 1.5),

@@ -101,6 +101,8 @@ pub enum Scenario {
     Console,
     /// The time of a restore against that of the backup.
     Restore,
+    /// Database bytes per plain and OMEMO message on three members, messages per PostgreSQL core, and archive queries.
+    Space,
     /// The time and memory of an import, and chat beside it.
     Import,
     /// Chat while a member joins, and while the members' store makes snapshots.
@@ -192,6 +194,9 @@ pub struct RunOptions {
     /// Messages in the database that is backed up and restored.
     #[arg(long, default_value_t = 1_000_000)]
     pub backup_messages: u32,
+    /// Messages of each kind whose database space is measured.
+    #[arg(long, default_value_t = 30_000)]
+    pub space_messages: u32,
     /// Messages that are imported.
     #[arg(long, default_value_t = 1_000_000)]
     pub import_messages: u32,

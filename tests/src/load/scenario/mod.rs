@@ -25,6 +25,7 @@ pub mod ready;
 pub mod reconnect;
 pub mod restore;
 pub mod room;
+pub mod space;
 pub mod storm;
 pub mod web;
 
@@ -76,6 +77,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Console => console::measure(run).await,
         Scenario::Import => import::measure(run).await,
         Scenario::Restore => restore::measure(run).await,
+        Scenario::Space => space::measure(run).await,
         Scenario::Disturbed => disturbed::measure(run).await,
     }
 }
