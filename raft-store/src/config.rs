@@ -10,7 +10,7 @@ use crate::disk::Disk;
 use crate::entry::MemberInfo;
 use crate::founding::FoundingRecord;
 use crate::gate::Tasks;
-use crate::limits::Limits;
+use crate::limits::{LEASE, Limits};
 use crate::membership::Rules;
 use crate::observe::Observer;
 use crate::random::Random;
@@ -32,6 +32,9 @@ pub struct Settings {
     pub limits: Limits,
     /// When members become voters, and are replaced and removed. The leader's are what counts.
     pub rules: Rules,
+    /// After so much silence this member may be declared dead. Members may differ. Below [`LEASE`], its lease is
+    /// [`crate::Lease::Suspended`] while renewals are late; from there on, the lease alone counts.
+    pub failure_timeout: Duration,
     /// Of this member alone.
     pub watches: HubLimits,
     /// Length of a segment file of the log in bytes; one frame is at most 4 MiB and a quarter of it.
@@ -65,6 +68,7 @@ impl Settings {
             may_found: true,
             limits: Limits::format_1(),
             rules: Rules::default(),
+            failure_timeout: LEASE,
             watches: HubLimits::default(),
             segment_bytes: 64 << 20,
             tail_cache_bytes: 32 << 20,

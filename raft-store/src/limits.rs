@@ -75,6 +75,10 @@ pub const LEASE: Duration = Duration::from_secs(6);
 /// What a holder takes off its lease and the leader adds to it: each has twice what two clocks may drift apart in that
 /// time (2 × 1 %), and the rest is for a task that runs late.
 pub const LEASE_MARGIN: Duration = Duration::from_millis(500);
+/// The shortest [`crate::Settings::failure_timeout`].
+pub const FAILURE_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+/// A run with a failure timeout suspends its lease so much before that timeout is over.
+pub const SUSPEND_EARLY: Duration = Duration::from_secs(1);
 
 /// One frame between members, its head of six bytes included.
 pub const FRAME_BYTES: usize = 1024 * 1024;

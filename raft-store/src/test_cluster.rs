@@ -50,6 +50,8 @@ struct Inner {
     forwards: u64,
     /// So many forwards are served, and the sender is told that it is refused; later ones are not sent.
     refused: Option<u64>,
+    /// Of the members that are opened from now on.
+    failure_timeouts: BTreeMap<MemberId, Duration>,
 }
 
 impl Fabric {
@@ -65,6 +67,21 @@ impl Fabric {
         for other in others {
             inner.cut.extend([(member, other), (other, member)]);
         }
+    }
+
+    /// Gives the next runs of a member this setting.
+    pub(crate) fn set_failure_timeout(&self, member: MemberId, time: Duration) {
+        self.0.lock().failure_timeouts.insert(member, time);
+    }
+
+    /// What a member is opened with.
+    fn settings(&self, member: MemberId) -> Settings {
+        let mut settings = Settings::new("member");
+        settings.segment_bytes = 1 << 20;
+        if let Some(time) = self.0.lock().failure_timeouts.get(&member) {
+            settings.failure_timeout = *time;
+        }
+        settings
     }
 
     pub(crate) fn heal(&self) {
@@ -228,9 +245,8 @@ impl Member {
         let gate = Gate::new(Box::new(Seeded::new(random.u64(), "gate")));
         let tasks = Tasks::gated(gate.clone());
         let parts = parts(&disk, rate_ppm, random.clone(), tasks);
-        let mut settings = Settings::new("member");
-        settings.segment_bytes = 1 << 20;
         let id = MemberId(id);
+        let settings = fabric.settings(id);
         let nonce = BootNonce(random.u64());
         let waiters = Waiters::new(nonce, &Limits::format_1());
         let begun = has_log(&disk);
@@ -264,7 +280,7 @@ impl Member {
             disk,
             gate,
             hand_over: HandOver::new(core.clone(), queue.clone()),
-            leases: Leases::new(core.clone(), waiters.clone(), queue.clone()),
+            leases: Leases::new(core.clone(), waiters.clone(), queue.clone(), &settings),
             core,
             waiters,
             queue,

@@ -243,6 +243,11 @@ async fn random_faults(seed: u64) -> (usize, usize) {
     let rates: Vec<_> = (0..3 + 2 * random.below(2))
         .map(|_| (random.below(3) as i32 - 1) * 10_000)
         .collect();
+    if seed % 2 == 1 {
+        for (id, time) in [(1, 3_000), (2, 2_000), (4, 5_000)] {
+            fabric.set_failure_timeout(MemberId(id), ms(time));
+        }
+    }
     let mut members = cluster(&fabric, &rates).await;
     let (mut lost, mut terms) = (0, BTreeSet::new());
     for _ in 0..20 {
@@ -310,4 +315,93 @@ async fn a_run_that_catches_up_for_long_is_not_declared_dead() {
     pass(&members, 3_000).await;
     assert!(joins.lease().is_held());
     assert_eq!(live(&members[0]), BTreeSet::from([1, 2, 3, 4]));
+}
+
+/// Three members with a failure timeout of three seconds, so many milliseconds after they hold their leases.
+async fn impatient(fabric: &Fabric, wait: u64) -> Vec<Member> {
+    for id in 1..=3 {
+        fabric.set_failure_timeout(MemberId(id), ms(3_000));
+    }
+    let members = three(fabric).await;
+    pass(&members, wait).await;
+    members
+}
+
+async fn assert_all_live_on(members: &[Member], what: &str) {
+    pass(members, 10_000).await;
+    for member in members {
+        assert!(member.lease().is_held(), "{what}: {}", member.id);
+        assert_eq!(live(member).len(), 3, "{what}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stopped_member_is_dead_after_its_failure_timeout() {
+    for wait in [0, 140, 280, 420] {
+        // The first one leads.
+        for (which, least, most) in [(2, 2_400, 3_300), (0, 2_900, 4_000)] {
+            let fabric = Fabric::default();
+            let members = impatient(&fabric, wait).await;
+            members[which].gate.close();
+            pass(&members, least).await;
+            assert_eq!(live(&members[1]).len(), 3, "{which} after {wait}");
+            pass(&members, most - least).await;
+            assert_eq!(live(&members[1]).len(), 2, "{which} after {wait}");
+            assert!(members[1].lease().is_held());
+            members[which].gate.open();
+            pass(&members, 1_000).await;
+            assert_eq!(members[which].lease().state(), Lease::Lost);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_without_a_failure_timeout_keeps_its_whole_lease() {
+    let fabric = Fabric::default();
+    let mut members = impatient(&fabric, 0).await;
+    // As after a downgrade.
+    fabric.set_failure_timeout(MemberId(3), crate::limits::LEASE);
+    let disk = members[2].kill();
+    members[2] = Member::open(&fabric, 3, disk, 0).await;
+    members[2].registered().await;
+    pass(&members, 2_000).await;
+    members[2].gate.close();
+    pass(&members, 3_500).await;
+    members[2].gate.open();
+    assert_all_live_on(&members, "stopped").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn trouble_for_all_suspends_leases_and_ends_none() {
+    for wait in [0, 140, 280, 420] {
+        for is_network in [true, false] {
+            let fabric = Fabric::default();
+            let members = impatient(&fabric, wait).await;
+            for member in &members {
+                match is_network {
+                    true => fabric.cut_off(member.id),
+                    false => member.gate.close(),
+                }
+            }
+            pass(&members, 3_200).await;
+            let state = members[1].lease().state();
+            assert!(matches!(state, Lease::Suspended { .. }), "{state:?}");
+            fabric.heal();
+            members.iter().for_each(|member| member.gate.open());
+            assert_all_live_on(&members, &format!("network {is_network}, {wait}")).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_disk_that_is_slower_than_the_failure_timeout_ends_no_run() {
+    for which in [0, 2] {
+        let fabric = Fabric::default();
+        let members = impatient(&fabric, 0).await;
+        members[which].disk.set_sync_time(ms(4_500), ms(4_500));
+        // The write is only there to cause a sync.
+        let _ = members[1].put("key", false, ms(100)).await;
+        members[which].disk.set_sync_time(ms(1), ms(1));
+        assert_all_live_on(&members, &format!("disk of {which}")).await;
+    }
 }

@@ -2,36 +2,53 @@
 
 use std::time::Duration;
 
-use crate::limits::{LEASE, LEASE_MARGIN};
+use crate::limits::{LEASE, LEASE_MARGIN, SUSPEND_EARLY};
 
 /// What a run may believe of its lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lease {
     /// Not yet: this run is not registered, or its first renewal is under way.
     Awaited,
-    /// Until this time of the member's [`crate::clock::Clock`]; by then it was renewed or it is lost.
+    /// Until this time of the member's [`crate::clock::Clock`]; by then it was renewed, or it is suspended or lost.
     Held { until: Duration },
+    /// Renewals are late, and this run may have been declared dead after its [`crate::Settings::failure_timeout`]. It must not
+    /// act on what it owns. The lease is held again if a renewal is granted before this time, and lost otherwise.
+    Suspended { until: Duration },
     /// For ever: what this run owns, others may take. It should end and begin again as another incarnation.
     Lost,
 }
 
 /// Tracks whether this run's own lease is still valid. The times passed to one holder never decrease.
 #[derive(Debug, Clone)]
-pub(super) struct Holder(Lease);
+pub(super) struct Holder {
+    /// The whole lease, which is never `Suspended`.
+    lease: Lease,
+    /// For how long before its end the lease is suspended.
+    suspension: Duration,
+}
 
 impl Holder {
-    pub(super) fn new() -> Self {
-        Self(Lease::Awaited)
+    pub(super) fn new(failure_timeout: Option<Duration>) -> Self {
+        let suspension = failure_timeout.map(|time| LEASE - LEASE_MARGIN + SUSPEND_EARLY - time);
+        Self {
+            lease: Lease::Awaited,
+            suspension: suspension.unwrap_or_default(),
+        }
     }
 
     /// What holds at `now`. A lease that was lapsed when somebody looked never comes back.
     pub(super) fn at(&mut self, now: Duration) -> Lease {
-        if let Lease::Held { until } = self.0
-            && until <= now
-        {
-            self.0 = Lease::Lost;
+        let Lease::Held { until } = self.lease else {
+            return self.lease;
+        };
+        if until <= now {
+            self.lease = Lease::Lost;
+            return Lease::Lost;
         }
-        self.0
+        match until - self.suspension {
+            held if now < held => Lease::Held { until: held },
+            _ => Lease::Suspended { until },
+        }
     }
 
     /// A renewal that was sent at `sent` has been granted. One whose time is over already changes nothing.
@@ -46,28 +63,28 @@ impl Holder {
     /// This member leads, and a quorum has answered what it sent at `sent`. Unlike a grant this holds for all the time
     /// from `sent` on, also when nobody looked meanwhile.
     pub(super) fn proven(&mut self, sent: Duration, now: Duration) {
-        match self.0 {
+        match self.lease {
             Lease::Awaited => self.granted(sent, now),
-            Lease::Held { .. } | Lease::Lost => self.extend(sent + LEASE - LEASE_MARGIN),
+            _ => self.extend(sent + LEASE - LEASE_MARGIN),
         }
     }
 
     fn extend(&mut self, upto: Duration) {
-        match self.0 {
+        match self.lease {
             Lease::Held { until } if upto <= until => {}
-            Lease::Awaited | Lease::Held { .. } => self.0 = Lease::Held { until: upto },
             Lease::Lost => {}
+            _ => self.lease = Lease::Held { until: upto },
         }
     }
 
     /// Whether it is awaited, held, or lost.
     pub(super) fn tells(&self) -> std::mem::Discriminant<Lease> {
-        std::mem::discriminant(&self.0)
+        std::mem::discriminant(&self.lease)
     }
 
     /// This run is dead, or has ended.
     pub(super) fn lose(&mut self) {
-        self.0 = Lease::Lost;
+        self.lease = Lease::Lost;
     }
 }
 
@@ -86,7 +103,7 @@ mod tests {
 
     #[test]
     fn a_lease_counts_from_the_sending() {
-        let mut holder = Holder::new();
+        let mut holder = Holder::new(None);
         assert_eq!(holder.at(ms(900)), Lease::Awaited);
         let held = Lease::Held { until: ms(6500) };
         assert_eq!(granted(&mut holder, 1000, 3000), held);
@@ -101,21 +118,34 @@ mod tests {
 
     #[test]
     fn what_is_lost_stays_lost() {
-        let mut holder = Holder::new();
+        let mut holder = Holder::new(None);
         granted(&mut holder, 0, 10);
         // Nobody looked meanwhile (the process was stopped): the answer comes too late all the same.
         assert_eq!(granted(&mut holder, 5000, 5500), Lease::Lost);
         assert_eq!(granted(&mut holder, 6000, 6001), Lease::Lost);
         holder.proven(ms(6001), ms(6001));
         assert_eq!(holder.at(ms(6001)), Lease::Lost);
-        let mut dead = Holder::new();
+        let mut dead = Holder::new(None);
         dead.lose();
         assert_eq!(granted(&mut dead, 1, 2), Lease::Lost);
     }
 
     #[test]
+    fn a_suspended_lease_comes_back_until_it_is_lost() {
+        let mut holder = Holder::new(Some(ms(3000)));
+        let held = Lease::Held { until: ms(3000) };
+        assert_eq!(granted(&mut holder, 1000, 1100), held);
+        assert_eq!(holder.at(ms(3000)), Lease::Suspended { until: ms(6500) });
+        let late = Lease::Suspended { until: ms(7000) };
+        assert_eq!(granted(&mut holder, 1500, 3500), late);
+        let again = Lease::Held { until: ms(8800) };
+        assert_eq!(granted(&mut holder, 6800, 6999), again);
+        assert_eq!(granted(&mut holder, 12_200, 12_300), Lease::Lost);
+    }
+
+    #[test]
     fn a_first_grant_that_is_over_is_none() {
-        let mut holder = Holder::new();
+        let mut holder = Holder::new(None);
         assert_eq!(granted(&mut holder, 0, 5500), Lease::Awaited);
         let held = Lease::Held { until: ms(10_600) };
         assert_eq!(granted(&mut holder, 5100, 5600), held);
@@ -123,7 +153,7 @@ mod tests {
 
     #[test]
     fn what_a_quorum_proves_holds_for_the_past() {
-        let mut holder = Holder::new();
+        let mut holder = Holder::new(None);
         let mut proven = |sent, now| {
             holder.proven(ms(sent), ms(now));
             holder.at(ms(now))

@@ -8,6 +8,10 @@
 //! percent. What is left, 0.87 s, also covers a leader that learns a moment late that it leads no
 //! more.
 //!
+//! A run with a failure timeout counts that time less `SUSPEND_EARLY`, and a leader waits at least
+//! that time less `HEAD_START`, from the same moments. The 250 ms between them are three times what
+//! two clocks drift apart.
+//!
 //! A run whose death is proposed is granted nothing more by this leader, committed or not. A later
 //! leader has applied the death, or never will.
 
@@ -15,10 +19,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::ids::Incarnation;
-use crate::limits::{LEASE, LEASE_MARGIN};
+use crate::limits::{LEASE, LEASE_MARGIN, SUSPEND_EARLY};
 
 /// Who did not look for so long was stopped itself, and could not receive what was sent to it.
 const STOPPED: Duration = Duration::from_secs(2);
+/// The same for failure timeouts, which leave less room.
+const LATE: Duration = Duration::from_millis(750);
+/// So much of the previous leader's failure timeout has passed during the election, which its silence has caused.
+const HEAD_START: Duration = SUSPEND_EARLY.saturating_sub(Duration::from_millis(250));
+
+/// A live run that has announced a failure timeout.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Timed {
+    pub(super) run: Incarnation,
+    pub(super) timeout: Duration,
+    /// Its member led before this one.
+    pub(super) led: bool,
+}
 
 /// What becomes of a renewal at its receipt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,7 +55,13 @@ pub(super) struct Ledger {
     /// Each election is a beginning, and each time that this member went on after it had been stopped.
     began: Duration,
     looked: Duration,
+    /// Since when this member has had a quorum and was never late. Silence before that may have been its own fault.
+    attentive: Duration,
+    /// When failure timeouts were last looked at.
+    checked: Duration,
     heard: BTreeMap<Incarnation, Duration>,
+    /// Those that have sent a renewal in this term.
+    renewed: BTreeSet<Incarnation>,
     /// By this leader, in this term: never granted anything again, whether or not an entry that ends it is committed, or
     /// proposed, yet.
     condemned: BTreeSet<Incarnation>,
@@ -54,6 +77,8 @@ impl Ledger {
             *self = Self {
                 term,
                 began: now,
+                attentive: now,
+                checked: now,
                 ..Self::default()
             };
         } else if now.saturating_sub(self.looked) >= STOPPED {
@@ -72,6 +97,7 @@ impl Ledger {
             return Noted::Condemned;
         }
         self.heard.insert(incarnation, now);
+        self.renewed.insert(incarnation);
         Noted::Received
     }
 
@@ -98,6 +124,7 @@ impl Ledger {
             return Vec::new();
         }
         self.heard.retain(|known, _| live.contains(known));
+        self.renewed.retain(|known| live.contains(known));
         self.condemned.retain(|known| live.contains(known));
         let mut dead = Vec::new();
         for incarnation in live {
@@ -106,12 +133,49 @@ impl Ledger {
             if now < heard.max(self.began) + LEASE + LEASE_MARGIN {
                 continue;
             }
-            if self.condemned.insert(*incarnation) {
-                tracing::info!(%incarnation, term, "a member has stopped renewing its lease");
-            }
+            self.expire(*incarnation);
             dead.push(*incarnation);
         }
         dead
+    }
+
+    /// Looked at with [`Ledger::dead`]. Which of `runs` are to be declared dead after their failure timeouts, and how long it is
+    /// until the next one may be.
+    pub(super) fn timed_out(
+        &mut self,
+        term: u64,
+        runs: &[Timed],
+        has_quorum: bool,
+        now: Duration,
+    ) -> (Vec<Incarnation>, Duration) {
+        let (mut dead, mut next) = (Vec::new(), Duration::MAX);
+        if !self.lead(term, now) {
+            return (dead, next);
+        }
+        if !has_quorum || now.saturating_sub(self.checked) >= LATE {
+            self.attentive = now;
+        }
+        self.checked = now;
+        for Timed { run, timeout, led } in runs.iter().copied() {
+            let heard = *self.heard.entry(run).or_insert(now);
+            let deadline = match led && !self.renewed.contains(&run) {
+                true => self.attentive + timeout - HEAD_START,
+                false => self.attentive.max(heard) + timeout,
+            };
+            if now < deadline {
+                next = next.min(deadline - now);
+            } else {
+                self.expire(run);
+                dead.push(run);
+            }
+        }
+        (dead, next)
+    }
+
+    fn expire(&mut self, incarnation: Incarnation) {
+        if self.condemned.insert(incarnation) {
+            tracing::info!(%incarnation, term = self.term, "a member has stopped renewing its lease");
+        }
     }
 }
 

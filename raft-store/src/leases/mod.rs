@@ -6,9 +6,13 @@
 //!
 //! A new leader costs nobody a lease: the last grant is 1.5 s and a round old at most, and each run
 //! asks the new leader at once.
+//!
+//! A run may agree to be declared dead sooner (`failure_timeout`). An election or a slow disk can
+//! outlast that time, so its lease is then only suspended, and lost no sooner than any other.
 
 #[cfg(test)]
 mod cluster_tests;
+mod failure_timeout;
 mod holder;
 mod ledger;
 mod renewal;
@@ -23,6 +27,7 @@ use parking_lot::Mutex;
 use tokio::time::timeout;
 
 use crate::bell::Bell;
+use crate::config::Settings;
 use crate::proposer::Queue;
 use crate::raft::core::Core;
 use crate::waiters::Waiters;
@@ -39,6 +44,8 @@ struct Shared {
     core: Core,
     waiters: Waiters,
     queue: Queue,
+    /// Of this run, if it is shorter than a lease.
+    failure_timeout: Option<Duration>,
     holder: Mutex<Holder>,
     ledger: Mutex<Ledger>,
     /// The lease of this run was granted for the first time, or is lost.
@@ -46,12 +53,14 @@ struct Shared {
 }
 
 impl Leases {
-    pub(crate) fn new(core: Core, waiters: Waiters, queue: Queue) -> Self {
+    pub(crate) fn new(core: Core, waiters: Waiters, queue: Queue, settings: &Settings) -> Self {
+        let failure_timeout = failure_timeout::effective(settings.failure_timeout);
         Self(Arc::new(Shared {
             core,
             waiters,
             queue,
-            holder: Mutex::new(Holder::new()),
+            failure_timeout,
+            holder: Mutex::new(Holder::new(failure_timeout)),
             ledger: Mutex::default(),
             changed: Bell::default(),
         }))
@@ -111,11 +120,11 @@ impl LeaseWatch {
         matches!(self.state(), Lease::Held { .. })
     }
 
-    /// Waits until it is held for the first time; `false`: it is lost.
+    /// Waits until it is granted for the first time; `false`: it is lost.
     pub async fn held(&self) -> bool {
         let ready = || match self.state() {
             Lease::Awaited => None,
-            Lease::Held { .. } => Some(true),
+            Lease::Held { .. } | Lease::Suspended { .. } => Some(true),
             Lease::Lost => Some(false),
         };
         self.0.0.changed.wait(ready).await
@@ -132,7 +141,7 @@ impl LeaseWatch {
                 Lease::Awaited => {
                     self.held().await;
                 }
-                Lease::Held { until } => {
+                Lease::Held { until } | Lease::Suspended { until } => {
                     let clock = shared.core.clock();
                     let left = until.saturating_sub(clock.now());
                     // Whether it was renewed meanwhile is seen in the next round.

@@ -8,10 +8,13 @@ use tokio::time::{sleep, timeout};
 
 use super::{Lease, Leases};
 use crate::ids::{Incarnation, MemberId};
+use crate::limits::SUSPEND_EARLY;
 use crate::link::messages::{Renewed, Reply, Request};
 
 /// Between renewals while they are granted quickly.
 const INTERVAL: Duration = Duration::from_millis(1500);
+/// A run with a failure timeout renews so often within that time instead.
+const RENEWALS_PER_TIMEOUT: u32 = 6;
 /// A grant that takes longer is slow: what is left of the lease has to cover an election on the same network.
 const SLOW_GRANT: Duration = Duration::from_millis(500);
 /// Between renewals while they are slow, refused or unanswered. Earlier requests stay open.
@@ -28,6 +31,7 @@ impl Leases {
             biased;
             () = self.0.waiters.ended() => {}
             () = self.renew_on() => {}
+            () = self.announce() => {}
         }
         self.lose();
     }
@@ -36,6 +40,10 @@ impl Leases {
         let core = &self.0.core;
         let clock = core.clock();
         let incarnation = self.0.waiters.run().await;
+        let failure_timeout = self.0.failure_timeout;
+        let interval = failure_timeout.map_or(INTERVAL, |time| time / RENEWALS_PER_TIMEOUT);
+        // When the newest renewal was sent that has been granted.
+        let mut newest: Option<Duration> = None;
         let mut open = FuturesUnordered::new();
         let (mut due, mut known) = (clock.now(), core.leadership());
         while self.state() != Lease::Lost {
@@ -45,8 +53,12 @@ impl Leases {
                 Some((to, sent, renewed)) = open.next() => match renewed {
                     Some(Renewed::Granted) => {
                         self.granted(sent);
+                        if let Some(before) = newest.filter(|before| *before < sent) {
+                            self.report_gap(clock.now().saturating_sub(before));
+                        }
+                        newest = newest.max(Some(sent));
                         if clock.now().saturating_sub(sent) < SLOW_GRANT {
-                            due = sent + INTERVAL;
+                            due = sent + interval;
                         }
                     }
                     // A deposed leader condemns the runs that renew with its successor.
@@ -56,7 +68,8 @@ impl Leases {
                 now = core.wait_leadership(changed) => (due, known) = (clock.now(), now),
                 () = sleep(clock.wait(due.saturating_sub(clock.now()))) => {
                     let sent = clock.now();
-                    for to in self.possible_leaders() {
+                    let is_overdue = newest.is_some_and(|newest| sent >= newest + interval + SLOW_GRANT);
+                    for to in self.possible_leaders(is_overdue) {
                         open.push(async move { (to, sent, self.ask(to, incarnation).await) });
                     }
                     due = sent + SHORT_INTERVAL;
@@ -65,11 +78,21 @@ impl Leases {
         }
     }
 
-    /// The leader, or all voters while none is heard: waiting for the news of an election would cost a round trip.
-    fn possible_leaders(&self) -> BTreeSet<MemberId> {
+    /// Logs a gap between grants that has suspended the lease, since it shows how near the failure timeout was.
+    fn report_gap(&self, gap: Duration) {
+        let failure_timeout = self.0.failure_timeout;
+        if failure_timeout.is_some_and(|time| gap + SUSPEND_EARLY > time) {
+            let ms = gap.as_millis() as u64;
+            tracing::info!(ms, "this member's lease was renewed late");
+        }
+    }
+
+    /// The leader, or all voters while none is heard: waiting for the news of an election would cost a round trip. Also
+    /// when a grant is overdue: a core that waits for its disk does not learn of a new leader.
+    fn possible_leaders(&self, is_overdue: bool) -> BTreeSet<MemberId> {
         let core = &self.0.core;
         let mut members = BTreeSet::from_iter(core.leader());
-        if members.is_empty() || core.silence() >= LEADER_SILENT {
+        if members.is_empty() || is_overdue || core.silence() >= LEADER_SILENT {
             members.extend(core.membership().all_voters());
         }
         members

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::Leases;
-use super::ledger::Noted;
+use super::failure_timeout::announced;
+use super::ledger::{Noted, Timed};
 use crate::entry::Close;
 use crate::ids::{Incarnation, MemberId};
 use crate::link::messages::{NotServed, Renewed};
@@ -118,40 +119,49 @@ impl Leases {
 
     async fn look_on(&self) {
         let clock = self.0.core.clock();
+        let mut followed = None;
         loop {
-            let pause = match self.look() {
-                true => CLEAN_UP,
-                false => EXPIRY_POLL_INTERVAL,
+            let known = self.0.core.leadership();
+            let pause = if known.leading {
+                self.look(known.term, followed)
+            } else {
+                followed = known.leader.or(followed);
+                EXPIRY_POLL_INTERVAL
             };
             tokio::time::sleep(clock.wait(pause)).await;
         }
     }
 
-    /// Whether there is more to do soon.
-    fn look(&self) -> bool {
+    /// This member leads `term`, and followed that member before. Returns how long to wait for the next look.
+    fn look(&self, term: u64, followed: Option<MemberId>) -> Duration {
         let core = &self.0.core;
-        let known = core.leadership();
-        if !known.leading {
-            return false;
-        }
+        let has_quorum = core.has_quorum();
         let Some(state) = core.machine().read() else {
-            return false;
+            return EXPIRY_POLL_INTERVAL;
         };
-        let rows = state.members().iter().filter(|(_, row)| row.live);
-        let live: BTreeSet<_> = rows.map(|(_, row)| row.incarnation).collect();
+        let (mut live, mut timed) = (BTreeSet::new(), Vec::new());
+        for (member, row) in state.members().iter().filter(|(_, row)| row.live) {
+            let (run, led) = (row.incarnation, followed == Some(member));
+            live.insert(run);
+            let timeout = announced(&state, member, run);
+            timed.extend(timeout.map(|timeout| Timed { run, timeout, led }));
+        }
         let orphaned = state.orphaned_owners().next();
         drop(state);
         let mut ledger = self.0.ledger.lock();
         let now = core.clock().now();
-        let dead = ledger.dead(known.term, &live, now);
+        let mut dead = BTreeSet::from_iter(ledger.dead(term, &live, now));
+        let (timed_out, next) = ledger.timed_out(term, &timed, has_quorum, now);
         drop(ledger);
+        dead.extend(timed_out);
         for incarnation in dead {
-            self.command(Close::Dead(incarnation), known.term);
+            self.command(Close::Dead(incarnation), term);
         }
         if let Some(owner) = orphaned {
-            self.command(Close::CleanUp(owner), known.term);
+            self.command(Close::CleanUp(owner), term);
+            return CLEAN_UP;
         }
-        orphaned.is_some()
+        next.clamp(CLEAN_UP, EXPIRY_POLL_INTERVAL)
     }
 
     /// Commands may be lost with the leadership, and are harmless when repeated: each look asks again.

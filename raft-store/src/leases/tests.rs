@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::holder::{Holder, Lease};
-use super::ledger::{Ledger, Noted};
+use super::ledger::{Ledger, Noted, Timed};
 use crate::ids::Incarnation;
 use crate::random::{Random, Seeded};
 
@@ -68,6 +68,7 @@ struct World {
     terms: Vec<Term>,
     ledgers: Vec<Ledger>,
     holder: Holder,
+    failure_timeout: Option<Duration>,
     /// Real times between which the holder believes in its lease.
     held: Vec<(u64, u64)>,
     /// The entry that ends the run, if one survives: its term, when it was proposed, when it is applied.
@@ -80,7 +81,7 @@ struct World {
 const SECOND: u64 = 1_000_000;
 
 impl World {
-    fn new(seed: u64) -> Self {
+    fn new(seed: u64, failure_timeout: Option<Duration>) -> Self {
         let random = Seeded::new(seed, "leases");
         let clock = || Skewed {
             rate_ppm: (random.below(3) as i64 - 1) * 10_000,
@@ -113,7 +114,8 @@ impl World {
             of_holder,
             terms,
             ledgers: (0..MEMBERS).map(|_| Ledger::default()).collect(),
-            holder: Holder::new(),
+            holder: Holder::new(failure_timeout),
+            failure_timeout,
             held: Vec::new(),
             dead: None,
             stopped,
@@ -232,7 +234,20 @@ impl World {
             _ => BTreeSet::from([RUN]),
         };
         let clock = self.clocks[leader as usize].at(now);
-        let dead = self.ledgers[leader as usize].dead(term as u64 + 1, &live, clock);
+        let ledger = &mut self.ledgers[leader as usize];
+        let mut dead = ledger.dead(term as u64 + 1, &live, clock);
+        // One member is of a build without failure timeouts. Whether the run has led must not matter.
+        if let Some(timeout) = self
+            .failure_timeout
+            .filter(|_| leader > 0 && !live.is_empty())
+        {
+            let timed = [Timed {
+                run: RUN,
+                timeout,
+                led: true,
+            }];
+            dead.extend(ledger.timed_out(term as u64 + 1, &timed, true, clock).0);
+        }
         // What is proposed by one who leads no more never is an entry; else it survives, or is lost with its leader.
         if !dead.is_empty() && now <= upto && self.dead.is_none() && self.random.below(3) > 0 {
             let applied = (now + self.random.below(SECOND / 2)).max(now);
@@ -246,7 +261,8 @@ impl World {
 fn what_a_run_believes_ends_before_it_is_called_dead() {
     let (mut grants, mut died) = (0, 0);
     for seed in 0..6000 {
-        let world = World::new(seed).run();
+        let seconds = [None, None, Some(2), Some(3), Some(5)][seed as usize % 5];
+        let world = World::new(seed, seconds.map(Duration::from_secs)).run();
         grants += world.held.len();
         let Some((_, proposed, _)) = world.dead else {
             continue;

@@ -101,7 +101,7 @@ pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalW
 /// What stands on the core, not running yet.
 fn parts_of(core: Core, waiters: &Waiters, settings: &Settings) -> (Arc<Running>, HandOver) {
     let queue = Queue::default();
-    let leases = Leases::new(core.clone(), waiters.clone(), queue.clone());
+    let leases = Leases::new(core.clone(), waiters.clone(), queue.clone(), settings);
     let hand_over = HandOver::new(core.clone(), queue.clone());
     let rules = (settings.rules.clone(), settings.limits);
     let running = Running {

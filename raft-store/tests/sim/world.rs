@@ -279,6 +279,10 @@ impl World {
         let mut settings = Settings::new(DIR);
         settings.info.addresses = vec![format!("m{number}:1")];
         settings.may_found = number == 0;
+        // Every third member has only the lease, as those of an older build.
+        if number % 3 != 2 {
+            settings.failure_timeout = Duration::from_secs(3);
+        }
         settings.segment_bytes = self.shape.segment_bytes;
         settings.watches.backlog_bytes = self.shape.watch_bytes;
         settings.watches.recent_bytes = self.shape.watch_bytes;

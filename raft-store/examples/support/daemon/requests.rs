@@ -154,6 +154,7 @@ pub fn status(store: Option<&Store>) -> String {
     let lease = match status.lease {
         Lease::Awaited => "awaited",
         Lease::Held { .. } => "held",
+        Lease::Suspended { .. } => "suspended",
         Lease::Lost => "lost",
     };
     let of = |roles: &[Role]| ids(&status, roles);

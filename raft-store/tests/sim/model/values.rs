@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use raft_store::ids::Revision;
 use raft_store::state::{Answer, Event, Fate};
+use raft_store::transport::registry::RESERVED_PREFIX;
 
 use super::{Checked, Model, Number, ensure};
 
@@ -39,7 +40,9 @@ impl Model {
         let told = match &event {
             Event::Put(record) => {
                 let (key, value) = record.parts();
+                // Only the values of clients are unique.
                 let twice = self.values.insert(value.clone(), revision);
+                let twice = twice.filter(|_| !key.starts_with(RESERVED_PREFIX));
                 ensure(twice.is_none(), || {
                     format!("{value:?} was put at {twice:?} and at {revision}")
                 })?;

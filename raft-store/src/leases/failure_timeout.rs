@@ -1,0 +1,85 @@
+//! A run's failure timeout: how soon it agrees to be declared dead, if that is sooner than [`LEASE`].
+//!
+//! The run keeps to its timeout from its start, and announces it in a key that it owns. A leader that has not applied that key,
+//! or whose build does not know it, waits for the whole lease. So members need not agree on a value.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::{sleep, timeout};
+
+use super::Leases;
+use crate::entry::{Action, Expect, Op, Write};
+use crate::ids::{Incarnation, MemberId};
+use crate::limits::{FAILURE_TIMEOUT_MIN, LEASE};
+use crate::state::State;
+use crate::transport::registry::RESERVED_PREFIX;
+
+/// For one attempt to write the key.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(4);
+/// Between two attempts.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// The timeout that a setting stands for. `None`: the lease alone counts.
+pub(super) fn effective(setting: Duration) -> Option<Duration> {
+    (setting < LEASE).then(|| setting.max(FAILURE_TIMEOUT_MIN))
+}
+
+fn key(member: MemberId) -> Vec<u8> {
+    let name = format!("failure-timeout/{member}");
+    [RESERVED_PREFIX, name.as_bytes()].concat()
+}
+
+/// What this run of `member` has announced. The key of an earlier run says nothing about it.
+pub(super) fn announced(state: &State, member: MemberId, run: Incarnation) -> Option<Duration> {
+    let found = state.get(&key(member))?;
+    let millis = u64::from_be_bytes(<[u8; 8]>::try_from(&found.value[..]).ok()?);
+    effective(Duration::from_millis(millis)).filter(|_| found.owner == Some(run))
+}
+
+impl Leases {
+    /// Announces the timeout of this run, if it has one. Never returns.
+    pub(super) async fn announce(&self) {
+        if let Some(time) = self.0.failure_timeout {
+            let run = self.0.waiters.run().await;
+            self.write_timeout(run, time).await;
+            while !self.has_announced(run) {
+                sleep(self.0.core.clock().wait(RETRY)).await;
+                self.write_timeout(run, time).await;
+            }
+        }
+        std::future::pending::<()>().await;
+    }
+
+    fn has_announced(&self, run: Incarnation) -> bool {
+        let core = &self.0.core;
+        let state = core.machine().read();
+        state.is_some_and(|state| announced(&state, core.member(), run).is_some())
+    }
+
+    /// One attempt. The state shows whether it has succeeded.
+    async fn write_timeout(&self, run: Incarnation, time: Duration) {
+        let core = &self.0.core;
+        if core.log().is_full() {
+            return;
+        }
+        let write = Write {
+            key: key(core.member()).into(),
+            expect: Expect::Any,
+            action: Action::Put {
+                value: Bytes::copy_from_slice(&(time.as_millis() as u64).to_be_bytes()),
+                owner: Some(run),
+            },
+        };
+        let Ok(mut ticket) = self.0.waiters.begin(1) else {
+            return;
+        };
+        let Ok(place) = self.0.queue.push(ticket.id, Op::Write(write)) else {
+            return ticket.forget();
+        };
+        let told = timeout(core.clock().wait(WRITE_TIMEOUT), ticket.fate()).await;
+        if told.is_err() && !place.leave() {
+            ticket.forget();
+        }
+    }
+}
