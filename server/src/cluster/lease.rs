@@ -27,17 +27,18 @@ impl Held {
         }
     }
 
-    /// Whether the lease is held now, judged by the clock.
-    pub fn is_held(&self) -> bool {
+    /// Whether the lease is held now, judged by the clock. `None` while it is suspended, and may be renewed or lost.
+    pub fn is_held(&self) -> Option<bool> {
         if micros(SystemClock.now()) < self.until.load(Ordering::Relaxed) {
-            return true;
+            return Some(true);
         }
         match self.lease.state() {
             Lease::Held { until } => {
                 self.until.store(micros(until), Ordering::Relaxed);
-                true
+                Some(true)
             }
-            Lease::Awaited | Lease::Lost => false,
+            Lease::Suspended { .. } => None,
+            Lease::Awaited | Lease::Lost => Some(false),
         }
     }
 }

@@ -38,6 +38,10 @@ section! {
         /// disturb users. A value below 10 also shortens the 10 seconds that a new member waits for its vote, down to 1
         /// second.
         pub settle_seconds: u32 = 60,
+        /// Seconds (2 to 6) for which this member may be frozen or unreachable before the others take over its accounts and
+        /// rooms. Messages to them wait that long, and up to a second more if this member leads. With a lower value, a shorter
+        /// pause of the machine or the network restarts the member and disconnects its clients. Use 6 on a slow network.
+        pub failure_timeout_seconds: u32 = 3,
         /// Whether each resumable session is copied to the member that would take it over, so that the client can resume
         /// after its home fails. This costs memory, and a round trip between members before each write to a client.
         pub mirrors: bool = true,

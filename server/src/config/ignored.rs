@@ -47,7 +47,7 @@ const DEPENDENCIES: &[Dependency] = &[
         // Not `address` and `zone`: they describe the machine, and the Helm chart sets them for single servers too.
         keys: "cluster.port cluster.members cluster.dns cluster.members_file cluster.members_command cluster.spread \
                cluster.settle_seconds cluster.mirrors cluster.client_address cluster.redirect cluster.machine \
-               cluster.listen_address",
+               cluster.listen_address cluster.failure_timeout_seconds",
         is_met: |config| config.cluster.is_on(),
         reason: "cluster.join_secret is not set",
     },

@@ -4,9 +4,11 @@
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::{Sleep, sleep};
 use tokio_rustls::server::TlsStream;
 
 use crate::access::{ConnectionPermit, SessionPermit};
@@ -16,8 +18,12 @@ use crate::tls::ClientSocket;
 /// it has only while there is something to read.
 pub struct Transport(Box<Inner>);
 
-/// Asked before each write: a member of a cluster whose place others have taken says nothing more.
-pub type MaySpeak = Arc<dyn Fn() -> bool + Send + Sync>;
+/// Asked before each write: a member of a cluster whose place others have taken says nothing more. `None` means that the
+/// member does not know yet, and the write waits.
+pub type MaySpeak = Arc<dyn Fn() -> Option<bool> + Send + Sync>;
+
+/// How often a write that waits for [`MaySpeak`] asks again.
+const RECHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Bytes both ways.
 pub trait Bytes: AsyncRead + AsyncWrite + std::fmt::Debug + Send + Sync + Unpin {}
@@ -53,6 +59,8 @@ enum Way {
 struct Inner {
     way: Way,
     may_speak: Option<MaySpeak>,
+    /// Only while a write waits for `may_speak`.
+    recheck: Option<Pin<Box<Sleep>>>,
     /// Of a client whose socket is here.
     _places: Option<(ConnectionPermit, SessionPermit)>,
 }
@@ -81,6 +89,7 @@ impl Transport {
         Transport(Box::new(Inner {
             way,
             may_speak,
+            recheck: None,
             _places: Some(places),
         }))
     }
@@ -90,6 +99,7 @@ impl Transport {
         Transport(Box::new(Inner {
             way: Way::OtherMember(Box::new(bytes), goes_back),
             may_speak: None,
+            recheck: None,
             _places: None,
         }))
     }
@@ -110,6 +120,22 @@ impl Transport {
     pub fn give_back(&self) {
         if let Way::OtherMember(bytes, true) = &self.0.way {
             bytes.give_back();
+        }
+    }
+
+    fn poll_may_speak(&mut self, cx: &mut Context<'_>) -> Poll<bool> {
+        let inner = &mut *self.0;
+        let Some(may_speak) = &inner.may_speak else {
+            return Poll::Ready(true);
+        };
+        loop {
+            if let Some(may) = may_speak() {
+                inner.recheck = None;
+                return Poll::Ready(may);
+            }
+            let pause = || Box::pin(sleep(RECHECK_INTERVAL));
+            ready!(inner.recheck.get_or_insert_with(pause).as_mut().poll(cx));
+            inner.recheck = None;
         }
     }
 
@@ -138,7 +164,7 @@ impl AsyncWrite for Transport {
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
-        if self.0.may_speak.as_ref().is_some_and(|speaks| !speaks()) {
+        if !ready!(self.poll_may_speak(cx)) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }
         self.way().poll_write(cx, buf)
@@ -150,5 +176,29 @@ impl AsyncWrite for Transport {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.way().poll_shutdown(cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt as _;
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_waits_until_the_member_knows_whether_it_may_speak() {
+        for may in [true, false] {
+            let known = Instant::now() + Duration::from_secs(1);
+            let (socket, _client) = tokio::io::duplex(16);
+            let mut transport = Transport(Box::new(Inner {
+                way: Way::Carried(Box::new(socket)),
+                may_speak: Some(Arc::new(move || (Instant::now() >= known).then_some(may))),
+                recheck: None,
+                _places: None,
+            }));
+            assert_eq!(transport.write_all(b"x").await.is_ok(), may);
+            assert!(Instant::now() >= known);
+        }
     }
 }

@@ -82,7 +82,9 @@ async fn a_key_is_bound_to_its_token_and_request_and_reveals_no_secret() -> Resu
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_share_keys_and_name_a_silent_member() -> Result<()> {
-    let cluster = tokio::task::block_in_place(|| Cluster::start(3, ""))?;
+    // The silent member must still count as alive when the request arrives.
+    let config = "cluster.failure_timeout_seconds = 6";
+    let cluster = tokio::task::block_in_place(|| Cluster::start(3, config))?;
     let members = &cluster.members;
     let token = members[0].token("all --scope all").await?;
     let at_once = members

@@ -175,7 +175,9 @@ impl Process {
 
     /// Whether it has its lease and nobody has told it to end.
     pub fn is_well(&self) -> bool {
-        self.store.lease().is_held() && !self.stop.is_cancelled()
+        let lease = self.store.lease().state();
+        !matches!(lease, raft_store::Lease::Awaited | raft_store::Lease::Lost)
+            && !self.stop.is_cancelled()
     }
 
     /// One of its connections: a home writes, another member looks whether the database answers.

@@ -160,6 +160,11 @@ impl World {
         let mut settings = Settings::new(DIR);
         settings.info.addresses = vec![address(number)];
         settings.may_found = number == 0;
+        // The third member has only the lease, as those of release 5b4d526.
+        if number != 2 {
+            let seconds = crate::config::Cluster::default().failure_timeout_seconds;
+            settings.failure_timeout = Duration::from_secs(seconds.into());
+        }
         settings.rules.steady = Duration::from_secs(1);
         // A disk in memory has every byte of it.
         settings.segment_bytes = 256 << 10;

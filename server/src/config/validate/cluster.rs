@@ -19,6 +19,8 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         let what = format!("is invalid: {error}; generate one with `eider cluster secret`");
         found.add("cluster.join_secret", secret, what);
     }
+    let seconds = cluster.failure_timeout_seconds;
+    found.range("cluster.failure_timeout_seconds", seconds, 2..=6);
     if cluster.machine.is_some() && cluster.machine_group.is_none() {
         let what = "needs cluster.autoscaling_group, the name of this instance's autoscaling group";
         found.add("cluster.machine", cluster.machine, what);
