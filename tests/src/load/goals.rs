@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use serde::Serialize;
 
 use super::report::{Report, Row};
+use super::scenario::frozen;
 use super::scenario::hop::AT_HOME;
 use super::scenario::idle::BY_WEBSOCKET;
 use super::scenario::ready::{READY, RESIDENT, with_rooms};
@@ -298,6 +299,10 @@ fn members(found: &mut Found<'_>, cpu: Figure, value: Figure) {
         value,
         0.0,
     );
+    for role in frozen::ROLES {
+        found.at_most("seconds", &frozen::noticed(role), value, 4.0);
+    }
+    found.at_most("members", frozen::BYSTANDERS, value, 0.0);
     for work in ["a member joins", "the store saves"] {
         let row = format!("chat, 1000 msg/s, while {work}");
         found.at_most("times the p99 before", &row, value, 1.3);

@@ -93,6 +93,8 @@ pub enum Scenario {
     Crowds,
     /// The home of a cluster is killed, and its clients return.
     Death,
+    /// A member is frozen: an ordinary one, the Raft leader and the keeper.
+    Frozen,
     /// Chat through haproxy, which tells by PROXY protocol whose each connection is, beside the same without it.
     Proxy,
     /// Memory of an idle member with all options for a cloud, and without them.

@@ -10,6 +10,7 @@ pub mod fanout;
 pub mod federation;
 pub mod file_proxy;
 pub mod files;
+pub mod frozen;
 pub mod hibernate;
 pub mod homes;
 pub mod hop;
@@ -72,6 +73,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Homes => homes::measure(run).await,
         Scenario::Crowds => homes::crowds::measure(run).await,
         Scenario::Death => death::measure(run).await,
+        Scenario::Frozen => frozen::measure(run).await,
         Scenario::Proxy => proxy::measure(run).await,
         Scenario::Cloud => cloud::measure(run).await,
         Scenario::Console => console::measure(run).await,
