@@ -22,6 +22,8 @@ use crate::sessions::SessionHandle;
 const GATHER: Duration = Duration::from_secs(2);
 /// And this longer for each client: all are written, and the room waits for that.
 const GATHER_EACH: Duration = Duration::from_millis(4);
+/// The longest delay. The successor remembers the joins and leaves of one minute (`recent_occupants.rs`).
+const GATHER_MAX: Duration = Duration::from_secs(30);
 
 /// Some clients of other servers or components.
 pub enum Visitors {
@@ -53,7 +55,7 @@ impl Task {
             .room()
             .map_or(0, |room| room.occupants().clients_len() as u32);
         self.note_visitors_at
-            .get_or_insert_with(|| Instant::now() + GATHER + GATHER_EACH * clients);
+            .get_or_insert_with(|| Instant::now() + GATHER_MAX.min(GATHER + GATHER_EACH * clients));
     }
 
     /// Roles may have changed. `at_once`: somebody has asked for that, and is not just coming or going.
