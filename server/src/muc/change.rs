@@ -145,6 +145,7 @@ impl Room {
                 shown.push((new.key, was, new.reason));
             }
         }
+        self.occupants.reindex(&self.config);
         for removal in &removed {
             let codes = [removal.code];
             let remark = removal.remark(&codes, actor.as_deref());

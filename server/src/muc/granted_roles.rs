@@ -25,8 +25,8 @@ pub struct Granted {
 impl Room {
     /// As they are stored, among who is inside: with an account for an address, and without a nick.
     pub(super) fn granted(&self) -> Vec<RoomOccupant> {
-        let inside = self.occupants.iter();
-        let inside = inside.map(|(_, one)| (one.account.as_str(), (one.role, one.affiliation)));
+        let inside = self.occupants.notable();
+        let inside = inside.map(|one| (one.account.as_str(), (one.role, one.affiliation)));
         let absent = self.granted.absent.iter();
         let all = inside.chain(absent.map(|(account, had)| (account.as_str(), *had)));
         let granted = all.filter(|(_, (has, rank))| *has != role::initial(*rank, &self.config));

@@ -3,7 +3,7 @@
 //! A presence has three forms: for occupants who see real JIDs, for the others, and for its own sender. The most common form is
 //! cached for a short time, because joins tend to come in bursts.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -14,8 +14,9 @@ use eider_xmpp::stanza::{Fragment, Kind, Stanza};
 use foldhash::fast::RandomState;
 use smallvec::SmallVec;
 
+use super::config::RoomConfig;
 use super::read_position::DeliveryState;
-use super::role::Rank;
+use super::role::{self, Rank};
 use crate::sessions::SessionHandle;
 
 /// A client that is inside.
@@ -98,6 +99,12 @@ impl Occupant {
         }
     }
 
+    /// Whether its role was granted, or is shown in a room that hides ordinary occupants.
+    fn is_notable(&self, config: &RoomConfig) -> bool {
+        self.role != role::initial(self.affiliation, config)
+            || (hides_most(config) && config.broadcast.has(self.role))
+    }
+
     /// The client whose presence is shown.
     pub fn newest(&self) -> &Client {
         self.clients.last().expect("an occupant has a client")
@@ -178,6 +185,12 @@ impl Occupant {
     }
 }
 
+/// Whether the room does not broadcast the presence of users without an affiliation.
+fn hides_most(config: &RoomConfig) -> bool {
+    let usual = role::initial(Affiliation::None, config);
+    !config.broadcast.has(usual)
+}
+
 /// What has become of an occupant of whom a client has left.
 pub enum Left {
     /// It was the last.
@@ -193,6 +206,8 @@ pub struct Occupants {
     by_nick: BTreeMap<String, Box<Occupant>>,
     /// The keys of their sessions.
     by_session: HashMap<u64, String, RandomState>,
+    /// The keys of those that are [notable](Occupant::is_notable). With this index, a join need not visit every occupant.
+    notable: BTreeSet<String>,
     version: u64,
 }
 
@@ -220,6 +235,25 @@ impl Occupants {
     /// Everybody, in the order of nicks.
     pub fn iter(&self) -> impl Iterator<Item = (&String, &Occupant)> {
         self.by_nick.iter().map(|(key, one)| (key, &**one))
+    }
+
+    /// All who have a granted role, and possibly others, in the order of nicks.
+    pub fn notable(&self) -> impl Iterator<Item = &Occupant> {
+        self.notable.iter().filter_map(|key| self.get(key))
+    }
+
+    /// Those whose presence is broadcast, in the order of nicks.
+    pub fn shown<'a>(&'a self, config: &'a RoomConfig) -> impl Iterator<Item = &'a Occupant> {
+        let few = hides_most(config).then(|| self.notable());
+        let all = few.is_none().then(|| self.iter().map(|(_, one)| one));
+        let candidates = few.into_iter().flatten().chain(all.into_iter().flatten());
+        candidates.filter(|one| config.broadcast.has(one.role))
+    }
+
+    /// Rebuilds the index. Call it after roles, affiliations or the configuration have changed.
+    pub fn reindex(&mut self, config: &RoomConfig) {
+        let notable = self.iter().filter(|(_, one)| one.is_notable(config));
+        self.notable = notable.map(|(key, _)| key.clone()).collect();
     }
 
     /// Every client.
@@ -258,6 +292,7 @@ impl Occupants {
         &mut self,
         key: &str,
         client: Client,
+        config: &RoomConfig,
         new: impl FnOnce(Client) -> Occupant,
     ) -> bool {
         self.by_session.insert(client.handle.key, key.to_owned());
@@ -283,7 +318,11 @@ impl Occupants {
             return false;
         }
         self.version += 1;
-        self.by_nick.insert(key.to_owned(), Box::new(new(client)));
+        let occupant = Box::new(new(client));
+        if occupant.is_notable(config) {
+            self.notable.insert(key.to_owned());
+        }
+        self.by_nick.insert(key.to_owned(), occupant);
         true
     }
 
@@ -306,6 +345,7 @@ impl Occupants {
         let client = occupant.clients.remove(at);
         if occupant.clients.is_empty() {
             let occupant = self.by_nick.remove(&key)?;
+            self.notable.remove(&key);
             self.version += 1;
             return Some(Left::Occupant(occupant, client));
         }
@@ -321,6 +361,7 @@ impl Occupants {
     /// An occupant leaves with all its clients.
     pub fn remove(&mut self, key: &str) -> Option<Occupant> {
         let occupant = self.by_nick.remove(key)?;
+        self.notable.remove(key);
         self.version += 1;
         for client in &occupant.clients {
             self.by_session.remove(&client.handle.key);
@@ -332,6 +373,7 @@ impl Occupants {
     pub fn take(&mut self) -> impl Iterator<Item = Occupant> {
         self.version += 1;
         self.by_session.clear();
+        self.notable.clear();
         std::mem::take(&mut self.by_nick)
             .into_values()
             .map(|one| *one)

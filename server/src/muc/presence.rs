@@ -151,18 +151,19 @@ impl Room {
             delivery_state: DeliveryState::Live,
             is_back: false,
         };
-        self.occupants.enter(key, client, |client| Occupant {
-            jid,
-            account,
-            affiliation,
-            role,
-            id,
-            usual: OnceLock::new(),
-            is_known,
-            clients: SmallVec::from_iter([client]),
-            since: 0,
-            changed: 0,
-        });
+        self.occupants
+            .enter(key, client, config, |client| Occupant {
+                jid,
+                account,
+                affiliation,
+                role,
+                id,
+                usual: OnceLock::new(),
+                is_known,
+                clients: SmallVec::from_iter([client]),
+                since: 0,
+                changed: 0,
+            });
     }
 
     /// §7.1: the others, oneself, what was said, the subject.
@@ -177,9 +178,8 @@ impl Room {
     ) {
         let to = &ask.from;
         let sees_jids = self.sees_jids(occupant.role);
-        for (_, other) in self.occupants.iter() {
-            let is_shown = self.config.broadcast.has(other.role);
-            if is_shown && other.jid != occupant.jid {
+        for other in self.occupants.shown(&self.config) {
+            if other.jid != occupant.jid {
                 out.0.push(Effect::Show(to.clone(), other.shown(sees_jids)));
             }
         }

@@ -18,6 +18,8 @@ use super::room::{Frame, Room};
 
 /// Maximum number of notes. A client that needs older ones is removed and must join again.
 const NOTES_MAX: usize = 2_000;
+/// Maximum number of entries in [`Notes::presences`]. For a client that has missed more, all occupants are visited.
+pub(super) const PRESENCES_MAX: usize = 128;
 
 /// The point up to which a client has received everything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -57,6 +59,11 @@ pub struct Notes {
     /// The step of the newest note that was dropped.
     forgotten: u64,
     kept: VecDeque<Note>,
+    /// The latest available presences, each with its step and its occupant's key. Every inactive client of a large room may need
+    /// the same few.
+    presences: VecDeque<(u64, String)>,
+    /// The step of the newest presence that is not among them.
+    presences_forgotten: u64,
     /// The steps at the last two marks.
     marks: [u64; 2],
 }
@@ -78,6 +85,15 @@ impl Notes {
     /// A step that is old enough for everything sent before it to have arrived.
     pub fn lately(&self) -> u64 {
         self.marks[0].max(self.forgotten)
+    }
+
+    fn keep_presence(&mut self, step: u64, key: String) {
+        if self.presences.len() == PRESENCES_MAX
+            && let Some((oldest, _)) = self.presences.pop_front()
+        {
+            self.presences_forgotten = oldest;
+        }
+        self.presences.push_back((step, key));
     }
 
     fn keep(&mut self, note: Note) {
@@ -102,6 +118,7 @@ impl Room {
         let step = self.notes.now.step;
         if let Some(occupant) = self.occupants.get_mut(key) {
             (occupant.since, occupant.changed) = (step, step);
+            self.notes.keep_presence(step, key.to_owned());
         }
     }
 
@@ -144,6 +161,7 @@ impl Room {
                     occupant.since = step;
                 }
                 occupant.changed = step;
+                self.notes.keep_presence(step, key);
             }
         } else if stanza.kind() == Kind::Presence || speaker.is_none() || is_subject(stanza) {
             self.notes.keep(Note {
@@ -177,18 +195,36 @@ impl Room {
             !(is_farewell(stanza) && stanza.from() == Some(&own.jid.to_jid()))
         };
         let notes = notes.filter(|note| note.step > since && saw(note));
-        let all = self.occupants.iter().map(|(_, occupant)| occupant);
-        let is_shown = |one: &&Occupant| one.jid == own.jid || self.config.broadcast.has(one.role);
-        let changed = all.filter(|one| one.changed > since).filter(is_shown);
+        let mut changed = self.changed_since(since);
+        changed.retain(|one| one.jid != own.jid);
+        changed.extend((own.changed > since).then_some(own));
         let mut news: Vec<(u64, Stanza)> = notes
             .map(|note| (note.step, note.forms.of(saw_jids(note)).clone()))
             .collect();
-        news.extend(changed.filter_map(|one| match one.jid == own.jid {
-            true => Some((one.changed, self.own_presence(session)?)),
-            false => Some((one.changed, one.shown(sees_jids))),
-        }));
+        news.extend(
+            changed
+                .into_iter()
+                .filter_map(|one| match one.jid == own.jid {
+                    true => Some((one.changed, self.own_presence(session)?)),
+                    false => Some((one.changed, one.shown(sees_jids))),
+                }),
+        );
         news.sort_by_key(|(step, _)| *step);
         Some(news)
+    }
+
+    /// The shown occupants whose presence was last broadcast after step `since`.
+    fn changed_since(&self, since: u64) -> Vec<&Occupant> {
+        if since < self.notes.presences_forgotten {
+            let shown = self.occupants.shown(&self.config);
+            return shown.filter(|one| one.changed > since).collect();
+        }
+        let newest_first = self.notes.presences.iter().rev();
+        newest_first
+            .take_while(|(step, _)| *step > since)
+            .filter_map(|(step, key)| self.occupants.get(key).filter(|one| one.changed == *step))
+            .filter(|one| self.config.broadcast.has(one.role))
+            .collect()
     }
 
     /// A client's current self-presence (status 110).

@@ -3,6 +3,7 @@
 mod around;
 mod away;
 mod events;
+mod large;
 mod tables;
 
 use std::collections::VecDeque;
