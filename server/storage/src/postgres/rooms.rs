@@ -84,9 +84,12 @@ async fn create(
     lease.execute(sqlx::query(lock).bind(owner)).await?;
     let sql = "SELECT count(*) FROM room_affiliation a JOIN room r ON r.id = a.room
                WHERE a.jid = $1 AND a.affiliation = 'owner' AND r.service = $2";
-    let owned = lease.optional(sqlx::query(sql).bind(owner).bind(service));
-    if scalar::<i64>(owned.await?)?.unwrap_or(0) >= i64::from(rooms_max) {
-        return Err(Error::Full("rooms of the account"));
+    // An administrator has no limit, and may give one owner any number of rooms.
+    if rooms_max < u32::MAX {
+        let owned = lease.optional(sqlx::query(sql).bind(owner).bind(service));
+        if scalar::<i64>(owned.await?)?.unwrap_or(0) >= i64::from(rooms_max) {
+            return Err(Error::Full("rooms of the account"));
+        }
     }
     let id = ids::next("room");
     let sql = format!(

@@ -106,7 +106,11 @@ fn create(
 ) -> Result<AccountId, Error> {
     let sql = "SELECT count(*) FROM room_affiliation a JOIN room r ON r.id = a.room
                WHERE a.jid = ?1 AND a.affiliation = 'owner' AND r.service = ?2";
-    let owned: Option<u32> = optional(connection, sql, [owner, service], |row| row.get(0))?;
+    // An administrator has no limit, and may give one owner any number of rooms.
+    let owned: Option<u32> = match rooms_max {
+        u32::MAX => None,
+        _ => optional(connection, sql, [owner, service], |row| row.get(0))?,
+    };
     if owned.unwrap_or(0) >= rooms_max {
         return Err(Error::Full("rooms of the account"));
     }
