@@ -338,8 +338,10 @@ impl Sessions {
                 left.collected <= LEFT_COLLECTIONS
             });
             for entry in shard.entries.values_mut() {
-                let account = entry.sessions.first().and_then(|handle| handle.account);
-                if let (Some(account), Some(acknowledged)) = (account, entry.ledger.take_dirty()) {
+                // Most ledgers are unchanged, and reading their sessions would cost two more cache misses each.
+                if let Some(acknowledged) = entry.ledger.take_dirty()
+                    && let Some(account) = entry.sessions.first().and_then(|handle| handle.account)
+                {
                     dirty.push((account, acknowledged));
                 }
             }
