@@ -165,6 +165,7 @@ fn ratios(found: &mut Found<'_>, value: Figure) {
             (space::STORED_RATIO, 0.5),
             (space::STORED_RATIO, 2.0 / 3.0),
             (space::QUERY_RATIO, 1.1),
+            (super::scenario::sizes::RATIO, 1.5),
             (import::TIME_RATIO, 2.0),
             (import::MEMORY_RATIO, 1.1),
             (import::LATENCY_RATIO, 1.5),

@@ -95,6 +95,12 @@ pub enum Scenario {
     Death,
     /// A member is frozen: an ordinary one, the Raft leader and the keeper.
     Frozen,
+    /// 200,000 sessions on three members, one of which is killed and returns; beside a tenth of that size.
+    ManySessions,
+    /// A room of 20,000 on three members, whose home is killed; beside a tenth of that size.
+    LargeRoom,
+    /// A million rooms on three members, one of which is killed; beside a tenth of that size.
+    ManyRooms,
     /// Chat through haproxy, which tells by PROXY protocol whose each connection is, beside the same without it.
     Proxy,
     /// Memory of an idle member with all options for a cloud, and without them.
@@ -175,6 +181,12 @@ pub struct RunOptions {
     /// Clients whose home is killed.
     #[arg(long, default_value_t = 10_000)]
     pub death_clients: u32,
+    /// Another size for many-sessions, large-room or many-rooms.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1000..))]
+    pub size: Option<u32>,
+    /// Seconds after which one size of those scenarios fails.
+    #[arg(long, default_value_t = 900)]
+    pub size_seconds: u32,
     /// Contacts of the large roster.
     #[arg(long, default_value_t = 5_000)]
     pub contacts: u32,

@@ -26,6 +26,7 @@ pub mod ready;
 pub mod reconnect;
 pub mod restore;
 pub mod room;
+pub mod sizes;
 pub mod space;
 pub mod storm;
 pub mod web;
@@ -74,6 +75,9 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Crowds => homes::crowds::measure(run).await,
         Scenario::Death => death::measure(run).await,
         Scenario::Frozen => frozen::measure(run).await,
+        Scenario::ManySessions => sizes::measure(run, sizes::Subject::Sessions).await,
+        Scenario::LargeRoom => sizes::measure(run, sizes::Subject::Occupants).await,
+        Scenario::ManyRooms => sizes::measure(run, sizes::Subject::Rooms).await,
         Scenario::Proxy => proxy::measure(run).await,
         Scenario::Cloud => cloud::measure(run).await,
         Scenario::Console => console::measure(run).await,

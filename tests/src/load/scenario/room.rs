@@ -253,14 +253,15 @@ pub async fn configure(owner: &mut Connection, room: &str, fields: &str) -> Resu
     owner.ask(&request).await
 }
 
-fn join(room: &str, nick: u32) -> String {
+/// The presence with which a client enters, without asking for history.
+pub fn join(room: &str, nick: u32) -> String {
     format!(
         "<presence to='{room}/{nick}'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>"
     )
 }
 
 /// What ends all that is shown to who enters.
-fn is_subject(stanza: &[u8]) -> bool {
+pub fn is_subject(stanza: &[u8]) -> bool {
     contains(stanza, "<subject") && !contains(stanza, "<body")
 }
 
