@@ -53,6 +53,8 @@ pub struct Cluster {
     pub dsn: String,
     /// The server where that is.
     pub database: Arc<Postgres>,
+    /// The port on which members connect to each other.
+    pub port: u16,
 }
 
 impl Cluster {
@@ -146,6 +148,7 @@ impl Cluster {
             network,
             dsn,
             database,
+            port,
         })
     }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use futures_util::future::try_join_all;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
@@ -223,6 +224,25 @@ impl Clients {
         let connections = connections.into_iter();
         connections.map(|c| c.context("a login failed")).collect()
     }
+}
+
+/// Logs in each account at its own endpoint, 16 at a time within `limit`. Returns the JIDs and connections in the same order.
+pub async fn login_each(
+    accounts: &[(Clients, u32)],
+    wishes: Wishes,
+    limit: Duration,
+) -> Result<Vec<(String, Connection)>> {
+    let mut all = Vec::new();
+    for some in accounts.chunks(16) {
+        let logins = some.iter().map(|(clients, account)| async move {
+            anyhow::Ok((
+                clients.jid(*account),
+                clients.login(*account, wishes).await?,
+            ))
+        });
+        all.extend(tokio::time::timeout(limit, try_join_all(logins)).await??);
+    }
+    Ok(all)
 }
 
 /// Reads what comes until released.

@@ -16,7 +16,7 @@ use tokio_rustls::TlsConnector;
 use super::transport::{self, Transport, Way};
 use super::wire::{Event, Scanner, attribute};
 
-/// After how many stanzas sent a request for an acknowledgement follows.
+/// The default of [`Connection::stanzas_per_request`].
 const STANZAS_PER_REQUEST: u32 = 10;
 
 /// Stream management as this side sees it.
@@ -66,6 +66,8 @@ pub struct Connection<T = Box<dyn Transport>> {
     pub flights: u64,
     /// `Some` once stream management is on.
     pub management: Option<Management>,
+    /// With stream management, an acknowledgement is requested after so many stanzas.
+    pub stanzas_per_request: u32,
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Connection<T> {
@@ -79,6 +81,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Connection<T> {
             flushing: false,
             flights: 0,
             management: None,
+            stanzas_per_request: STANZAS_PER_REQUEST,
         }
     }
 
@@ -87,12 +90,12 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Connection<T> {
         self.output.extend_from_slice(bytes.as_bytes());
     }
 
-    /// Queues one stanza; every tenth is followed by a request for an acknowledgement.
+    /// Queues one stanza; a request for an acknowledgement follows if one is due.
     pub fn push_stanza(&mut self, stanza: &str) {
         self.push(stanza);
         if let Some(management) = &mut self.management {
             management.sent = management.sent.wrapping_add(1);
-            if management.sent.is_multiple_of(STANZAS_PER_REQUEST) {
+            if management.sent.is_multiple_of(self.stanzas_per_request) {
                 self.push("<r xmlns='urn:xmpp:sm:3'/>");
             }
         }

@@ -10,7 +10,8 @@ use super::scenario::hop::AT_HOME;
 use super::scenario::idle::BY_WEBSOCKET;
 use super::scenario::ready::{READY, RESIDENT, with_rooms};
 use super::scenario::{
-    console, federation, file_proxy, homes, import, pubsub, reconnect, restore, room, space,
+    cluster, console, federation, file_proxy, homes, import, pubsub, reconnect, restore, room,
+    space,
 };
 use super::server::Engine;
 
@@ -29,8 +30,9 @@ pub struct Goal {
     pub met: bool,
 }
 
-struct Found<'a> {
-    report: &'a Report,
+/// The goals that the rows of a report have been checked against so far.
+pub(super) struct Found<'a> {
+    pub(super) report: &'a Report,
     goals: Vec<Goal>,
 }
 
@@ -40,11 +42,17 @@ impl Found<'_> {
         rows.find(|r| r.scenario == scenario && r.server == server)
     }
 
-    fn figure(&self, scenario: &str, server: &str, of: Figure) -> Option<f64> {
+    pub(super) fn figure(&self, scenario: &str, server: &str, of: Figure) -> Option<f64> {
         of(self.row(scenario, server)?)
     }
 
-    fn check(&mut self, goal: String, measured: Option<f64>, bound: f64, at_least: bool) {
+    pub(super) fn check(
+        &mut self,
+        goal: String,
+        measured: Option<f64>,
+        bound: f64,
+        at_least: bool,
+    ) {
         let Some(measured) = measured else { return };
         let met = if at_least {
             measured >= bound
@@ -66,7 +74,14 @@ impl Found<'_> {
     }
 
     /// How many times Eider's figure is in the rival's.
-    fn times(&mut self, goal: &str, scenario: &str, rival: &str, of: Figure, bound: f64) {
+    pub(super) fn times(
+        &mut self,
+        goal: &str,
+        scenario: &str,
+        rival: &str,
+        of: Figure,
+        bound: f64,
+    ) {
         let ratio = self
             .figure(scenario, rival, of)
             .zip(self.figure(scenario, "eider", of));
@@ -75,7 +90,14 @@ impl Found<'_> {
     }
 
     /// How many times the baseline's figure is in Eider's.
-    fn within(&mut self, goal: &str, scenario: &str, base: (&str, &str), of: Figure, bound: f64) {
+    pub(super) fn within(
+        &mut self,
+        goal: &str,
+        scenario: &str,
+        base: (&str, &str),
+        of: Figure,
+        bound: f64,
+    ) {
         let both = self
             .figure(scenario, "eider", of)
             .zip(self.figure(base.0, base.1, of));
@@ -92,7 +114,7 @@ impl Found<'_> {
     }
 }
 
-type Figure = fn(&Row) -> Option<f64>;
+pub(super) type Figure = fn(&Row) -> Option<f64>;
 
 /// Every goal that the rows of this run can tell about.
 pub fn goals(report: &Report) -> Vec<Goal> {
@@ -146,6 +168,7 @@ pub fn goals(report: &Report) -> Vec<Goal> {
     found.at_most("number", reconnect::WRITES, value, 0.0);
     browsers(&mut found, cpu, value);
     between_homes(&mut found, value);
+    cluster::goals(&mut found);
     archived(&mut found, cpu, p50);
     members(&mut found, cpu, value);
     rooms(&mut found, cpu, value);

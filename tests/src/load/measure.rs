@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 
 use super::baseline::echo::Echo;
 use super::report::Row;
-use super::server::{Members, Server};
+use super::server::{Members, Nodes, Server};
 use super::stats::{Latencies, per_op_us};
 
 /// Tasks that make load; they end by themselves only when something failed.
@@ -98,7 +98,9 @@ pub enum Subject<'a> {
     Two([&'a mut Server; 2]),
     /// All members of a cluster together.
     Members(&'a Members),
-    /// The bare echo server.
+    /// All nodes of an ejabberd cluster together.
+    Nodes(&'a mut Nodes),
+    /// The bare echo server or relay.
     Echo(&'a Echo),
 }
 
@@ -111,6 +113,7 @@ impl Subject<'_> {
                 (server + other.cpu().0, database)
             }
             Self::Members(members) => members.cpu(),
+            Self::Nodes(nodes) => nodes.cpu(),
             Self::Echo(echo) => (echo.cpu(), Duration::ZERO),
         }
     }
@@ -119,6 +122,7 @@ impl Subject<'_> {
         match self {
             Self::Server(server) => server.check(),
             Self::Two(both) => both.iter_mut().try_for_each(|server| server.check()),
+            Self::Nodes(nodes) => nodes.servers.iter_mut().try_for_each(Server::check),
             Self::Members(_) | Self::Echo(_) => Ok(()),
         }
     }
@@ -128,7 +132,7 @@ impl Subject<'_> {
             Self::Server(server) => server.histogram(name).await,
             Self::Two([one, _]) => one.histogram(name).await,
             Self::Members(members) => members.histogram(name).await,
-            Self::Echo(_) => None,
+            Self::Nodes(_) | Self::Echo(_) => None,
         }
     }
 }

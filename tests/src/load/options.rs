@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+use super::scenario::cluster::ClusterOptions;
 use super::server::{Engine, Kind};
 
 /// Measures Eider, and beside it Debian's prosody and ejabberd, on this machine.
@@ -29,6 +30,9 @@ pub enum Part {
         port: u16,
         /// Directory with the run's certificate.
         directory: PathBuf,
+        /// Pass each client's bytes to another client instead.
+        #[arg(long)]
+        relay: bool,
     },
     /// Archive rows put bare into PostgreSQL.
     #[command(hide = true)]
@@ -77,6 +81,8 @@ pub enum Scenario {
     Pubsub,
     /// Chat between two servers; many other servers that come back at once, and the memory of their streams.
     Federation,
+    /// Archived chat and a room on three members behind a load balancer, beside a bare TLS relay and bare inserts.
+    Cluster,
     /// All clients return at once.
     Storm,
     /// All clients return at once, after a restart.
@@ -127,6 +133,10 @@ pub struct RunOptions {
     /// `erlang-p1-pgsql`, files `nginx-light`.
     #[arg(long, value_enum, value_delimiter = ',')]
     pub against: Vec<Kind>,
+    /// Run the ejabberd of this Debian tree instead of the installed one. Needs root. `tests/install sid-servers` puts Debian
+    /// sid's into `target/tools/move/tree`.
+    #[arg(long)]
+    pub ejabberd_tree: Option<PathBuf>,
     /// Leave Eider out.
     #[arg(long)]
     pub without_eider: bool,
@@ -217,6 +227,9 @@ pub struct RunOptions {
     /// Print rows as JSON instead of a table.
     #[arg(long)]
     pub json: bool,
+    /// The options of the scenario `cluster`.
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
 }
 
 impl RunOptions {

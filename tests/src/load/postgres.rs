@@ -10,7 +10,7 @@ use tokio::task::block_in_place;
 use crate::harness::{free_port, postgres};
 
 /// Durable commits, and room enough that no checkpoint falls into a timed window more than another.
-const SETTINGS: [&str; 10] = [
+pub(super) const SETTINGS: [&str; 10] = [
     "fsync=on",
     "synchronous_commit=on",
     "full_page_writes=on",
@@ -22,6 +22,15 @@ const SETTINGS: [&str; 10] = [
     "log_min_messages=fatal",
     "autovacuum_naptime=10min",
 ];
+
+/// The number that a statement yields in the database at `url`; 0 if it yields none.
+pub async fn ask(url: &str, sql: &str) -> Result<i64> {
+    let mut connection = PgConnection::connect(url).await?;
+    let statement = sqlx::raw_sql(AssertSqlSafe(sql.to_owned()));
+    let row = statement.fetch_optional(&mut connection).await?;
+    connection.close().await?;
+    Ok(row.and_then(|row| row.try_get(0).ok()).unwrap_or(0))
+}
 
 /// A running server. It is stopped and removed when this value is dropped.
 #[derive(Debug)]
@@ -71,11 +80,7 @@ impl Postgres {
 
     /// The same in another database.
     pub async fn ask_in(&self, database: &str, sql: &str) -> Result<i64> {
-        let mut connection = PgConnection::connect(&self.url(database)).await?;
-        let statement = sqlx::raw_sql(AssertSqlSafe(sql.to_owned()));
-        let row = statement.fetch_optional(&mut connection).await?;
-        connection.close().await?;
-        Ok(row.and_then(|row| row.try_get(0).ok()).unwrap_or(0))
+        ask(&self.url(database), sql).await
     }
 
     /// SIGKILL for every process of it.

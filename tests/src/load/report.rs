@@ -72,6 +72,8 @@ impl Row {
 pub struct Report {
     /// The rows.
     pub rows: Vec<Row>,
+    /// The version that ejabberd's rows state.
+    pub ejabberd_version: String,
 }
 
 fn cell(value: Option<f64>) -> String {
@@ -85,7 +87,11 @@ fn cell(value: Option<f64>) -> String {
 
 impl Report {
     /// Adds a row, and says so while the run goes on.
-    pub fn add(&mut self, row: Row) {
+    pub fn add(&mut self, mut row: Row) {
+        if row.server.starts_with("ejabberd") {
+            let note = format!("version {}; {}", self.ejabberd_version, row.note);
+            row = row.note(note.trim_end_matches("; "));
+        }
         eprintln!("{}", line(&row));
         self.rows.push(row);
     }
@@ -169,6 +175,7 @@ fn heading() -> String {
     let names = [
         "server us",
         "db us",
+        "sum us",
         "ops/s",
         "p50 ms",
         "p99 ms",
@@ -188,6 +195,7 @@ fn line(row: &Row) -> String {
     let cells = [
         row.server_us,
         row.database_us,
+        row.cpu_us(),
         row.per_second,
         row.p50_ms,
         row.p99_ms,

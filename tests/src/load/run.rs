@@ -13,7 +13,7 @@ use super::options::{Options, Part, RunOptions, Scenario};
 use super::postgres::Postgres;
 use super::report::Report;
 use super::scenario::{self, Run};
-use super::server::{Engine, HOST, Kind, Site, eider_binary};
+use super::server::{Engine, HOST, Kind, Site, eider_binary, ejabberd_version};
 use crate::harness::postgres::new_directory;
 
 /// Removed with everything in it at the end of the run.
@@ -37,7 +37,11 @@ impl Drop for Directory {
 /// What the command line asks for.
 pub async fn run(options: Options) -> Result<()> {
     match options.part {
-        Some(Part::Echo { port, directory }) => match echo::serve(port, &directory).await? {},
+        Some(Part::Echo {
+            port,
+            directory,
+            relay,
+        }) => match echo::serve(port, &directory, relay).await? {},
         Some(Part::Insert {
             url,
             batch,
@@ -69,7 +73,8 @@ async fn whole(options: &RunOptions) -> Result<()> {
         Scenario::Import,
     ];
     let on_postgres = options.engine.contains(&Engine::Postgres)
-        && archives.iter().any(|archives| chosen.contains(archives));
+        && archives.iter().any(|archives| chosen.contains(archives))
+        || chosen.contains(&Scenario::Cluster);
     let eider = options.kinds().contains(&Kind::Eider);
     let site = Site {
         certificate: Certificate::make(&directory.0, HOST)?,
@@ -85,11 +90,19 @@ async fn whole(options: &RunOptions) -> Result<()> {
         },
         // Servers are started in their own directories.
         other: std::path::absolute(options.other.as_deref().unwrap_or(Path::new("/")))?,
+        ejabberd_tree: options
+            .ejabberd_tree
+            .as_ref()
+            .map(std::path::absolute)
+            .transpose()?,
         tls: certs::client_config()?,
         keys: Arc::default(),
         directory: directory.0.clone(),
     };
     let mut report = Report::default();
+    if options.kinds().contains(&Kind::Ejabberd) {
+        report.ejabberd_version = ejabberd_version(&site)?;
+    }
     let interrupted = tokio::select! {
         outcome = all(&site, options, &mut report) => { outcome?; false }
         _ = tokio::signal::ctrl_c() => true,

@@ -315,6 +315,7 @@ async fn site(options: &Options, directory: PathBuf) -> Result<Site> {
         postgres,
         eider: eider_binary(options.eider.clone())?,
         other: PathBuf::new(),
+        ejabberd_tree: None,
         tls: certs::client_config()?,
         keys: Arc::new(KeyCache::default()),
     })

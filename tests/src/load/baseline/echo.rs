@@ -1,4 +1,5 @@
-//! A bare echo server on tokio-rustls in a process of its own: what a connection costs at least.
+//! A bare echo server on tokio-rustls in a process of its own: what a connection costs at least. As a relay, it passes
+//! each client's bytes to another client instead: the least that a message costs.
 
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -19,15 +20,17 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 
 use crate::harness::free_port;
 use crate::load::certs;
+use crate::load::connection::Endpoint;
 use crate::load::measure::Recorder;
 use crate::load::process::{self, Guard};
 use crate::load::server::{HOST, Site};
+use crate::load::transport::Way;
 
 /// As long as a chat message of this program with its tags.
 const MESSAGE_BYTES: usize = 150;
 
 /// The part: serves until it is ended.
-pub async fn serve(port: u16, directory: &Path) -> Result<Infallible> {
+pub async fn serve(port: u16, directory: &Path, is_relay: bool) -> Result<Infallible> {
     let certificate = CertificateDer::from_pem_file(directory.join("cert.pem"))?;
     let key = PrivateKeyDer::from_pem_file(directory.join("key.pem"))?;
     let acceptor = TlsAcceptor::from(certs::server_config(certificate, key)?);
@@ -36,6 +39,9 @@ pub async fn serve(port: u16, directory: &Path) -> Result<Infallible> {
     socket.set_reuseaddr(true)?;
     socket.bind(SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port))?;
     let listener: TcpListener = socket.listen(4096)?;
+    if is_relay {
+        return relay(listener, acceptor).await;
+    }
     loop {
         let (tcp, _) = listener.accept().await?;
         tcp.set_nodelay(true)?;
@@ -44,6 +50,24 @@ pub async fn serve(port: u16, directory: &Path) -> Result<Infallible> {
             let stream = Box::new(acceptor.accept(tcp).await?);
             echo(stream).await
         });
+    }
+}
+
+/// Joins the first client with the second, the third with the fourth, and so on.
+async fn relay(listener: TcpListener, acceptor: TlsAcceptor) -> Result<Infallible> {
+    let mut waiting = None;
+    loop {
+        let (tcp, _) = listener.accept().await?;
+        tcp.set_nodelay(true)?;
+        // The connection that checks whether the port is open sends no handshake.
+        let Ok(mut stream) = acceptor.accept(tcp).await else {
+            continue;
+        };
+        let Some(mut first) = waiting.take() else {
+            waiting = Some(stream);
+            continue;
+        };
+        tokio::spawn(async move { tokio::io::copy_bidirectional(&mut first, &mut stream).await });
     }
 }
 
@@ -82,6 +106,22 @@ pub struct Echo {
 impl Echo {
     /// Starts it and waits until it listens.
     pub async fn start(site: &Site) -> Result<Self> {
+        Self::start_with(site, &[]).await
+    }
+
+    /// Starts it as a relay, and returns the endpoint for its clients too.
+    pub async fn start_relay(site: &Site) -> Result<(Self, Endpoint)> {
+        let relay = Self::start_with(site, &["--relay"]).await?;
+        let endpoint = Endpoint {
+            address: relay.address,
+            host: HOST.to_owned(),
+            way: Way::DirectTls,
+            tls: site.tls.clone(),
+        };
+        Ok((relay, endpoint))
+    }
+
+    async fn start_with(site: &Site, flags: &[&str]) -> Result<Self> {
         let port = free_port()?;
         let directory = site
             .directory
@@ -89,7 +129,7 @@ impl Echo {
             .context("the run's directory is not UTF-8")?;
         let guard = Guard::spawn(
             "echo",
-            &mut super::part(&["echo", &port.to_string(), directory])?,
+            super::part(&["echo", &port.to_string(), directory])?.args(flags),
         )?;
         let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port);
         let begun = Instant::now();
@@ -110,7 +150,7 @@ impl Echo {
 
     /// CPU time so far.
     pub fn cpu(&self) -> Duration {
-        process::cpu(self.guard.pid())
+        process::cpu_of_threads(self.guard.pid())
     }
 }
 

@@ -7,11 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use futures_util::future::try_join_all;
 
 use super::chat::{Chat, Pace};
 use super::{Run, failed, fanout, presence, room};
-use crate::load::client::Wishes;
+use crate::load::client::{Wishes, login_each};
 use crate::load::connection::Connection;
 use crate::load::measure::{Meter, Subject, Workers, stretch};
 use crate::load::report::Row;
@@ -80,13 +79,7 @@ struct Homes {
 impl Homes {
     async fn start(run: &Run<'_>, plan: &Plan, count: u8, mirrors: bool) -> Result<Homes> {
         let members = Members::spread(run.site, plan, count, mirrors).await?;
-        let names: Vec<_> = (0..plan.accounts)
-            .map(|one| members.clients_at(0).jid(one))
-            .collect();
-        let mut fresh = vec![Vec::new(); count.into()];
-        for (account, home) in (0..plan.accounts).zip(members.homes_of(&names).await?) {
-            fresh[home].push(account);
-        }
+        let fresh = members.accounts_by_home(plan.accounts).await?;
         Ok(Homes { members, fresh })
     }
 
@@ -104,20 +97,9 @@ impl Homes {
     }
 
     async fn log_in_all(&self, wanted: &[(usize, u32)]) -> Result<Vec<(String, Connection)>> {
-        let mut all = Vec::new();
-        for some in wanted.chunks(16) {
-            let log_in = |&(home, account): &(usize, u32)| async move {
-                let clients = self.members.clients_at(home);
-                anyhow::Ok((
-                    clients.jid(account),
-                    clients.login(account, Wishes::ALL).await?,
-                ))
-            };
-            all.extend(
-                tokio::time::timeout(PATIENCE, try_join_all(some.iter().map(log_in))).await??,
-            );
-        }
-        Ok(all)
+        let at = |&(home, account): &(usize, u32)| (self.members.clients_at(home), account);
+        let accounts: Vec<_> = wanted.iter().map(at).collect();
+        login_each(&accounts, Wishes::ALL, PATIENCE).await
     }
 
     /// Pairs at these homes chat.

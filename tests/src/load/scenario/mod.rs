@@ -3,6 +3,7 @@
 pub mod archive;
 pub mod chat;
 pub mod cloud;
+pub mod cluster;
 pub mod console;
 pub mod death;
 pub mod disturbed;
@@ -62,6 +63,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Room => room::measure(run).await,
         Scenario::Pubsub => pubsub::measure(run).await,
         Scenario::Federation => federation::measure(run).await,
+        Scenario::Cluster => cluster::measure(run).await,
         Scenario::Storm => storm::measure(run, false).await,
         Scenario::StormRestart => storm::measure(run, true).await,
         _ if !run.options.kinds().contains(&Kind::Eider) => Ok(()),

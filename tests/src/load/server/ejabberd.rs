@@ -8,6 +8,7 @@ use anyhow::{Context, Result};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
+use super::nodes::Node;
 use super::{Archive, HOST, Kind, Plan, Ports, Prepared, ROOMS, Site};
 use crate::load::client::localpart;
 use crate::load::scram::{Hash, ITERATIONS, Keys, SALT};
@@ -90,7 +91,11 @@ fn configuration(site: &Site, plan: &Plan, ports: Ports) -> Result<String> {
 }
 
 /// Accounts and rosters in the form of `mnesia:load_textfile`'s records, one term per line.
-fn records(plan: &Plan) -> Result<String> {
+fn records(plan: &Plan, installation: &Installation) -> Result<String> {
+    let has_hash = installation.declares("ejabberd_auth.hrl", "binary(), atom()}")?;
+    let hash = if has_hash { ",sha256" } else { "" };
+    let has_approval = installation.declares("mod_roster.hrl", "approved")?;
+    let approved = if has_approval { "false," } else { "" };
     let keys = Keys::of_run(Hash::Sha256);
     let [stored, server, salt] =
         [&keys.stored_key, &keys.server_key, SALT].map(|k| BASE64.encode(k));
@@ -99,12 +104,12 @@ fn records(plan: &Plan) -> Result<String> {
     let mut text = String::new();
     for index in 0..plan.accounts {
         let us = format!("<<\"{}\">>,<<\"{}\">>", localpart(index), plan.host);
-        writeln!(text, "{{passwd,{{{us}}},{scram}}}.")?;
+        writeln!(text, "{{passwd,{{{us}{hash}}},{scram}}}.")?;
         for contact in plan.rosters.contacts(index, plan.accounts) {
             let jid = format!("{{<<\"{}\">>,<<\"{HOST}\">>,<<>>}}", localpart(contact));
             writeln!(
                 text,
-                "{{roster,{{{us},{jid}}},{{{us}}},{jid},<<>>,both,none,[],<<>>,[]}}."
+                "{{roster,{{{us},{jid}}},{{{us}}},{jid},<<>>,both,{approved}none,[],<<>>,[]}}."
             )?;
         }
     }
@@ -116,22 +121,35 @@ pub(super) async fn prepare(
     plan: &Plan,
     directory: &Path,
     ports: Ports,
+    node: Option<Node>,
 ) -> Result<Prepared> {
+    let installation = Installation::find(site.ejabberd_tree.as_deref())?;
     let config = directory.join("ejabberd.yml");
     std::fs::write(&config, configuration(site, plan, ports)?)?;
     let accounts = directory.join("accounts.term");
-    std::fs::write(&accounts, records(plan)?)?;
+    // A node that joins a cluster gets the accounts and the database from the first node.
+    let joins = node.and_then(Node::join);
+    let terms = match joins {
+        Some(_) => String::new(),
+        None => records(plan, &installation)?,
+    };
+    std::fs::write(&accounts, terms)?;
     let mut database = None;
     if plan.archive == Archive::On {
         let postgres = site.postgres()?;
-        let name = plan.database(Kind::Ejabberd);
-        postgres.database(&name).await?;
-        postgres
-            .run_file(&name, Path::new("/usr/share/ejabberd/sql/pg.sql"))
-            .await?;
+        if joins.is_none() {
+            let name = plan.database(Kind::Ejabberd);
+            let schema = installation.root.join("usr/share/ejabberd/sql/pg.sql");
+            postgres.database(&name).await?;
+            postgres.run_file(&name, &schema).await?;
+        }
         database = Some(postgres.pid()?);
     }
-    let (command, marker) = command(directory, &config, &accounts)?;
+    let first = joins.as_deref().unwrap_or("ok");
+    let (mut command, marker) = installation.command(directory, &config, &accounts, first);
+    if let Some(node) = node {
+        node.distribute(&mut command, directory)?;
+    }
     Ok(Prepared {
         command,
         database,
@@ -141,41 +159,97 @@ pub(super) async fn prepare(
 
 /// Runs it with that configuration, and with what is to be in Mnesia. It is ready once the file is there.
 pub fn command(directory: &Path, config: &Path, records: &Path) -> Result<(Command, PathBuf)> {
-    // Mnesia's tables are there only once ejabberd has started: the accounts follow at once, and
-    // clients wait for the marker.
-    let marker = directory.join("accounts.done");
-    let load = format!(
-        "{{ok, T}} = file:consult(\"{}\"), [mnesia:dirty_write(R) || R <- T], ok = file:write_file(\"{}\", <<>>).",
-        records.display(),
-        marker.display()
-    );
-    let mut command = Command::new("erl");
-    command
-        .args(["-noinput", "+K", "true", "+P", "250000", "-pa"])
-        .arg(library()?);
-    command
-        .args(["-mnesia", "dir"])
-        .arg(format!("\"{}\"", directory.join("mnesia").display()));
-    command
-        .args(["-s", "ejabberd", "-eval", &load])
-        .current_dir(directory);
-    command
-        .env("HOME", directory)
-        .env("EJABBERD_CONFIG_PATH", config);
-    command.env("EJABBERD_LOG_PATH", directory.join("ejabberd.log"));
-    command
-        .env("ERL_CRASH_DUMP", "/dev/null")
-        .env("ERL_MAX_PORTS", "32000")
-        .env("ERL_LIBS", LIBRARIES);
-    Ok((command, marker))
+    Ok(Installation::find(None)?.command(directory, config, records, "ok"))
+}
+
+/// The version of the ejabberd that this run measures.
+pub fn version(site: &Site) -> Result<String> {
+    Ok(Installation::find(site.ejabberd_tree.as_deref())?.version)
 }
 
 const LIBRARIES: &str = "/usr/lib/x86_64-linux-gnu";
 
-fn library() -> Result<PathBuf> {
-    let all = std::fs::read_dir(LIBRARIES)?
-        .flatten()
-        .map(|e| e.path().join("ebin"));
-    let mut found = all.filter(|p| p.join("ejabberd.app").exists());
-    found.next().context("ejabberd is not installed")
+/// ejabberd's files, on this system or in the tree of another Debian release.
+struct Installation {
+    root: PathBuf,
+    /// ejabberd's own directory below `root`.
+    library: PathBuf,
+    version: String,
+}
+
+impl Installation {
+    fn find(tree: Option<&Path>) -> Result<Self> {
+        let root = tree.unwrap_or(Path::new("/")).to_owned();
+        let libraries = root.join(LIBRARIES.trim_start_matches('/'));
+        let all = std::fs::read_dir(libraries).into_iter().flatten().flatten();
+        let found = all
+            .map(|entry| entry.path())
+            .find(|path| path.join("ebin/ejabberd.app").exists());
+        let library =
+            found.with_context(|| format!("ejabberd is not installed in {}", root.display()))?;
+        // The directory is named ejabberd-23.01 or ejabberd-23.01-1.
+        let name = library.file_name().and_then(|name| name.to_str());
+        let version = name.and_then(|name| name.split('-').nth(1));
+        let version = version
+            .context("ejabberd's directory names no version")?
+            .to_owned();
+        Ok(Self {
+            root,
+            library,
+            version,
+        })
+    }
+
+    /// Whether a header file contains this text: Mnesia's records differ between versions.
+    fn declares(&self, header: &str, text: &str) -> Result<bool> {
+        let file = self.library.join("include").join(header);
+        let content = std::fs::read_to_string(&file).with_context(|| file.display().to_string())?;
+        Ok(content.contains(text))
+    }
+
+    /// The Erlang runtime. That of a tree needs the tree's libraries, so it sees the tree's `/usr` as its own.
+    fn erl(&self) -> Command {
+        if self.root == Path::new("/") {
+            return Command::new("erl");
+        }
+        let enter = r#"mount --bind -o ro "$0/usr" /usr && exec /usr/bin/erl "$@""#;
+        let mut command = Command::new("unshare");
+        command.args(["--mount", "sh", "-c", enter]).arg(&self.root);
+        command
+    }
+
+    /// As [`command`]. `first` is an Erlang expression that is evaluated before the records are loaded.
+    fn command(
+        &self,
+        directory: &Path,
+        config: &Path,
+        records: &Path,
+        first: &str,
+    ) -> (Command, PathBuf) {
+        // Mnesia's tables are there only once ejabberd has started: the accounts follow at once, and
+        // clients wait for the marker.
+        let marker = directory.join("accounts.done");
+        let load = format!(
+            "{first}, {{ok, T}} = file:consult(\"{}\"), [mnesia:dirty_write(R) || R <- T], ok = file:write_file(\"{}\", <<>>).",
+            records.display(),
+            marker.display()
+        );
+        let mut command = self.erl();
+        command.args(["-noinput", "+K", "true", "+P", "250000"]);
+        command
+            .args(["-mnesia", "dir"])
+            .arg(format!("\"{}\"", directory.join("mnesia").display()));
+        command
+            .args(["-s", "ejabberd", "-eval", &load])
+            .current_dir(directory);
+        command
+            .env("HOME", directory)
+            .env("EJABBERD_CONFIG_PATH", config);
+        command.env("EJABBERD_LOG_PATH", directory.join("ejabberd.log"));
+        command
+            .env("ERL_CRASH_DUMP", "/dev/null")
+            .env("ERL_MAX_PORTS", "32000")
+            .env("ERL_LIBS", LIBRARIES);
+        (command, marker)
+    }
 }

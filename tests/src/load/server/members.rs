@@ -1,6 +1,7 @@
 //! Members of a cluster under load, on one PostgreSQL that waits for the disk.
 
 use std::ops::Range;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,11 +14,18 @@ use crate::harness::Cluster;
 use crate::harness::postgres::Postgres;
 use crate::load::client::Clients;
 use crate::load::connection::Endpoint;
+use crate::load::postgres::SETTINGS;
 use crate::load::process;
 use crate::load::transport::Way;
 
 /// So many run at first: any of them may die.
 const RUNNING: u8 = 3;
+
+/// What is laid over the harness's configuration. `options` belong to the section `cluster`.
+fn configuration(plan: &Plan, options: &str) -> String {
+    let host = eider::host(plan);
+    format!("{host}[login]\nlogins_per_account_per_minute = 0\n[cluster]\n{options}\n")
+}
 
 /// The members of a cluster under load, and their database.
 pub struct Members {
@@ -45,6 +53,32 @@ impl Members {
         let members = Self::begin(site, plan, (count, 0), &format!("mirrors = {mirrors}")).await?;
         block_in_place(|| members.cluster.spread())?;
         Ok(members)
+    }
+
+    /// Starts three members of this binary with the default options, on a PostgreSQL with the same settings as a rival's. The
+    /// binary creates its own schema, so there are no accounts yet.
+    pub fn of_binary(site: &Site, plan: &Plan, binary: &Path) -> Result<Self> {
+        let cluster = block_in_place(|| {
+            let database = Arc::new(Postgres::start(&SETTINGS)?);
+            rustix::fs::syncfs(std::fs::File::open(&site.directory)?)?;
+            Cluster::plan(database, RUNNING, &configuration(plan, ""))
+        })?;
+        for member in &cluster.members {
+            member.use_binary(binary);
+        }
+        let members = Self::run(site, cluster, RUNNING)?;
+        block_in_place(|| members.cluster.spread())?;
+        Ok(members)
+    }
+
+    /// For each member, the numbers below `count` of the accounts whose home it is. The accounts need not exist.
+    pub async fn accounts_by_home(&self, count: u32) -> Result<Vec<Vec<u32>>> {
+        let names: Vec<_> = (0..count).map(|one| self.clients.jid(one)).collect();
+        let mut by_home = vec![Vec::new(); self.cluster.running().len()];
+        for (account, home) in (0..count).zip(self.homes_of(&names).await?) {
+            by_home[home].push(account);
+        }
+        Ok(by_home)
     }
 
     /// Which member is the home of each of these names.
@@ -81,10 +115,7 @@ impl Members {
         (running, later): (u8, u8),
         options: &str,
     ) -> Result<Self> {
-        let extra = format!(
-            "{}[login]\nlogins_per_account_per_minute = 0\n[cluster]\n{options}\n",
-            eider::host(plan)
-        );
+        let extra = configuration(plan, options);
         let cluster = block_in_place(|| {
             let database = Arc::new(Postgres::start(&["max_connections=300"])?);
             Cluster::plan(database, running + later, &extra)
@@ -94,6 +125,10 @@ impl Members {
         let storage = eider_storage::open(&Config::Postgres(config)).await?;
         eider::fill(storage.clone(), plan).await?;
         storage.close().await;
+        Self::run(site, cluster, running)
+    }
+
+    fn run(site: &Site, cluster: Cluster, running: u8) -> Result<Self> {
         let home = block_in_place(|| {
             cluster.run(&(0..running.into()).collect::<Vec<_>>())?;
             cluster.stands_a_death()?;

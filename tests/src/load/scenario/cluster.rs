@@ -1,0 +1,255 @@
+//! The recommended deployment: three members on PostgreSQL behind a load balancer, with the archive on. It is compared with an
+//! ejabberd cluster, with another build of Eider, and with a bare TLS relay plus the same rows inserted bare.
+
+mod deployment;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use clap::{Args, ValueEnum};
+
+use self::deployment::{Counters, Deployment};
+use super::chat::{Chat, Pace};
+use super::{Run, failed, fanout, room};
+use crate::load::baseline::echo::Echo;
+use crate::load::baseline::insert;
+use crate::load::client::{Wishes, login_each};
+use crate::load::connection::{Connection, connect};
+use crate::load::goals::{Figure, Found};
+use crate::load::measure::{Meter, Subject, Workers, stretch};
+use crate::load::report::Row;
+use crate::load::server::Kind;
+
+const OCCUPANTS: u32 = 200;
+const RELAY: &str = "bare relay";
+/// The relay and the inserts together.
+const BASELINE: &str = "bare baseline";
+
+/// Which rows are measured.
+#[derive(Debug, Clone, Args)]
+#[command(next_help_heading = "Options of the scenario cluster")]
+pub struct ClusterOptions {
+    /// The rows: messages per second, `saturation` or `room`.
+    #[arg(long, value_delimiter = ',', value_parser = Load::parse, default_value = "200,1000,saturation,room")]
+    rows: Vec<Load>,
+    /// Whether the clients use stream management.
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "off,on")]
+    stream_management: Vec<StreamManagement>,
+    /// Leave out the bare relay and the bare inserts.
+    #[arg(long)]
+    without_baseline: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum StreamManagement {
+    Off,
+    On,
+}
+
+/// What the clients do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Load {
+    /// Pairs send so many messages per second in all, evenly spaced.
+    Rate(u32),
+    /// Each pair sends its next message when the last has arrived.
+    Saturation,
+    /// One occupant sends its next message when all have received the last.
+    Room,
+}
+
+impl Load {
+    fn parse(text: &str) -> Result<Self, String> {
+        match (text, text.parse::<u32>()) {
+            ("saturation", _) => Ok(Self::Saturation),
+            ("room", _) => Ok(Self::Room),
+            (_, Ok(rate @ 1..)) => Ok(Self::Rate(rate)),
+            _ => Err("expected messages per second, `saturation` or `room`".to_owned()),
+        }
+    }
+
+    /// The pace of the pairs; `None` for the room.
+    fn pace(self, run: &Run<'_>) -> Option<Pace> {
+        match self {
+            Self::Rate(rate) => Some(Pace::Rate(rate)),
+            Self::Saturation => Some(Pace::Closed(run.options.window)),
+            Self::Room => None,
+        }
+    }
+
+    fn name(self, management: StreamManagement) -> String {
+        let what = match self {
+            Self::Rate(rate) => format!("{rate} msg/s"),
+            Self::Saturation => "saturation".to_owned(),
+            Self::Room => format!("room of {OCCUPANTS}"),
+        };
+        match management {
+            StreamManagement::Off => format!("cluster, {what}"),
+            StreamManagement::On => format!("cluster, {what}, stream management"),
+        }
+    }
+}
+
+/// Each chosen row on a fresh cluster of each server, and then its baseline.
+pub async fn measure(run: &mut Run<'_>) -> Result<()> {
+    let options = run.options.cluster.clone();
+    for &management in &options.stream_management {
+        for &load in &options.rows {
+            let (name, mut batch) = (load.name(management), None);
+            for kind in run.options.kinds() {
+                match one(run, kind, load, management).await {
+                    Ok(row) => {
+                        if kind == Kind::Eider {
+                            batch = row.batch;
+                        }
+                        run.report.add(row);
+                    }
+                    Err(error) => failed(&name, kind.name(), &error),
+                }
+            }
+            if let (Some(pace), Some(batch), false) =
+                (load.pace(run), batch, options.without_baseline)
+                && let Err(error) = baseline(run, &name, pace, batch).await
+            {
+                failed(&name, BASELINE, &error);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Clients that are sending.
+enum Traffic {
+    Chat(Chat),
+    Room(Arc<Meter>, Workers),
+}
+
+impl Traffic {
+    async fn begin(clients: Vec<(String, Connection)>, pace: Option<Pace>) -> Result<Self> {
+        if let Some(pace) = pace {
+            return Ok(Self::Chat(Chat::between(clients, pace)?));
+        }
+        let connections = clients.into_iter().map(|(_, one)| one).collect();
+        let (inside, _) = room::enter(connections, 0, &room::ROLES, OCCUPANTS).await?;
+        let (meter, mut workers) = (Arc::<Meter>::default(), Workers::new());
+        fanout::begin(&mut workers, &meter, inside, room::TALK)?;
+        Ok(Self::Room(meter, workers))
+    }
+
+    async fn stretch(&mut self, mut subject: Subject<'_>, time: Duration, row: Row) -> Result<Row> {
+        match self {
+            Self::Chat(chat) => chat.stretch(&mut subject, time, row).await,
+            Self::Room(meter, workers) => stretch(&mut subject, time, meter, workers, row).await,
+        }
+    }
+}
+
+async fn one(run: &Run<'_>, kind: Kind, load: Load, management: StreamManagement) -> Result<Row> {
+    let (places, deliveries) = match load {
+        Load::Room => (deployment::occupants(OCCUPANTS), OCCUPANTS - 1),
+        _ => (deployment::pairs(run.options.pairs), 1),
+    };
+    let (mut cluster, accounts) = Deployment::start(run.site, kind, &places).await?;
+    let wishes = Wishes {
+        management: management == StreamManagement::On,
+        carbons: true,
+    };
+    let mut clients = login_each(&accounts, wishes, room::PATIENCE).await?;
+    for (_, connection) in &mut clients {
+        // Phones and browsers request an acknowledgement for each message, to show that it was sent.
+        connection.stanzas_per_request = 1;
+    }
+    let mut traffic = Traffic::begin(clients, load.pace(run)).await?;
+    let (warm_up, time) = run.options.timing();
+    traffic
+        .stretch(cluster.subject(), warm_up, Row::default())
+        .await?;
+    let (processes, database) = (cluster.processes(), cluster.database(run.site)?);
+    eprintln!("measuring processes {processes} on {database}");
+    let before = cluster.counters(run.site).await?;
+    let row = Row::new(load.name(management), kind.name());
+    let row = traffic.stretch(cluster.subject(), time, row).await?;
+    let after = cluster.counters(run.site).await?;
+    with_counters(row, &before, &after, deliveries)
+}
+
+/// Adds the bytes per delivery, and the messages per commit. Each message has so many `deliveries`.
+fn with_counters(row: Row, before: &Counters, after: &Counters, deliveries: u32) -> Result<Row> {
+    let rate = row.per_second.filter(|rate| *rate > 0.0);
+    let delivered = rate.context("nothing was delivered")? * (after.at - before.at).as_secs_f64();
+    let (messages, commits) = (
+        delivered / f64::from(deliveries),
+        after.commits - before.commits,
+    );
+    anyhow::ensure!(commits > 0.0, "nothing was archived");
+    let wal = (after.wal_bytes - before.wal_bytes) / messages;
+    let note = format!("{wal:.0} B of WAL per message {}", row.note);
+    let bytes = (after.bytes - before.bytes) / delivered;
+    Ok(Row {
+        batch: Some(messages / commits),
+        ..row.value(bytes, "B between members;").note(note.trim())
+    })
+}
+
+/// Adds the rows of the relay, of the inserts with `batch` messages per commit, and of both together.
+async fn baseline(run: &mut Run<'_>, name: &str, pace: Pace, batch: f64) -> Result<()> {
+    let (relay, endpoint) = Echo::start_relay(run.site).await?;
+    let mut clients = Vec::new();
+    for index in 0..2 * run.options.pairs {
+        let jid = format!("u{index}@{}", endpoint.host);
+        clients.push((jid, connect(&endpoint, index).await?));
+    }
+    let row = Row::new(name, RELAY).note("one tokio-rustls process, no XML, no acknowledgements");
+    let chat = Chat::between(clients, pace)?;
+    let relayed = chat
+        .row(&mut Subject::Echo(&relay), run.options.timing(), row)
+        .await?;
+    let (seconds, rate) = (run.options.seconds, pace.rate().unwrap_or(0));
+    let inserted = insert::measure(run.site, name, batch, seconds, rate).await?;
+    let both = Row {
+        server_us: relayed
+            .server_us
+            .zip(inserted.server_us)
+            .map(|(a, b)| a + b),
+        database_us: inserted.database_us,
+        ..Row::new(name, BASELINE).note("the relay and the inserts together")
+    };
+    for row in [relayed, inserted, both] {
+        run.report.add(row);
+    }
+    Ok(())
+}
+
+/// The goals for a cluster's cost, and the minimums that are still acceptable.
+pub(in crate::load) fn goals(found: &mut Found<'_>) {
+    let cpu: Figure = Row::cpu_us;
+    for management in [StreamManagement::Off, StreamManagement::On] {
+        for (load, bounds) in [
+            (Load::Rate(200), None),
+            (Load::Rate(1_000), Some((6.0, 5.0))),
+            (Load::Saturation, Some((10.0, 8.0))),
+            (Load::Room, Some((10.0, 8.0))),
+        ] {
+            let row = load.name(management);
+            if let Some((goal, minimum)) = bounds {
+                found.times("goal, CPU against", &row, "ejabberd", cpu, goal);
+                found.times("minimum, CPU against", &row, "ejabberd", cpu, minimum);
+            }
+            let (relay, other) = ((&*row, RELAY), (&*row, Kind::Other.name()));
+            found.within(
+                "members' CPU against the bare relay",
+                &row,
+                relay,
+                |row| row.server_us,
+                2.0,
+            );
+            found.within(
+                "median latency against the other binary",
+                &row,
+                other,
+                |row| row.p50_ms,
+                1.0,
+            );
+        }
+    }
+}
