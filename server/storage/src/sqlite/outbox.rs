@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use rusqlite::{Connection, params};
 
-use super::{Sqlite, all, execute, optional};
+use super::{Sqlite, all, error, execute, optional};
 use crate::{Commit, Error, Outbox, OutboxKept, Timestamp};
 
 /// A batch's part of it, inside the batch's transaction.
@@ -13,15 +13,22 @@ pub(super) fn write(connection: &Connection, batch: &Commit) -> Result<(), Error
         let values = params![cleared.from, cleared.to, cleared.up_to];
         execute(connection, sql, values)?;
     }
-    for seq in &batch.outbox_removed {
-        execute(connection, "DELETE FROM outbox WHERE seq = ?1", [seq])?;
+    let mut removed = batch.outbox_removed.clone();
+    removed.sort_unstable();
+    for run in removed.chunk_by(|one, next| one.checked_add(1) == Some(*next)) {
+        let sql = "DELETE FROM outbox WHERE seq BETWEEN ?1 AND ?2";
+        execute(connection, sql, [run[0], run[run.len() - 1]])?;
     }
+    if batch.outbox.is_empty() {
+        return Ok(());
+    }
+    let sql = "INSERT INTO outbox (seq, host, domain, at, bytes) VALUES (?1, ?2, ?3, ?4, ?5)";
+    let mut insert = connection.prepare_cached(sql).map_err(error)?;
     for row in &batch.outbox {
         let message = batch.messages.get(row.message);
         let message = message.ok_or_else(|| Error::Other("row without a message".into()))?;
-        let sql = "INSERT INTO outbox (seq, host, domain, at, bytes) VALUES (?1, ?2, ?3, ?4, ?5)";
         let values = params![row.seq, row.from, row.to, row.at.0, &message.bytes[..]];
-        execute(connection, sql, values)?;
+        insert.execute(values).map_err(error)?;
     }
     Ok(())
 }
