@@ -37,6 +37,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0028_moderation.sql"),
     include_str!("../../migrations/postgres/0029_missing_keys_and_erasures.sql"),
     include_str!("../../migrations/postgres/0030_imports.sql"),
+    include_str!("../../migrations/postgres/0031_resend_key_log.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.

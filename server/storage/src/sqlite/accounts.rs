@@ -5,7 +5,7 @@ use rusqlite::{Connection, Row, params};
 
 use super::archive_commit::delete_row;
 use super::pubsub_changes::forget;
-use super::{Sqlite, all, blob, execute, hooks, optional};
+use super::{Sqlite, all, blob, execute, hooks, optional, resend_keys};
 use crate::account_status::{StatusRow, StatusValue, status_columns};
 use crate::codec::{
     decode_archive_preferences, decode_credentials, decode_strings, decode_watermark,
@@ -358,11 +358,7 @@ fn remove(connection: &Connection, id: AccountId) -> Result<bool, Error> {
         "DELETE FROM archive_owner WHERE owner = ?1",
         [id.0],
     )?;
-    execute(
-        connection,
-        "DELETE FROM resend_key WHERE account = ?1",
-        [id.0],
-    )?;
+    resend_keys::remove(connection, id)?;
     execute(
         connection,
         "INSERT INTO removed_account (id) VALUES (?1)",

@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 use super::archive_commit::{self, delete_row, raise_floor};
 use super::archive_query::{self, first_at_or_after};
 use super::worker::{Stage, withdraw};
-use super::{Sqlite, all, blob, optional};
+use super::{Sqlite, all, blob, optional, resend_keys};
 use crate::{
     AccountId, Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, Commit, CommitError, DebtPage,
     DebtTotals, Error, Forgotten, Keep, PageRequest, Position, ResendKey, Retained, SentRow,
@@ -223,15 +223,8 @@ impl Archive for Sqlite {
         limit: u32,
         not_before: Timestamp,
     ) -> Result<Vec<ResendKey>, Error> {
-        self.read(move |connection| {
-            all(
-                connection,
-                "SELECT at, key FROM resend_key WHERE account = ?1 AND at >= ?2 ORDER BY at DESC LIMIT ?3",
-                params![account.0, not_before.0, limit],
-                |row| Ok(ResendKey { account, at: Timestamp(row.get(0)?), key: row.get(1)? }),
-            )
-        })
-        .await
+        self.read(move |connection| resend_keys::read(connection, account, limit, not_before))
+            .await
     }
 }
 

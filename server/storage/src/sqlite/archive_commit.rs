@@ -4,7 +4,7 @@ use rusqlite::{CachedStatement, Connection, Transaction, TransactionBehavior, pa
 
 use super::archive_query::clock_steps;
 use super::worker::WriterState;
-use super::{error, execute, optional, outbox};
+use super::{error, execute, optional, outbox, resend_keys};
 use crate::clock_steps;
 use crate::codec::{encode_flags, encode_ranges, searchable};
 use crate::heads::{Head, SetBack};
@@ -35,13 +35,7 @@ pub(super) fn commit(
             ],
         )?;
     }
-    for key in &batch.resend_keys {
-        execute(
-            connection,
-            "INSERT INTO resend_key (account, at, key) VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING",
-            params![key.account.0, key.at.0, key.key],
-        )?;
-    }
+    resend_keys::write(connection, &batch.resend_keys)?;
     outbox::write(connection, batch)?;
     super::push::mark(connection, &batch.push_due)?;
     super::hooks::insert(connection, &batch.hook_events)?;

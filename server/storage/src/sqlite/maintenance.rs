@@ -117,6 +117,8 @@ impl Maintenance for Sqlite {
                 SWEEP_RESEND_KEYS,
                 params![resend_keys_before.0, SWEEP_STEP_ROWS],
             )? as u64;
+            let sql = "DELETE FROM resend_key_log WHERE at < ?1";
+            gone += execute(connection, sql, [resend_keys_before.0])? as u64;
             let removed: Option<i64> = optional(
                 connection,
                 "SELECT id FROM removed_account LIMIT 1",

@@ -25,6 +25,7 @@ mod pubsub_collections;
 mod pubsub_events;
 mod push;
 mod reports;
+mod resend_keys;
 mod rooms;
 mod roster;
 mod sessions;

@@ -3,6 +3,7 @@
 use rusqlite::types::{ToSqlOutput, Value, ValueRef};
 use rusqlite::{Connection, params, params_from_iter};
 
+use super::resend_keys::log_of;
 use super::{all, error, execute, optional};
 use crate::tables::{
     BATCH_BYTES, BATCH_ROWS, Cell, SEQUENCES, TABLES, Table, key_names, names, names_among,
@@ -90,10 +91,13 @@ pub(crate) fn batch(
     };
     let there = "SELECT name FROM pragma_table_info(?1)";
     let there = all(connection, there, [table.name], |row| row.get(0))?;
+    let columns = names_among(table, &there, "BLOB");
+    let select = |name: &str| format!("SELECT {columns} FROM {name} {condition}");
+    let logged = log_of(connection, table.name)?.map(|log| format!("UNION {}", select(log)));
     let sql = format!(
-        "SELECT {} FROM {} {condition} ORDER BY {key} LIMIT {BATCH_ROWS}",
-        names_among(table, &there, "BLOB"),
-        table.name
+        "{} {} ORDER BY {key} LIMIT {BATCH_ROWS}",
+        select(table.name),
+        logged.unwrap_or_default()
     );
     rows(connection, &sql, values)
 }
@@ -166,8 +170,10 @@ pub(crate) fn set_sequences(connection: &Connection, greatest: &[i64]) -> Result
 pub(crate) fn row_total(connection: &Connection) -> Result<u64, Error> {
     let mut total = 0;
     for table in TABLES {
-        if connection.table_exists(None, table.name).map_err(error)? {
-            let sql = format!("SELECT count(*) FROM {}", table.name);
+        let exists = connection.table_exists(None, table.name).map_err(error)?;
+        let own = exists.then_some(table.name);
+        for name in own.into_iter().chain(log_of(connection, table.name)?) {
+            let sql = format!("SELECT count(*) FROM {name}");
             let rows: Option<i64> = optional(connection, &sql, [], |row| row.get(0))?;
             total += rows.unwrap_or(0).unsigned_abs();
         }

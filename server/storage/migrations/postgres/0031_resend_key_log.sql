@@ -1,0 +1,1 @@
+-- Only SQLite has a log of resend keys. PostgreSQL does not write whole pages at each commit.
