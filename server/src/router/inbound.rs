@@ -19,7 +19,7 @@ use crate::account::writer::SERVICE_WEIGHT;
 use crate::cluster::peers::messages::{self, Doubt};
 use crate::cluster::peers::{Encode as _, handled};
 use crate::cluster::slots::{Run, Slot};
-use crate::config::Config;
+use crate::config::{Config, Feature};
 use crate::destination::Destination;
 use crate::sessions::SessionHandle;
 use crate::sessions::federation::{InboundRoute, Outbound, StreamNews};
@@ -176,6 +176,7 @@ impl Router {
         self.remote_domains.answers().take(reply) || self.asks.is_answered(reply)
     }
 
+    /// The rarer branches are boxed, because every message allocates and copies this future.
     async fn arrive_locally(&self, stanza: Stanza, turn: Turn) {
         let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
             return;
@@ -189,7 +190,7 @@ impl Router {
             let has_component = |jid: &Jid| config.component(jid.domain()).is_some();
             // Nobody sends through this server to a third one.
             if has_component(from) || has_component(to) {
-                self.pass_on(stanza).await;
+                Box::pin(self.pass_on(stanza)).await;
             }
             return;
         }
@@ -208,7 +209,7 @@ impl Router {
             });
         }
         if let Some(component) = config.component(from.domain())
-            && self.is_privileged(&config, component, &stanza).await
+            && Box::pin(self.is_privileged(&config, component, &stanza)).await
         {
             return;
         }
@@ -230,7 +231,7 @@ impl Router {
             return refuse(&visitor, &stanza, &error);
         }
         if stanza.kind() == Kind::Presence {
-            if let Err(error) = self.presence.arrived(&config, &visitor, &stanza).await {
+            if let Err(error) = Box::pin(self.presence.arrived(&config, &visitor, &stanza)).await {
                 refuse(&visitor, &stanza, &error);
             }
             return;
@@ -288,13 +289,24 @@ impl Router {
             return Ok(());
         }
         let account = to.bare();
+        let facts = match self.facts.cached(account.as_str()) {
+            Some(known) => known,
+            None => Box::pin(self.facts.load(&account))
+                .await
+                .unwrap_or_default(),
+        };
+        let has_rosters = (config.host(to.domain())).is_some_and(|host| host.has(Feature::Roster));
+        let cached = (facts.as_ref().filter(|_| has_rosters))
+            .and_then(|facts| self.post.rosters.cached_contacts(facts.id));
+        let contacts = match cached {
+            Some(contacts) => Ok(contacts),
+            None => Box::pin(self.presence.contacts(&account)).await,
+        };
         // Where the roster cannot be read, nothing can be stored either.
-        let contacts = self.presence.contacts(&account).await;
         if contacts.is_ok_and(|contacts| contacts.find(from.bare_str()).is_some()) {
             return Ok(());
         }
         // A room that it is in is no stranger; who is blocked uses up nothing that others need.
-        let facts = self.facts.load(&account).await.unwrap_or_default();
         if self.presence.may_see(&account, &from.bare()) == Some(true)
             || facts.is_some_and(|facts| facts.blocks(from))
         {

@@ -10,9 +10,10 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::privilege;
 use eider_xmpp::stanza::{IqType, Kind, Stanza};
 use foldhash::fast::RandomState;
-use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use tokio::task::coop::consume_budget;
 
 use crate::sessions::mailbox::STANZA_OVERHEAD_BYTES;
 use crate::tasks::to_its_end;
@@ -63,10 +64,29 @@ impl Lanes {
         let Some(sender) = stanza.from().map(Jid::bare) else {
             return self.skip();
         };
-        self.last += 1;
-        self.bytes += cost(&stanza);
         let concerned = concerned(&stanza).filter(|concerned| *concerned != sender);
-        let (keys, mut behind) = ([Some(sender), concerned], 0);
+        let (keys, cost) = ([Some(sender), concerned], cost(&stanza));
+        let is_busy = |key: &BareJid| self.lanes.contains_key(key);
+        if keys.iter().flatten().any(is_busy) {
+            let behind = self.enter(&keys, cost);
+            self.waiting.insert(self.last, (stanza, keys, behind));
+            return;
+        }
+        let mut work = (self.handle)(stanza);
+        // Most stanzas that are not stored wait for nothing, and need neither lanes nor a task. Tokio's budget limits how many
+        // are handled like this before the recipients' sessions can run.
+        if consume_budget().now_or_never().is_some() && (&mut work).now_or_never().is_some() {
+            return self.skip();
+        }
+        self.enter(&keys, cost);
+        self.spawn(work, (keys, self.last, cost));
+    }
+
+    /// Numbers the next stanza and adds it to its lanes. Returns the number of lanes in which it is not the first.
+    fn enter(&mut self, keys: &Keys, cost: usize) -> u8 {
+        self.last += 1;
+        self.bytes += cost;
+        let mut behind = 0;
         for key in keys.iter().flatten() {
             match self.lanes.entry(key.clone()) {
                 Entry::Vacant(free) => drop(free.insert(VecDeque::new())),
@@ -76,10 +96,7 @@ impl Lanes {
                 }
             }
         }
-        match behind {
-            0 => self.begin(keys, self.last, stanza),
-            _ => drop(self.waiting.insert(self.last, (stanza, keys, behind))),
-        }
+        behind
     }
 
     /// A stanza that is handled as it comes.
@@ -88,13 +105,11 @@ impl Lanes {
         self.done(self.last);
     }
 
-    /// Each has a task of its own: what others wait for, as a roster, is not kept by who waits for this server's socket.
-    fn begin(&mut self, keys: Keys, number: u64, stanza: Stanza) {
-        let (cost, handled) = (cost(&stanza), to_its_end((self.handle)(stanza)));
-        self.under_way.push(Box::pin(async move {
-            handled.await;
-            (keys, number, cost)
-        }));
+    /// A stanza that has to wait gets a task of its own. It may hold something that others need, such as a roster, and must not
+    /// keep that while the stream waits for its socket.
+    fn spawn(&mut self, work: BoxFuture<'static, ()>, handled: Handled) {
+        let task = to_its_end(work).map(move |()| handled);
+        self.under_way.push(Box::pin(task));
     }
 
     /// Goes on until one more is handled; never done where nothing is under way.
@@ -119,7 +134,8 @@ impl Lanes {
             *behind -= 1;
             if *behind == 0 {
                 let (stanza, keys, _) = waiting.remove();
-                self.begin(keys, number, stanza);
+                let handled = (keys, number, cost(&stanza));
+                self.spawn((self.handle)(stanza), handled);
             }
         }
     }
@@ -140,7 +156,11 @@ impl Lanes {
     }
 
     fn done(&mut self, number: u64) {
-        self.ahead.insert(number);
+        if number != self.handled + 1 {
+            self.ahead.insert(number);
+            return;
+        }
+        self.handled = number;
         while self.ahead.remove(&(self.handled + 1)) {
             self.handled += 1;
         }
@@ -224,7 +244,6 @@ mod tests {
             lanes.push(stanza(from, to, id));
         }
         lanes.skip();
-        lanes.next().await;
         assert_eq!((seen.lock().join(" "), lanes.handled()), ("3".into(), 0));
         slow.notify_one();
         lanes.next().await;
@@ -236,5 +255,18 @@ mod tests {
             ("3 1 2 4".into(), 5)
         );
         assert!(lanes.busy() == 0 && lanes.bytes() == 0 && lanes.lanes.is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_flood_is_not_handled_without_yielding() {
+        let mut lanes = Lanes::new(Box::new(|_: Stanza| async {}.boxed()));
+        for _ in 0..1000 {
+            lanes.push(stanza("a@x/1", "a@h", "1"));
+        }
+        assert!((1..1000).contains(&lanes.handled()), "{}", lanes.handled());
+        while lanes.busy() > 0 {
+            lanes.next().await;
+        }
+        assert_eq!((lanes.handled(), lanes.bytes()), (1000, 0));
     }
 }
