@@ -60,7 +60,10 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
                 continue;
             }
             match two(run, kind, &plan, Row::new(&scenario, kind.name())).await {
-                Ok(row) => run.report.add(row.note("both servers together")),
+                Ok(row) => run.report.add(row.note(match kind.is_rival() {
+                    true => "both servers together",
+                    false => "both servers together, with the outbox's commits",
+                })),
                 Err(error) => failed(&scenario, kind.name(), &error),
             }
             if kind == Kind::Eider && engine.is_some() {
