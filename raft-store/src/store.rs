@@ -372,6 +372,22 @@ impl Store {
         opened.unwrap_or(Err(ChannelError::Unreachable))
     }
 
+    /// Like [`Store::channel`], but on a connection of its own, which `runtime` reads and writes. The traffic then neither wakes
+    /// the store's thread nor delays leases. Every call must name the same runtime. If the peer opens the channel with
+    /// [`Store::channel`], as older versions do, it stays on the shared connection.
+    pub async fn traffic_channel(
+        &self,
+        (name, runtime): (&str, &tokio::runtime::Handle),
+        peer: MemberId,
+        deadline: Instant,
+    ) -> Result<Channel, ChannelError> {
+        let own = self.incarnation().ok_or(ChannelError::NotRegistered)?;
+        let link = self.0.core.link();
+        let opening = link.traffic_channel((name, runtime), peer, own);
+        let opened = timeout_at(deadline, opening).await;
+        opened.unwrap_or(Err(ChannelError::Unreachable))
+    }
+
     /// What a simulation wants to know besides what it is shown.
     #[doc(hidden)]
     pub fn inspect(&self) -> Inspection {

@@ -69,6 +69,22 @@ pub struct Channel {
     pub receiver: ChannelReceiver,
 }
 
+impl Channel {
+    /// Whether the peer has opened this channel too.
+    pub(super) fn is_opened_by_peer(&self) -> bool {
+        self.receiver.inbox.state.lock().number.is_some()
+    }
+
+    /// Waits until the peer has opened this channel. False if the connection has ended.
+    pub(super) async fn opened_by_peer(&self) -> bool {
+        let known = || match self.sender.connection.channels.has_ended() {
+            true => Some(false),
+            false => self.is_opened_by_peer().then_some(true),
+        };
+        self.sender.outgoing.more.wait(known).await
+    }
+}
+
 /// Sends frames. Clones send on the same channel.
 #[derive(Clone)]
 pub struct ChannelSender {
@@ -393,16 +409,31 @@ impl ChannelSender {
 
     /// Sends a frame of at most 1 MiB less six bytes; waits while the reader or the connection is behind.
     pub async fn send(&self, frame: &[u8]) -> Result<(), SendError> {
-        loop {
-            match self.try_send(frame) {
-                Err(SendError::Full) => self.room(HEAD_BYTES + frame.len()).await,
-                other => return other,
-            }
-        }
+        self.queue(frame).await.inspect(|()| self.flush())
     }
 
     /// Sends a frame if there is room for it now.
     pub fn try_send(&self, frame: &[u8]) -> Result<(), SendError> {
+        self.try_queue(frame).inspect(|()| self.flush())
+    }
+
+    /// Like [`ChannelSender::send`], but the frame may wait for [`ChannelSender::flush`], so that several share one write.
+    pub async fn queue(&self, frame: &[u8]) -> Result<(), SendError> {
+        loop {
+            match self.try_queue(frame) {
+                Err(SendError::Full) => self.flush(),
+                other => return other,
+            }
+            self.room(HEAD_BYTES + frame.len()).await;
+        }
+    }
+
+    /// Has the queued frames written.
+    pub fn flush(&self) {
+        self.connection.out.flush();
+    }
+
+    fn try_queue(&self, frame: &[u8]) -> Result<(), SendError> {
         let cost = HEAD_BYTES + frame.len();
         if cost > FRAME_BYTES {
             let limit_bytes = FRAME_BYTES - HEAD_BYTES;

@@ -36,6 +36,8 @@ const KEPT_FOR: usize = 8;
 const PING_EVERY: Duration = Duration::from_millis(500);
 /// …and the connection is dead when nothing, no answer either, came for so long.
 const DEAD_AFTER: Duration = Duration::from_secs(2);
+/// The same for [`Lane::Traffic`], whose pings wait behind the application's tasks.
+const TRAFFIC_DEAD_AFTER: Duration = Duration::from_secs(15);
 /// What was put before the end is still written for so long.
 const LAST_WORDS: Duration = Duration::from_millis(500);
 /// A snapshot's connection without requests is closed.
@@ -168,6 +170,11 @@ impl Connection {
         self.calls.lock().ended
     }
 
+    /// Completes when the connection has ended.
+    pub(super) async fn ended(&self) {
+        self.ponged.wait(|| self.has_ended().then_some(())).await;
+    }
+
     /// With which reason the peer has ended it.
     pub(super) fn refused(&self) -> Option<u8> {
         self.calls.lock().refused
@@ -223,7 +230,7 @@ impl Connection {
 
     /// Some time behind the end.
     async fn cut_off(&self, clock: &dyn Clock) {
-        self.ponged.wait(|| self.has_ended().then_some(())).await;
+        self.ended().await;
         sleep(clock.wait(LAST_WORDS)).await;
     }
 
@@ -407,7 +414,9 @@ impl Reader<'_> {
                 }
                 return Err(End::Told);
             }
-            Control::Open { .. } | Control::Credit { .. } if connection.lane != Lane::Calls => {
+            Control::Open { .. } | Control::Credit { .. }
+                if !matches!(connection.lane, Lane::Calls | Lane::Traffic) =>
+            {
                 return Err(End::Misplaced);
             }
             Control::Open {
@@ -454,7 +463,11 @@ impl Reader<'_> {
         if self.connection.lane == Lane::Snapshot && now.saturating_sub(self.used) >= IDLE {
             return Err(End::Idle);
         }
-        if now.saturating_sub(self.alive) >= DEAD_AFTER {
+        let dead_after = match self.connection.lane {
+            Lane::Traffic => TRAFFIC_DEAD_AFTER,
+            _ => DEAD_AFTER,
+        };
+        if now.saturating_sub(self.alive) >= dead_after {
             return Err(End::Silent);
         }
         self.connection.ping();

@@ -8,6 +8,7 @@ use bytes::{BufMut, BytesMut};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use super::connection::{Around, Connection};
@@ -228,6 +229,9 @@ impl Shared {
             clock: self.parts.clock.clone(),
             told: self.clone(),
         };
+        let runtime = self.traffic_runtime.get();
+        let runtime = runtime.filter(|_| connection.lane == Lane::Traffic);
+        let _entered = runtime.map(Handle::enter);
         let writer = connection.clone().write(writing, self.parts.clock.clone());
         self.parts.tasks.spawn(writer);
         self.parts

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::channel::{Channel, ChannelError, Channels, Dropped};
@@ -22,6 +23,9 @@ use crate::ids::{Incarnation, MemberId};
 use crate::limits::{STRANGERS, STRANGERS_A_MEMBER};
 use crate::transport::{BoxFuture, Connected};
 
+/// A member opens the channel with this name to say that it knows [`Lane::Traffic`]. Nothing is sent on it.
+const TRAFFIC_OFFER: &str = "raft-store/traffic";
+
 /// See [`super::start`].
 pub(super) fn start(parts: &Parts, serve: Arc<dyn Serve>, book: AddressBook) -> Arc<dyn Link> {
     let shared = Arc::new(Shared {
@@ -34,6 +38,7 @@ pub(super) fn start(parts: &Parts, serve: Arc<dyn Serve>, book: AddressBook) -> 
         closed: AtomicBool::new(false),
         closing: Bell::default(),
         dropped: Dropped::default(),
+        traffic_runtime: OnceLock::new(),
     });
     parts
         .tasks
@@ -64,6 +69,8 @@ pub(super) struct Shared {
     closed: AtomicBool,
     closing: Bell,
     dropped: Dropped,
+    /// Runs the connections of [`Lane::Traffic`].
+    pub(super) traffic_runtime: OnceLock<Handle>,
 }
 
 impl Shared {
@@ -302,21 +309,46 @@ impl Told for Shared {
 }
 
 impl Shared {
-    /// Opens a channel as soon as the peer is connected.
-    async fn open(
+    /// Waits for a connection on this lane, however many dials that takes.
+    async fn await_connection(
+        self: &Arc<Self>,
+        to: MemberId,
+        lane: Lane,
+    ) -> Result<Arc<Connection>, ChannelError> {
+        let (peer, _held) = self.hold(to);
+        let (_wanted, _) = peer.want(lane, true);
+        let live = || match self.is_closed() {
+            true => Some(None),
+            false => peer.live(lane).map(Some),
+        };
+        let connection = peer.changed.wait(live).await;
+        connection.ok_or(ChannelError::Unreachable)
+    }
+
+    /// Opens a channel on the lane that both members know.
+    async fn open_for_traffic(
         self: &Arc<Self>,
         name: &str,
         to: MemberId,
         own: Incarnation,
     ) -> Result<Channel, ChannelError> {
-        let (peer, _held) = self.hold(to);
-        let (_wanted, _) = peer.want(Lane::Calls, true);
-        let live = || match self.is_closed() {
-            true => Some(None),
-            false => peer.live(Lane::Calls).map(Some),
+        let calls = self.await_connection(to, Lane::Calls).await?;
+        let offer = Channels::open(&calls, TRAFFIC_OFFER, own)?;
+        let channel = Channels::open(&calls, name, own)?;
+        // The peer opens the two in the same order, so an offer has arrived by now or will never come.
+        if !channel.opened_by_peer().await {
+            return Err(ChannelError::Unreachable);
+        }
+        if !offer.is_opened_by_peer() {
+            return Ok(channel);
+        }
+        // The peer starts again on a new connection if this one ends, and waits there for this member.
+        let traffic = tokio::select! {
+            biased;
+            () = calls.ended() => return Err(ChannelError::Unreachable),
+            traffic = self.await_connection(to, Lane::Traffic) => traffic?,
         };
-        let connection = peer.changed.wait(live).await;
-        Channels::open(&connection.ok_or(ChannelError::Unreachable)?, name, own)
+        Channels::open(&traffic, name, own)
     }
 }
 
@@ -377,7 +409,20 @@ impl Link for Manager {
         peer: MemberId,
         own: Incarnation,
     ) -> BoxFuture<'a, Result<Channel, ChannelError>> {
-        Box::pin(self.0.open(name, peer, own))
+        Box::pin(async move {
+            let calls = self.0.await_connection(peer, Lane::Calls).await?;
+            Channels::open(&calls, name, own)
+        })
+    }
+
+    fn traffic_channel<'a>(
+        &'a self,
+        (name, runtime): (&'a str, &Handle),
+        peer: MemberId,
+        own: Incarnation,
+    ) -> BoxFuture<'a, Result<Channel, ChannelError>> {
+        self.0.traffic_runtime.get_or_init(|| runtime.clone());
+        Box::pin(self.0.open_for_traffic(name, peer, own))
     }
 
     fn runs_over(&self, floors: &BTreeMap<MemberId, Incarnation>) {

@@ -15,6 +15,8 @@ pub(crate) enum Lane {
     Calls,
     /// Snapshots, on a connection of their own.
     Snapshot,
+    /// Channels only, on the application's runtime. Older members do not know it, so it is dialled only after an offer.
+    Traffic,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

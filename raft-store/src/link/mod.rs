@@ -1,7 +1,7 @@
 //! Requests between members, over the streams of a [`crate::transport::Transport`].
 //!
 //! Two members have two connections: one for consensus, one for calls and channels. A third lives
-//! while a snapshot is sent. Each begins with a hello from both sides. Both may dial; of two dials
+//! while a snapshot is sent, and a fourth carries the application's traffic on its runtime. Each begins with a hello from both sides. Both may dial; of two dials
 //! that cross, that of the lower id stays. Requests of a connection are begun in order and served
 //! side by side, so a slow append holds up neither votes nor pings. A connection on which nothing
 //! came for 2 s is ended, and the end is sent: a hole in one direction ends it on both sides.
@@ -24,6 +24,8 @@ mod wire;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+
+use tokio::runtime::Handle;
 
 pub(crate) use book::AddressBook;
 pub use channel::{Channel, ChannelError, ChannelReceiver, ChannelSender, Gone, SendError};
@@ -117,6 +119,16 @@ pub(crate) trait Link: Send + Sync {
         _own: Incarnation,
     ) -> BoxFuture<'a, Result<Channel, ChannelError>> {
         Box::pin(std::future::ready(Err(ChannelError::Unreachable)))
+    }
+
+    /// See [`crate::Store::traffic_channel`].
+    fn traffic_channel<'a>(
+        &'a self,
+        (name, _runtime): (&'a str, &Handle),
+        peer: MemberId,
+        own: Incarnation,
+    ) -> BoxFuture<'a, Result<Channel, ChannelError>> {
+        self.channel(name, peer, own)
     }
 
     /// The first run of each member that still counts: what earlier ones send on channels is dropped.

@@ -41,13 +41,15 @@ impl Outbox {
         if waiting.closed {
             return false;
         }
-        let first = waiting.frames.is_empty();
         waiting.frames.extend_from_slice(frame);
         drop(waiting);
-        if first {
-            self.filled.notify_one();
-        }
+        self.flush();
         true
+    }
+
+    /// Wakes the writer.
+    pub(super) fn flush(&self) {
+        self.filled.notify_one();
     }
 
     /// Whether the peer reads what it is sent.
@@ -55,7 +57,7 @@ impl Outbox {
         self.waiting.lock().frames.len() <= OUTBOX_CEILING_BYTES
     }
 
-    /// Appends a frame of a channel, if there is room.
+    /// Appends a frame of a channel, if there is room. It may wait for [`Outbox::flush`].
     pub(super) fn put_behind(&self, channel: u16, body: &[u8]) -> Put {
         let mut waiting = self.waiting.lock();
         if waiting.closed {
@@ -64,16 +66,11 @@ impl Outbox {
         if waiting.frames.len() >= OUTBOX_CHANNELS_BYTES {
             return Put::Full;
         }
-        let first = waiting.frames.is_empty();
         waiting.frames.reserve(HEAD_BYTES + body.len());
         waiting
             .frames
             .extend_from_slice(&frame::head(channel, body.len()));
         waiting.frames.extend_from_slice(body);
-        drop(waiting);
-        if first {
-            self.filled.notify_one();
-        }
         Put::Done
     }
 

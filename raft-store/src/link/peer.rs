@@ -20,7 +20,7 @@ const CROSSING: Duration = Duration::from_secs(1);
 /// A run of which nothing was heard for so long is gone, and the other one is let in.
 const RUN_IS_GONE: Duration = Duration::from_secs(5);
 
-const LANES: [Lane; 3] = [Lane::Raft, Lane::Calls, Lane::Snapshot];
+const LANES: [Lane; 4] = [Lane::Raft, Lane::Calls, Lane::Snapshot, Lane::Traffic];
 
 /// The state of one peer: its connections, the attempts to connect to it, and its known runs.
 pub(super) struct Peer {
@@ -38,8 +38,8 @@ pub(super) struct Peer {
 struct State {
     /// Of the run that is connected.
     hello: Option<Hello>,
-    lanes: [Option<Arc<Connection>>; 3],
-    wanted: [usize; 3],
+    lanes: [Option<Arc<Connection>>; LANES.len()],
+    wanted: [usize; LANES.len()],
     /// Who needs this to be the peer that is known, and no other made in its place.
     held: usize,
     /// Somebody waits for a dial.
@@ -166,7 +166,7 @@ impl Peer {
     pub(super) fn to_dial(&self, kept: bool) -> ToDial {
         let state = self.state.lock();
         let wanted = |lane: &&Lane| {
-            let always = kept && **lane != Lane::Snapshot;
+            let always = kept && matches!(lane, Lane::Raft | Lane::Calls);
             (always || state.wanted[**lane as usize] > 0) && state.live(**lane).is_none()
         };
         if let Some(lane) = LANES.iter().find(wanted) {
@@ -273,7 +273,12 @@ impl Peer {
         if state.lanes.iter().all(Option::is_none) {
             state.hello = None;
         }
+        let traffic = state.live(Lane::Traffic);
         drop(state);
+        // A busy application can be silent for long, so the calls' connection decides whether the peer is still there.
+        if let Some(traffic) = traffic.filter(|_| connection.lane == Lane::Calls) {
+            traffic.close();
+        }
         self.changed.ring();
         self.kick.notify_one();
     }

@@ -103,6 +103,7 @@ pub(super) fn put_hello(to: &mut Writer, lane: Lane, hello: &Hello) {
         Lane::Raft => 1,
         Lane::Calls => 2,
         Lane::Snapshot => 3,
+        Lane::Traffic => 4,
     });
     put_option(to, hello.cluster, |to, cluster| to.raw(&cluster.0));
     to.u64(hello.member.0);
@@ -130,6 +131,7 @@ pub(super) fn hello(from: &mut Reader<'_>) -> Result<(Lane, Hello), Error> {
         1 => Lane::Raft,
         2 => Lane::Calls,
         3 => Lane::Snapshot,
+        4 => Lane::Traffic,
         other => return Err(unknown("lane", other)),
     };
     let cluster = option(from, "cluster", |from| from.array("cluster"))?;

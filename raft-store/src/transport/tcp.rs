@@ -6,6 +6,7 @@
 
 mod dial;
 mod listen;
+mod socket;
 mod upkeep;
 
 use std::io;

@@ -17,6 +17,7 @@ use raft_store::gate::Tasks;
 use raft_store::ids::{Incarnation, MemberId, Revision};
 use raft_store::watch::Event;
 use raft_store::{Expect, Store};
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -49,6 +50,9 @@ pub trait Home: Send + Sync {
 
     /// Handles a wire that another member has opened for `purpose`. Must not block.
     fn opened(self: Arc<Self>, purpose: Bytes, end: WireEnd);
+
+    /// The runtime that serves clients. It also carries the links, so that a frame wakes no other thread.
+    fn runtime(&self) -> Handle;
 
     /// The version that a member has announced.
     fn version(&self, member: MemberId) -> Version;

@@ -5,6 +5,7 @@
 //! its network.
 
 mod carrier;
+mod pace;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,17 +27,37 @@ const WIRES_MAX: usize = 200_000;
 
 type Wires = Mutex<HashMap<Name, Arc<Wire>, RandomState>>;
 
+/// An item in a link's send queue.
+enum Queued {
+    /// A frame that is written at once.
+    Now(Frame),
+    /// A frame that may wait briefly to share the write of another.
+    Soon(Frame),
+    /// The frames before it must wait no longer.
+    Flush,
+}
+
 /// A link's send queue and its open wires. The queue is bounded by the credit of the wires.
 #[derive(Clone)]
 pub struct Outbox {
-    frames: mpsc::UnboundedSender<Frame>,
+    frames: mpsc::UnboundedSender<Queued>,
     wires: Arc<Wires>,
 }
 
 impl Outbox {
     /// Queues a frame. If the link is gone, the frame is dropped; its wire is broken anyway.
     pub fn send(&self, frame: Frame) {
-        let _ = self.frames.send(frame);
+        let _ = self.frames.send(Queued::Now(frame));
+    }
+
+    /// Like [`Outbox::send`], for a frame that no delivery is waiting for. It may be held back briefly, but is not overtaken.
+    pub fn send_soon(&self, frame: Frame) {
+        let _ = self.frames.send(Queued::Soon(frame));
+    }
+
+    /// Sends the frames that are held back.
+    pub fn flush(&self) {
+        let _ = self.frames.send(Queued::Flush);
     }
 
     /// Removes a wire whose local end was dropped. If `tell` is set, the peer is notified.
@@ -71,7 +92,7 @@ pub struct Link {
 
 impl Link {
     /// Creates a link without wires, and returns it with the receiver of its outgoing frames.
-    fn new(peer: Incarnation) -> (Link, mpsc::UnboundedReceiver<Frame>) {
+    fn new(peer: Incarnation) -> (Link, mpsc::UnboundedReceiver<Queued>) {
         let (frames, waiting) = mpsc::unbounded_channel();
         let link = Link {
             peer,

@@ -47,6 +47,8 @@ struct State {
     peer_relaxed: bool,
     /// This end does not wait for flushes.
     relaxed: bool,
+    /// Written bytes may be held back until a flush.
+    corked: bool,
     shut: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
@@ -112,12 +114,12 @@ impl Wire {
         self.return_credit(&mut state);
     }
 
-    /// Returns credit at once, or half a window per frame if the peer does not wait for flushes.
+    /// Returns all credit, or half a window per frame if the peer does not wait for flushes.
     fn return_credit(&self, state: &mut State) {
         let least = if state.peer_relaxed { PART_BYTES } else { 1 };
         if state.owed >= least {
             let owed = std::mem::take(&mut state.owed);
-            self.outbox.send(Frame::Credit(self.name, owed as u32));
+            self.outbox.send_soon(Frame::Credit(self.name, owed as u32));
         }
     }
 
@@ -213,6 +215,11 @@ impl WireEnd {
         }
     }
 
+    /// Lets the link hold written bytes back briefly, unless they are flushed.
+    pub fn cork(&self) {
+        self.0.state.lock().corked = true;
+    }
+
     /// Gives the client back to the member that has its socket. That member closes its direction, and reads everything that is
     /// sent from now on itself instead of forwarding it.
     pub fn give_back(&self) {
@@ -236,9 +243,11 @@ impl WireEnd {
     pub fn send(&self, bytes: &[u8]) {
         let mut state = self.0.state.lock();
         state.credit = state.credit.saturating_sub(bytes.len());
-        self.0
-            .outbox
-            .send(Frame::Bytes(self.0.name, Bytes::copy_from_slice(bytes)));
+        let frame = Frame::Bytes(self.0.name, Bytes::copy_from_slice(bytes));
+        match state.corked {
+            true => self.0.outbox.send_soon(frame),
+            false => self.0.outbox.send(frame),
+        }
     }
 
     /// Closes the sending direction.
@@ -301,6 +310,9 @@ impl AsyncWrite for WireEnd {
         let mut state = self.0.state.lock();
         if state.gone {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
+        }
+        if state.corked {
+            self.0.outbox.flush();
         }
         if state.credit < WINDOW_BYTES && !state.relaxed {
             state.writer = Some(cx.waker().clone());

@@ -249,3 +249,45 @@ async fn few_frames_keep_little_alive() {
     assert!(numbers.is_sorted(), "in order");
     assert_eq!(numbers.len(), 200 + 67 * 1_000 + 66 * 2_000);
 }
+
+async fn open_for_traffic(node: &Node, peer: MemberId, own: Incarnation) -> Channel {
+    let runtime = tokio::runtime::Handle::current();
+    let opening = node.link.traffic_channel(("stanzas", &runtime), peer, own);
+    let opened = timeout(3 * SECOND, opening).await;
+    opened.expect("in time").expect("opened")
+}
+
+async fn exchange(near: &mut Channel, far: &mut Channel) {
+    near.sender.send(b"there").await.expect("sent");
+    far.sender.send(b"back").await.expect("sent");
+    assert_eq!(far.receiver.receive().await.expect("received"), "there");
+    assert_eq!(near.receiver.receive().await.expect("received"), "back");
+}
+
+#[tokio::test(start_paused = true)]
+async fn traffic_has_its_own_connection_which_ends_with_the_others() {
+    let (network, a, b) = two(1);
+    for _ in 0..2 {
+        let (mut near, mut far) =
+            tokio::join!(open_for_traffic(&a, B, RUN), open_for_traffic(&b, A, OTHER));
+        exchange(&mut near, &mut far).await;
+        sleep(SECOND).await;
+        assert_eq!(network.streams(A, B), 3);
+        network.cut(A, B);
+        for end in [&mut near, &mut far] {
+            let ended = timeout(3 * SECOND, end.receiver.receive()).await;
+            assert!(ended.expect("as soon as the calls' connection").is_err());
+        }
+        network.heal(A, B);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn traffic_shares_the_connection_if_the_peer_makes_no_offer() {
+    let (network, a, b) = two(1);
+    let (mut near, mut far) =
+        tokio::join!(open_for_traffic(&a, B, RUN), open(&b, "stanzas", A, OTHER));
+    exchange(&mut near, &mut far).await;
+    sleep(SECOND).await;
+    assert_eq!(network.streams(A, B), 2);
+}

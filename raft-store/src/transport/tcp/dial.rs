@@ -10,6 +10,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+use super::socket::Socket;
 use super::{Error, Shared};
 use crate::ids::MemberId;
 use crate::limits::{ACCEPT_MS, DIAL_MS};
@@ -67,7 +68,7 @@ impl Shared {
     }
 
     async fn talk(&self, address: &str) -> Result<Connected, Error> {
-        let stream = self.open(address, Purpose::Talk).await?;
+        let mut stream = self.open(address, Purpose::Talk).await?;
         let setup = self.setup();
         let authority = setup
             .authority
@@ -76,7 +77,7 @@ impl Shared {
         let shown = stream.get_ref().1.peer_certificates().unwrap_or_default();
         let shown = shown.first().ok_or(certificate::Error::Foreign)?;
         let facts = authority.check(shown)?;
-        let address = stream.get_ref().0.peer_addr()?;
+        let address = stream.get_mut().0.stream()?.peer_addr()?;
         self.unfinished.is_member_s(address.ip());
         Ok(Connected {
             stream: Box::new(stream),
@@ -86,14 +87,16 @@ impl Shared {
     }
 
     /// A TLS connection for one purpose.
-    async fn open(&self, address: &str, purpose: Purpose) -> Result<TlsStream<TcpStream>, Error> {
+    async fn open(&self, address: &str, purpose: Purpose) -> Result<TlsStream<Socket>, Error> {
         let config = self.setup().client(purpose);
         let config = config.ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected))?;
         let accepted = timeout(self.limit(ACCEPT_MS), TcpStream::connect(address)).await;
         let stream = accepted.map_err(io::Error::from)??;
         stream.set_nodelay(true)?;
         let connector = TlsConnector::from(Arc::new(config));
-        let stream = connector.connect(tls::no_name(), stream).await?;
+        let stream = connector
+            .connect(tls::no_name(), Socket::new(stream))
+            .await?;
         let agreed = stream.get_ref().1.alpn_protocol().and_then(Purpose::of);
         if agreed != Some(purpose) {
             let error = io::Error::new(io::ErrorKind::InvalidData, "another protocol");

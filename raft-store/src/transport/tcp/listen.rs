@@ -15,6 +15,7 @@ use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use super::Shared;
+use super::socket::Socket;
 use crate::limits::{PROVE_BYTES, PROVE_MS};
 use crate::transport::join::{self, Office};
 use crate::transport::tls::{Purpose, count};
@@ -141,7 +142,7 @@ impl Serving {
         // Until it says something it costs its socket and this task.
         stream.readable().await?;
         let stream = Metered {
-            stream,
+            stream: Socket::new(stream),
             left: PROVE_BYTES,
         };
         let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
@@ -258,7 +259,7 @@ fn exporter(connection: &rustls::ServerConnection) -> Result<[u8; 32], io::Error
 
 /// A stream of which only so many bytes are read.
 pub(super) struct Metered {
-    stream: TcpStream,
+    stream: Socket,
     left: usize,
 }
 

@@ -5,9 +5,12 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use raft_store::gate::Tasks;
 use raft_store::ids::{Incarnation, MemberId};
 use raft_store::{Channel, Peer, Role};
+use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::super::link::{Carrier, Link};
 use super::{Home, KeeperElection, RETRY, STORE_TIMEOUT, spawn_essential};
@@ -101,11 +104,12 @@ impl KeeperElection {
 
     /// Carries the link to a run over successive connections. The link is listed in `links` only while it is connected.
     async fn carry(&self, member: MemberId, run: Incarnation, home: Arc<dyn Home>) {
+        let runtime = home.runtime();
         let opened = Arc::new(move |purpose, end| home.clone().opened(purpose, end));
         let mut kept: Option<Carrier> = None;
         for number in 1.. {
             self.unlinked.lock().insert(run, (member, Instant::now()));
-            let mut connecting = pin!(self.connect(member, run));
+            let mut connecting = pin!(self.connect(member, run, &runtime));
             let mut channel = tokio::select! {
                 biased;
                 channel = &mut connecting => channel,
@@ -114,7 +118,7 @@ impl KeeperElection {
                     connecting.await
                 }
             };
-            let mut carrier = match kept.take() {
+            let carrier = match kept.take() {
                 Some(kept) => kept.meet(&mut channel, number).await,
                 None => Carrier::new(run, number, opened.clone()),
             };
@@ -124,16 +128,20 @@ impl KeeperElection {
             self.links
                 .send_modify(|links| drop(links.insert(member, link)));
             self.changed();
-            carrier.run(channel).await;
+            let carrier = run_on(&runtime, carrier, channel).await;
             self.unlink(member, run);
             kept = Some(carrier).filter(Carrier::may_go_on);
         }
     }
 
-    async fn connect(&self, member: MemberId, run: Incarnation) -> Channel {
+    async fn connect(&self, member: MemberId, run: Incarnation, runtime: &Handle) -> Channel {
         loop {
             let deadline = Instant::now() + STORE_TIMEOUT;
-            match self.store.channel(CHANNEL, member, deadline).await {
+            match self
+                .store
+                .traffic_channel((CHANNEL, runtime), member, deadline)
+                .await
+            {
                 Ok(channel) if channel.sender.run().await == Ok(run) => return channel,
                 // The member's next run can answer before this member knows of it. Its frames belong to the next link.
                 Ok(_) => {}
@@ -159,5 +167,22 @@ impl KeeperElection {
             is_it && links.remove(&member).is_some()
         });
         self.changed();
+    }
+}
+
+/// Runs a carrier on another runtime until its connection closes. Dropping the future drops the carrier.
+async fn run_on(runtime: &Handle, mut carrier: Carrier, channel: Channel) -> Carrier {
+    let task = {
+        let _entered = runtime.enter();
+        Tasks::current().spawn(async move {
+            carrier.run(channel).await;
+            carrier
+        })
+    };
+    match AbortOnDropHandle::new(task).await {
+        Ok(carrier) => carrier,
+        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        // The runtime is shutting down.
+        Err(_) => std::future::pending().await,
     }
 }

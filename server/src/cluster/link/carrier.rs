@@ -11,8 +11,10 @@ use parking_lot::Mutex;
 use raft_store::ids::Incarnation;
 use raft_store::{Channel, ChannelReceiver, ChannelSender, SendError};
 use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout_at};
 
-use super::{Link, arrived};
+use super::pace::{Due, Pace};
+use super::{Link, Queued, arrived};
 use crate::cluster::wire::WireEnd;
 use crate::cluster::wire_frame::{Frame, Word};
 
@@ -48,7 +50,7 @@ impl Passed {
 /// Owns a link, and moves its frames over one connection at a time. Dropping it closes the link and breaks all wires.
 pub struct Carrier {
     link: Arc<Link>,
-    waiting: mpsc::UnboundedReceiver<Frame>,
+    waiting: mpsc::UnboundedReceiver<Queued>,
     opened: Opened,
     /// Distinguishes this link from earlier ones to the same run. Starts at 1.
     number: u64,
@@ -150,28 +152,77 @@ struct Connection<'a> {
 
 impl Connection<'_> {
     /// Resends the unconfirmed frames, and then sends new ones as they are queued.
-    async fn write(&self, waiting: &mut mpsc::UnboundedReceiver<Frame>) -> Result<(), SendError> {
+    async fn write(&self, waiting: &mut mpsc::UnboundedReceiver<Queued>) -> Result<(), SendError> {
         let mut bytes = BytesMut::new();
         let lacking = self.passed.lock().kept.clone();
         for frame in lacking {
             frame.encode(&mut bytes);
             self.to.send(&bytes).await?;
         }
-        while let Some(frame) = waiting.recv().await {
-            frame.encode(&mut bytes);
-            let name = frame.name();
-            self.keep(frame);
-            match self.to.send(&bytes).await {
-                // A problem caused by one client must break only that client's wire.
-                Err(SendError::TooLarge { .. }) => {
-                    tracing::error!("closing a stream to a member: a frame is too large");
-                    self.passed.lock().kept.pop_back();
-                    self.link.outbox.lose(name);
+        let mut pace = Pace::default();
+        loop {
+            // `try_recv` is exempt from tokio's budget, which would allow only 128 frames for each turn of all sessions.
+            let queued = match waiting.try_recv() {
+                Ok(queued) => Some(queued),
+                Err(_) => self.flush_and_wait(&mut pace, waiting).await,
+            };
+            match queued {
+                None => return Ok(()),
+                Some(Queued::Flush) => pace.hurry(),
+                Some(Queued::Now(frame)) => {
+                    pace.hurry();
+                    self.queue(frame, &mut bytes).await?;
                 }
-                sent => sent?,
+                Some(Queued::Soon(frame)) => {
+                    pace.hold(&frame);
+                    self.queue(frame, &mut bytes).await?;
+                }
             }
         }
-        Ok(())
+    }
+
+    /// Waits for the next item, and writes the queued frames when they are due.
+    async fn flush_and_wait(
+        &self,
+        pace: &mut Pace,
+        waiting: &mut mpsc::UnboundedReceiver<Queued>,
+    ) -> Option<Queued> {
+        match pace.due(Instant::now()) {
+            Due::Nothing => return waiting.recv().await,
+            Due::At(deadline) => {
+                if let Ok(queued) = timeout_at(deadline, waiting.recv()).await {
+                    return queued;
+                }
+            }
+            Due::Now => {
+                // Let the other ready tasks add their frames, so that all share one write.
+                if pace.may_yield() {
+                    tokio::task::yield_now().await;
+                    if let Ok(queued) = waiting.try_recv() {
+                        return Some(queued);
+                    }
+                }
+            }
+        }
+        self.to.flush();
+        pace.flushed(Instant::now());
+        waiting.recv().await
+    }
+
+    async fn queue(&self, frame: Frame, bytes: &mut BytesMut) -> Result<(), SendError> {
+        frame.encode(bytes);
+        let name = frame.name();
+        self.keep(frame);
+        match self.to.queue(bytes).await {
+            // A problem caused by one client must break only that client's wire.
+            Err(SendError::TooLarge { .. }) => {
+                tracing::error!("closing a stream to a member: a frame is too large");
+                self.passed.lock().kept.pop_back();
+                self.link.outbox.lose(name);
+                Ok(())
+            }
+            queued => queued,
+        }
     }
 
     fn keep(&self, frame: Frame) {

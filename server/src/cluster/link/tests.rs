@@ -18,9 +18,9 @@ const SOON: Duration = Duration::from_secs(5);
 /// Two members, and what is on its way between them.
 struct Pair {
     here: Link,
-    from_here: mpsc::UnboundedReceiver<Frame>,
+    from_here: mpsc::UnboundedReceiver<Queued>,
     there: Outbox,
-    from_there: mpsc::UnboundedReceiver<Frame>,
+    from_there: mpsc::UnboundedReceiver<Queued>,
     opened: RefCell<Vec<WireEnd>>,
 }
 
@@ -44,13 +44,13 @@ impl Pair {
         while quiet < 20 {
             quiet += 1;
             let open = |_, end| self.opened.borrow_mut().push(end);
-            while let Ok(frame) = self.from_here.try_recv() {
+            while let Ok(Queued::Now(frame) | Queued::Soon(frame)) = self.from_here.try_recv() {
                 frame.encode(&mut bytes);
                 let frame = Frame::decode(bytes.split().freeze()).expect("it was written");
                 arrived(frame, &self.there, &open);
                 quiet = 0;
             }
-            while let Ok(frame) = self.from_there.try_recv() {
+            while let Ok(Queued::Now(frame) | Queued::Soon(frame)) = self.from_there.try_recv() {
                 frame.encode(&mut bytes);
                 let frame = Frame::decode(bytes.split().freeze()).expect("it was written");
                 arrived(frame, &self.here.outbox, &open);

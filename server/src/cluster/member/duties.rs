@@ -53,6 +53,7 @@ pub(super) fn peers(
         };
         // The channel tracks delivery itself.
         wire.relax();
+        wire.cork();
         Some(Box::new(wire) as Box<dyn Pipe>)
     };
     let (config, metrics) = (begun.reloader.watch(), begun.metrics.clone());
@@ -247,6 +248,10 @@ impl cluster::Home for Member {
         let this = self.clone();
         self.with_clients(async move { this.become_keeper().await })
             .await;
+    }
+
+    fn runtime(&self) -> tokio::runtime::Handle {
+        self.clients.clone()
     }
 
     fn opened(self: Arc<Self>, mut purpose: Bytes, end: WireEnd) {

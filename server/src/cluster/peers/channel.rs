@@ -35,6 +35,8 @@ struct Outgoing {
     fresh: BytesMut,
     /// The writer has been woken, and will take `fresh`.
     is_woken: bool,
+    /// `fresh` has something that the link must not hold back.
+    is_urgent: bool,
     /// Written, but not confirmed yet.
     written: VecDeque<Bytes>,
     written_bytes: usize,
@@ -63,14 +65,15 @@ impl Outgoing {
         }
     }
 
-    fn take_fresh(&mut self) -> Bytes {
+    /// Takes the unwritten bytes, and returns whether they are urgent.
+    fn take_fresh(&mut self) -> (Bytes, bool) {
         self.is_woken = false;
         let fresh = self.fresh.split().freeze();
         if !fresh.is_empty() {
             self.written_bytes += fresh.len();
             self.written.push_back(fresh.clone());
         }
-        fresh
+        (fresh, std::mem::take(&mut self.is_urgent))
     }
 }
 
@@ -124,6 +127,14 @@ impl Channel {
     pub fn send(&self, frame: &Frame) {
         let mut out = self.out.lock();
         frame.encode(&mut out.fresh);
+        out.is_urgent = true;
+        self.wake(&mut out);
+    }
+
+    /// Like [`Channel::send`], for a frame that no delivery is waiting for. The link may hold it back briefly.
+    pub fn send_soon(&self, frame: &Frame) {
+        let mut out = self.out.lock();
+        frame.encode(&mut out.fresh);
         self.wake(&mut out);
     }
 
@@ -166,6 +177,7 @@ impl Channel {
         if out.bytes() > if is_asked { ASKED_BYTES } else { BACKLOG_BYTES } {
             return false;
         }
+        out.is_urgent = true;
         let is_last = out.pushed.as_ref().is_some_and(|last| {
             (last.0, last.1) == (origin, position) && std::ptr::eq(&last.2[..], &stanza[..])
         });
@@ -199,9 +211,12 @@ impl Channel {
                 writing.write_all(&bytes).await?;
             }
             loop {
-                let fresh = self.out.lock().take_fresh();
+                let (fresh, is_urgent) = self.out.lock().take_fresh();
                 count(fresh.len());
                 writing.write_all(&fresh).await?;
+                if is_urgent {
+                    writing.flush().await?;
+                }
                 self.news.notified().await;
                 // Let other tasks add frames, so that they share one write.
                 tokio::task::yield_now().await;

@@ -461,6 +461,13 @@ impl Peers {
         }
     }
 
+    /// Like [`Peers::tell_run`], but the link may hold the message back briefly.
+    pub fn tell_run_soon(&self, run: Run, message: &dyn Encode) {
+        if let Some(channel) = self.channel(run) {
+            channel.send_soon(&Frame::Tell(0, message.encode()));
+        }
+    }
+
     /// Sends a message to a run, and returns the receiver of its reply.
     fn ask_run(&self, run: Run, message: &dyn Encode) -> oneshot::Receiver<Reply> {
         let (waiter, answer) = reply_channel();

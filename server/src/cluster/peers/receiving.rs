@@ -73,6 +73,8 @@ pub struct RawReceipt {
     channel: Arc<Channel>,
     /// The number to answer, or 0 if no answer is expected any more, and the guard that keeps the message's slot here.
     owed: Mutex<(u64, Stay)>,
+    /// No delivery waits for the reply, so the link may hold it back briefly.
+    may_wait: bool,
 }
 
 impl std::fmt::Debug for RawReceipt {
@@ -86,8 +88,11 @@ impl RawReceipt {
     pub(super) fn answer(&self, reply: &Reply) {
         let number = std::mem::take(&mut self.owed.lock().0);
         if number != 0 {
-            let reply = messages::encode(reply).into();
-            self.channel.send(&Frame::Answer(number, reply));
+            let frame = Frame::Answer(number, messages::encode(reply).into());
+            match self.may_wait {
+                true => self.channel.send_soon(&frame),
+                false => self.channel.send(&frame),
+            }
         }
     }
 
@@ -333,9 +338,10 @@ impl Shared {
         encoded: &[u8],
         is_repeated: bool,
     ) {
-        let receipt = RawReceipt {
+        let mut receipt = RawReceipt {
             channel: channel.clone(),
             owed: Mutex::new(owed),
+            may_wait: false,
         };
         // An early return drops the receipt, which replies with a failure that every version understands.
         let Some(taker) = self.taker() else { return };
@@ -343,6 +349,7 @@ impl Shared {
             Ok(decoded) => decoded,
             Err(error) => return self.rejections.lock().log(run, &error),
         };
+        receipt.may_wait = matches!(decoded, AnyMessage::Message(_));
         let lane = self.lanes.of(&decoded.message().route());
         let repeated = is_repeated.then(|| Timestamp(self.repeated.load(Ordering::Relaxed)));
         let arrival = Arrival {

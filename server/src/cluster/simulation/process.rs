@@ -246,6 +246,10 @@ impl Home for Process {
         }
     }
 
+    fn runtime(&self) -> tokio::runtime::Handle {
+        tokio::runtime::Handle::current()
+    }
+
     fn end(&self, why: &str) -> ! {
         self.over(why);
         // No panic: those are found.
