@@ -40,6 +40,8 @@ const WAIT_MAX: Duration = Duration::from_millis(4_500);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// How often changed watermarks are written. In between, each new row also stores its owner's watermark.
 const LEDGER_PERIOD: Duration = Duration::from_secs(2);
+/// Senders' rows wait for a commit that carries a delivery until this long after the last one. An idle writer stores them at once.
+const LINGER: Duration = Duration::from_millis(10);
 
 /// Why a message was not stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -198,7 +200,8 @@ impl Writer {
     }
 
     /// Submits the sender's side of a message that its recipient already has. While somebody waits for `done`, it is not
-    /// refused but retried, and nothing of its weight overtakes it. The senders' inboxes limit the number of these.
+    /// refused but retried, and nothing of its weight overtakes it. The senders' inboxes limit the number of these. On a busy
+    /// server it waits briefly to share the commit of another message.
     pub fn submit_until_stored(&self, own: Message, weight: u32, done: oneshot::Sender<Stored>) {
         self.push(own, weight, done, true);
     }
@@ -250,7 +253,8 @@ impl WriterTask {
     /// Runs until every [`Writer`] is dropped and the queue is empty.
     pub async fn run(mut self) {
         let mut ledger_due = Instant::now() + self.ledger_period;
-        while let Some(mut batch) = self.queue.take() {
+        let mut lingers_until = Instant::now();
+        while let Some(mut batch) = self.next_batch(lingers_until).await {
             self.pulse.turn(Instant::now());
             // Watermarks must be written even if the queue is never empty.
             if ledger_due <= Instant::now() {
@@ -263,6 +267,7 @@ impl WriterTask {
                 continue;
             }
             let barriers = std::mem::take(&mut batch.barriers);
+            let is_urgent = batch.messages.iter().any(|one| !one.is_retried);
             if !self.write(batch).await {
                 // Dropping the barriers makes `settled` return false.
                 tokio::time::sleep(RETRY_PAUSE).await;
@@ -270,6 +275,9 @@ impl WriterTask {
             }
             for settled in barriers {
                 let _ = settled.send(());
+            }
+            if is_urgent {
+                lingers_until = Instant::now() + LINGER;
             }
         }
         let mut paid = std::mem::take(&mut self.paid);
@@ -279,6 +287,14 @@ impl WriterTask {
             ..Batch::default()
         })
         .await;
+    }
+
+    /// Takes the next batch. If it would hold only senders' rows, this first waits for another message until `deadline`.
+    async fn next_batch(&self, deadline: Instant) -> Option<Batch> {
+        while self.queue.may_linger() && Instant::now() < deadline {
+            let _ = tokio::time::timeout_at(deadline, self.queue.news()).await;
+        }
+        self.queue.take()
     }
 
     /// False if the commit failed and some of its messages are in the queue again.

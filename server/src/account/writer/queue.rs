@@ -19,6 +19,9 @@ use super::{BATCH_MESSAGES, Batch, Submission, WAIT_MAX};
 use crate::metrics::Metrics;
 use crate::sessions::ledger::Acknowledged;
 
+/// So many senders' rows are worth a commit of their own.
+const LINGERING_MAX: usize = 32;
+
 #[derive(Default)]
 struct State {
     /// Heaviest first, and in order of arrival within each weight.
@@ -190,6 +193,16 @@ impl Queue {
         self.news.notify_one();
     }
 
+    /// Whether the queue has only a few senders' rows, for which no recipient is waiting.
+    pub fn may_linger(&self) -> bool {
+        let state = self.state.lock();
+        let mut waiting = state.by_weight.values().flatten();
+        (1..LINGERING_MAX).contains(&state.stanzas)
+            && waiting.all(|submission| submission.is_retried)
+            && state.barriers.is_empty()
+            && !state.closed
+    }
+
     /// Takes the next batch, heaviest messages first, and refuses remaining messages that have waited too long. Returns `None`
     /// once the queue is closed and empty.
     pub fn take(&self) -> Option<Batch> {
@@ -212,7 +225,12 @@ impl Queue {
         };
         batch.barriers = state.take_barriers();
         let is_over = state.closed && batch.is_empty();
+        let has_classes = state.by_weight.len() > 1;
         drop(state);
+        // A sender's row often shares its commit with the reply, which must follow it even if its class is heavier.
+        if has_classes && batch.messages.iter().any(|one| one.is_retried) {
+            batch.messages.sort_by_key(|one| one.since);
+        }
         self.refuse(late);
         (!is_over).then_some(batch)
     }
@@ -307,6 +325,42 @@ mod tests {
         submit("shed", false);
         let written = ids(&queue.take().unwrap());
         assert_eq!(written, ["first", "second", "third", "fourth"]);
+    }
+
+    #[test]
+    fn only_a_few_rows_of_senders_may_linger() {
+        let queue = Queue::new(1_000, 1024 * 1024);
+        let submit = |is_retried| {
+            queue.push(Submission {
+                is_retried,
+                ..submission("id", Duration::ZERO).0
+            })
+        };
+        let interruptions: [&dyn Fn(); 4] = [
+            &|| _ = submit(false),
+            &|| (1..LINGERING_MAX).for_each(|_| _ = submit(true)),
+            &|| queue.push_barrier(oneshot::channel().0),
+            &|| queue.close(),
+        ];
+        for interrupt in interruptions {
+            assert!(!queue.may_linger());
+            submit(true);
+            assert!(queue.may_linger());
+            interrupt();
+            assert!(!queue.may_linger());
+            queue.take();
+        }
+    }
+
+    #[test]
+    fn a_heavier_reply_follows_the_row_of_the_sender() {
+        let queue = Queue::new(2, 1024 * 1024);
+        queue.push(Submission {
+            is_retried: true,
+            ..submission("own", Duration::from_millis(1)).0
+        });
+        push(&queue, 50, submission("reply", Duration::ZERO).0);
+        assert_eq!(ids(&queue.take().unwrap()), ["own", "reply"]);
     }
 
     fn ids(batch: &Batch) -> Vec<String> {
