@@ -144,17 +144,24 @@ impl Session {
         let writes = self.wire.as_ref().is_some_and(|wire| wire.unwritten() > 0);
         let is_news = is_whole
             || mirrored.is_inactive != self.client_state.is_inactive()
-            || (mirrored.sent, mirrored.acknowledged) != (sm.sent, sm.acknowledged)
+            || mirrored.sent != sm.sent
             || sm.handled.wrapping_sub(mirrored.handled) as usize >= self.limits.inbox_stanzas
             || mirrored.version != self.handle.version();
         // Do not keep the client waiting for a slow successor. The mirror catches up, unless this home fails first.
         let waits = writes && named == Heir::Prompt(heir);
         let is_due =
             writes && ((waits && !mirrored.is_confirmed) || mirrored.handled != sm.handled);
+        let has_acknowledged = mirrored.acknowledged != sm.acknowledged;
         if named == Heir::Unreached {
             self.wake_at(Instant::now() + RETRY);
         }
-        if heir == NOBODY || !(is_news || is_due) {
+        if heir == NOBODY {
+            return false;
+        }
+        if !(is_news || is_due) {
+            if has_acknowledged {
+                self.mirror_acknowledgement(heir);
+            }
             return false;
         }
         let Some(news) = self.mirror_news(is_whole) else {
@@ -168,6 +175,20 @@ impl Session {
             mirrored.awaited = Some(Box::pin(peers.ask_promptly(heir, &news)));
         }
         waits
+    }
+
+    /// Lets the mirror drop the stanzas that the client has acknowledged. Nothing waits for that, because a client that resumes
+    /// repeats its count.
+    fn mirror_acknowledgement(&mut self, heir: Run) -> Option<()> {
+        let (mirrored, sm) = (self.mirrored.as_ref()?, self.sm.as_ref()?);
+        let (was_confirmed, version) = (mirrored.is_confirmed, mirrored.version);
+        let is_counted = mirrored.handled == sm.handled;
+        let news = self.mirror_news(false)?;
+        let mirrored = self.mirrored.as_mut()?;
+        mirrored.is_confirmed = was_confirmed && is_counted && mirrored.version == version;
+        let peers = &self.parts.sessions.peers;
+        peers.tell_run_soon(heir, &messages::Mirror { news });
+        Some(())
     }
 
     fn mirror_news(&mut self, is_whole: bool) -> Option<MirrorNews> {
