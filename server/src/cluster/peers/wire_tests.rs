@@ -3,18 +3,18 @@
 //! `wire.txt` has the expected bytes and routes. They were written by the encoder of release 5b4d526, or by the first release
 //! that had the message, and never change. The name at the start of a line is only a label, and follows the name of the struct.
 
+mod samples;
+
 use std::collections::BTreeSet;
 
 use bytes::{Bytes, BytesMut};
-use eider_xmpp::jid::{BareJid, Jid};
-use eider_xmpp::stanza::Stanza;
 
+use self::samples::*;
 use super::frame::{Address, Frame};
-use super::messages::{self, AnyMessage, Doubt, MirrorNews, Moving, SenderCopy, Who};
+use super::messages::{self, AnyMessage};
 use super::payload::*;
 use super::protocol::{DecodeError, PeerMessage};
 use super::reply::{Reply, ReplyKind, Verdict};
-use crate::cluster::slots::Slot;
 use crate::metrics::history::{Period, Row};
 
 /// The lines of `wire.txt`, as this version encodes them.
@@ -450,142 +450,6 @@ fn sessions(lines: &mut Lines) {
         }],
     );
     lines.add(messages::RecentMetrics { keys, period }, [reply]);
-}
-
-fn jid(text: &str) -> Jid {
-    Jid::parse(text).expect("a JID")
-}
-
-fn bare(text: &str) -> BareJid {
-    BareJid::parse(text).expect("a bare JID")
-}
-
-fn stanza() -> Stanza {
-    let text = "<message from='a@h/1' to='b@h/2'/>";
-    Stanza::parse_stored(text.into()).expect("a stanza")
-}
-
-/// A stanza whose sender is neither an account nor a room, and so is no author.
-fn from_domain() -> Stanza {
-    let text = "<iq from='far' type='result' id='1'/>";
-    Stanza::parse_stored(text.into()).expect("a stanza")
-}
-
-fn slot(number: u16) -> Slot {
-    Slot::numbered(number).expect("a slot")
-}
-
-fn who() -> Who {
-    Who {
-        key: 300,
-        epoch: 2,
-        full: jid("w@h/3"),
-        account: Some(4),
-        weight: 5,
-        is_awake: true,
-        peer: Some([192, 0, 2, 1].into()),
-    }
-}
-
-fn doubt() -> Option<Doubt> {
-    Some(Doubt {
-        by: 6,
-        since: 7,
-        failed: vec![(8, 9)],
-    })
-}
-
-fn kept() -> SenderCopy {
-    SenderCopy {
-        archive: Some(10),
-        carbons: true,
-    }
-}
-
-fn news() -> MirrorNews {
-    MirrorNews {
-        key: 1,
-        state: Some((slot(300), "id".into(), 2, "{}".into())),
-        is_whole: true,
-        is_inactive: false,
-        handled: 3,
-        acknowledged: 4,
-        sent: vec![("<a/>".into(), Some(5), true)],
-        heard: vec![(6, 7)],
-        paid: (8, vec![(9, 10)]),
-    }
-}
-
-fn moving() -> Moving {
-    Moving {
-        slot: slot(300),
-        epoch: 2,
-        id: "id".into(),
-        state: "{}".into(),
-    }
-}
-
-fn session_info() -> SessionInfo {
-    SessionInfo {
-        jid: "a@h/1".into(),
-        address: Some("192.0.2.1:4711".into()),
-        listener: Some("5222 starttls".into()),
-        tls: Some("TLSv1.3".into()),
-        mechanism: "PLAIN".into(),
-        age_seconds: 1,
-        idle_seconds: 2,
-        waiting_seconds: Some(3),
-        priority: Some(-4),
-        stream_management: true,
-        carbons: false,
-        inactive: true,
-        queue_bytes: 5,
-        stanzas_in: 6,
-        stanzas_out: 7,
-    }
-}
-
-fn federation_done() -> Done {
-    let pair = PairInfo {
-        from: "h".into(),
-        to: "far".into(),
-        proof: Some("external".into()),
-        their_proof: Some("dialback".into()),
-        waiting: 1,
-        oldest_seconds: 2,
-        failure: Some("timeout".into()),
-        cursor: None,
-    };
-    Done {
-        pairs: vec![pair],
-        count: 3,
-    }
-}
-
-fn follows() -> [Option<Follows>; 6] {
-    [
-        None,
-        Some((None, Presence::Nothing)),
-        Some((Some(Request::Subscribe), Presence::Nothing)),
-        Some((Some(Request::Subscribed), Presence::Current)),
-        Some((Some(Request::Unsubscribe), Presence::Nothing)),
-        Some((Some(Request::Unsubscribed), Presence::Unavailable)),
-    ]
-}
-
-fn change_results() -> impl Iterator<Item = Result<usize, Told>> {
-    let errors = [
-        Told::Exists,
-        Told::Missing,
-        Told::Password,
-        Told::Failed,
-        Told::Unavailable,
-        Told::Unknown,
-    ];
-    errors
-        .into_iter()
-        .map(|error| Err(error("why".into())))
-        .chain([Ok(2)])
 }
 
 /// Printable ASCII as it is, and every other byte as `\xNN`.
