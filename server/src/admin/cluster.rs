@@ -65,6 +65,21 @@ pub struct Talker {
     pub per_second: f64,
 }
 
+/// The traffic between members that one host has caused in the last one or two minutes.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct HostTraffic {
+    /// Its domain.
+    pub host: String,
+    /// Whether all its accounts and rooms are on one member.
+    pub keep_together: bool,
+    /// Stanzas per second that it sends, or receives from remote servers and components.
+    pub per_second: f64,
+    /// Those of them whose sender and recipient both belong to the host. `keep_together` would save these.
+    pub internal_per_second: f64,
+    /// The bytes per second of all its stanzas, without replies, session mirrors and forwarded client connections.
+    pub bytes_per_second: f64,
+}
+
 /// One member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct ClusterMember {

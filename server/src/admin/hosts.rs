@@ -3,6 +3,7 @@
 mod change;
 mod erase;
 mod info;
+mod together;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,15 +19,14 @@ use super::protocol::{Failure, FailureKind};
 use super::reload::Reloader;
 use super::{check, components};
 use crate::clock;
-use crate::config::{Config, Host, HostProblems};
+use crate::config::{Config, Host, HostProblems, KEEP_TOGETHER};
 
 /// The maximum number of stored hosts, including removed ones. Routing searches the list of hosts for each stanza.
 const HOSTS_MAX: u32 = 1_000;
 /// How often the version of the list is read. A member that missed the peer message about a change applies it this late.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-const SHADOWED: &str =
-    "the configuration file defines this host too, so its stored options are ignored";
+const SHADOWED: &str = "the configuration file defines this host too, so its stored options are ignored, except keep_together";
 
 /// Reads the stored hosts into the running configuration.
 ///
@@ -178,10 +178,13 @@ pub(super) async fn show(
     let info = snapshot.info(&name).ok_or_else(|| unknown(&name))?;
     let host = snapshot.config.host(&name).cloned();
     let host = host.or_else(|| Host::from_row(snapshot.row(&name)?).ok());
-    let (options, defaults) = (
+    let (mut options, defaults) = (
         host.unwrap_or_default().options(),
         Host::default().options(),
     );
+    // The row decides, even for a host of the file.
+    let is_together = snapshot.config.keeps_together(&name);
+    options.insert(KEEP_TOGETHER.to_owned(), is_together.into());
     let mut changed = Vec::from_iter(options.keys().cloned());
     changed.retain(|key| options.get(key) != defaults.get(key));
     let findings = match check {

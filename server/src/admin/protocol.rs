@@ -6,7 +6,7 @@ use std::fmt;
 use eider_xmpp::error::StanzaError;
 use serde::{Deserialize, Serialize};
 
-pub use super::cluster::{ClusterMember, ClusterStatus, NameHome, Talker};
+pub use super::cluster::{ClusterMember, ClusterStatus, HostTraffic, NameHome, Talker};
 use super::sessions::SessionInfo;
 use crate::account::changes;
 use crate::errors::storage_error;

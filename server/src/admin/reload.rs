@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use eider_storage::StoredHostList;
+use eider_storage::{StoredHostList, StoredHostState};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -129,12 +129,22 @@ impl Reloader {
     }
 
     /// Adds the stored components and hosts to a configuration from the sources. It is refused if a host would go out of service,
-    /// for example because its traffic class is gone.
+    /// for example because its traffic class is gone, or if it adds a host that is being erased.
     fn complete(&self, config: Config) -> Result<Config, Error> {
         let config = with_components(config, &self.added.lock());
         let (config, mut problems) = config.with_stored_hosts(&self.hosts.lock().hosts);
         let running = self.current();
         problems.retain(|name, _| running.host(name).is_some_and(|host| host.is_stored));
+        for row in &self.hosts.lock().hosts {
+            let name = &row.name;
+            let is_new = config.host(name).is_some() && running.host(name).is_none();
+            if is_new && row.state == StoredHostState::Erasing {
+                let what = format!(
+                    "is being erased, so the file cannot add it: first run `eider host remove {name} --erase`"
+                );
+                problems.insert(name.clone(), what);
+            }
+        }
         let problems = problems.into_iter().map(|(name, what)| Problem {
             place: format!("the stored host {name}"),
             key: String::new(),

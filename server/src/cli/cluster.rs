@@ -13,10 +13,10 @@ use super::request::{ask, own_data_directory};
 use super::{Global, output};
 use crate::admin::operations::cluster::{
     ClusterBusiest, ClusterDrain, ClusterHomes, ClusterPin, ClusterRecover, ClusterRemove,
-    ClusterSave, ClusterShow,
+    ClusterSave, ClusterShow, ClusterTraffic,
 };
 use crate::admin::protocol::{
-    ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Talker,
+    ClusterMember, ClusterStatus, Failure, FailureKind, HostTraffic, NameHome, Talker,
 };
 use crate::cluster::member::recovery::{self, Recovered};
 use crate::config::Config;
@@ -40,7 +40,7 @@ pub enum Cluster {
     },
     /// Show which member is the home of an account, a room or a remote domain
     Home {
-        /// The JIDs of accounts or rooms, or remote domains
+        /// The JIDs of accounts or rooms, remote domains, or hosts with keep_together
         #[arg(required = true)]
         names: Vec<String>,
     },
@@ -48,11 +48,15 @@ pub enum Cluster {
     ///
     /// The rates cover the last one to two minutes. A room message counts once, regardless of the number of occupants.
     Busiest,
+    /// List the hosts that cause the most traffic between members
+    ///
+    /// The rates cover the last one to two minutes. A host with keep_together saves the share that stays within the host.
+    Traffic,
     /// Make a member the home of an account, a room or a remote domain
     ///
-    /// The whole slot moves, including the other names in it.
+    /// The whole slot moves, including the other names in it. A host with keep_together moves as a whole.
     Pin {
-        /// The JID of an account or a room, or a remote domain
+        /// The JID of an account or a room, a remote domain, or a host with keep_together
         name: String,
         /// The member's ID from `eider cluster status`
         member: String,
@@ -133,6 +137,7 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
         Cluster::Busiest => {
             show_talkers(global, &ask(global, ClusterBusiest {}).await?);
         }
+        Cluster::Traffic => show_traffic(global, &ask(global, ClusterTraffic {}).await?),
         Cluster::Pin { name, member } => pin(global, name, Some(member)).await?,
         Cluster::Unpin { name } => pin(global, name, None).await?,
         Cluster::Save => {
@@ -185,6 +190,35 @@ fn show_talkers(global: &Global, talkers: &[Talker]) {
     let row = |one: &Talker| [home_row(&one.home), vec![format!("{:.1}", one.per_second)]].concat();
     let rows: Vec<_> = talkers.iter().map(row).collect();
     let heads = ["name", "slot", "home", "stanzas per second"];
+    output::table(&heads, &rows, "no recent traffic between members");
+}
+
+fn show_traffic(global: &Global, hosts: &[HostTraffic]) {
+    if global.json {
+        return output::json(&hosts);
+    }
+    let row = |one: &HostTraffic| {
+        let placement = if one.keep_together {
+            "one member"
+        } else {
+            "spread"
+        };
+        vec![
+            one.host.clone(),
+            placement.to_owned(),
+            format!("{:.1}", one.per_second),
+            format!("{:.0}", one.bytes_per_second),
+            format!("{:.0}%", 100.0 * one.internal_per_second / one.per_second),
+        ]
+    };
+    let rows: Vec<_> = hosts.iter().map(row).collect();
+    let heads = [
+        "host",
+        "placement",
+        "stanzas per second",
+        "bytes per second",
+        "within the host",
+    ];
     output::table(&heads, &rows, "no recent traffic between members");
 }
 

@@ -29,7 +29,8 @@ pub enum Host {
     },
     /// Add a host on all members, and report the DNS records and certificates that it lacks
     ///
-    /// A host that was removed and not erased comes back with its data and options.
+    /// A host that was removed and not erased comes back with its data and options. Only a new host can get
+    /// keep_together=true, with which a cluster serves it on one member.
     Add {
         /// The host's domain, for example example.org
         host: String,

@@ -47,12 +47,14 @@ mod stored_hosts;
 pub mod stream_management;
 mod syntax;
 pub mod tls;
+mod together;
 pub mod traffic;
 pub mod uploads;
 mod validate;
 mod values;
 pub mod web;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -105,6 +107,7 @@ pub use storage::{Engine, Standby, Storage};
 pub use stored_hosts::{HostOptions, HostProblems};
 pub use stream_management::StreamManagement;
 pub use tls::{Tls, TlsVersion};
+pub use together::{KEEP_TOGETHER, domains_kept_together};
 pub use traffic::{COMPONENTS, OverRate, SERVERS, Traffic, TrafficAssignment, TrafficClass};
 pub use uploads::{Addressing, Bucket, UploadPlace, Uploads};
 pub use web::Web;
@@ -203,6 +206,8 @@ section! {
     derived {
         /// The keys of secrets that one source sets both directly and with `_file`. The file's value is used.
         pub overridden_secrets: Vec<String>,
+        /// The domains whose names share one slot, each with its host. It includes hosts that are not served.
+        pub kept_together: BTreeMap<String, String>,
     }
 }
 

@@ -157,19 +157,19 @@ macro_rules! section {
         pub struct $name:ident {
             $( $(#[doc = $field_doc:expr])+ pub $field:ident : $ty:ty = $default:expr ),* $(,)?
         }
-        $( derived { $(#[doc = $derived_doc:expr])+ pub $derived:ident : $derived_ty:ty, } )?
+        $( derived { $( $(#[doc = $derived_doc:expr])+ pub $derived:ident : $derived_ty:ty, )+ } )?
     ) => {
         $(#[doc = $doc])*
         #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
         #[serde(default, deny_unknown_fields)]
         pub struct $name {
             $( $(#[doc = $field_doc])+ pub $field: $ty, )*
-            $( $(#[doc = $derived_doc])+ #[serde(skip)] pub $derived: $derived_ty, )?
+            $( $( $(#[doc = $derived_doc])+ #[serde(skip)] pub $derived: $derived_ty, )+ )?
         }
 
         impl Default for $name {
             fn default() -> Self {
-                Self { $( $field: $default, )* $( $derived: Default::default(), )? }
+                Self { $( $field: $default, )* $( $( $derived: Default::default(), )+ )? }
             }
         }
 

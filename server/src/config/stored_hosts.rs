@@ -149,6 +149,7 @@ impl Config {
                 Err(problem) => drop(problems.insert(row.name.clone(), problem)),
             }
         }
+        self.note_kept_together(rows, &owners);
         (self, problems)
     }
 

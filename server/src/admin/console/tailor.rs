@@ -49,6 +49,12 @@ pub async fn inputs(visit: &Visit, entry: &Entry) -> Result<Vec<Input>, Failure>
                 input.initial = text.unwrap_or_default();
             }
         }
+        // With a host in the query, the form serves a removed host again.
+        ("host-add", _) if visit.query.get("host").is_none() => {
+            let help = "A cluster then serves all its accounts and rooms on one member, which suits a small host. \
+                        This cannot be changed later.";
+            all.push(Input::new("options/keep_together", help, Kind::Boolean));
+        }
         ("host-set", Some(option)) => {
             all.retain(|input| input.path != "options");
             all.push(host_option(visit, option).await?);

@@ -11,6 +11,7 @@ const TEXTS: &[(&str, &str, &str)] = &[
     ("certificate-renew", "Renew certificates", "New certificates are being ordered."),
     ("client-revoke", "Log out device", "The device was logged out."),
     ("cluster-drain", "Drain member", "The member is handing over its work, and then stops."),
+    ("cluster-pin", "Pin to a member", "The pin was changed."),
     ("cluster-remove", "Remove member", "The member was removed."),
     ("command-run", "Run command", ""),
     ("component-add", "Add component", "The component may connect now."),

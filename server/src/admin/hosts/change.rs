@@ -7,7 +7,7 @@ use eider_storage::{StoredHost, StoredHostState};
 use eider_xmpp::jid::prepare_domain;
 
 use super::{
-    HOSTS_MAX, HostChanged, HostInfo, HostState, Snapshot, erase, load, own_name, unknown,
+    HOSTS_MAX, HostChanged, HostInfo, HostState, Snapshot, erase, load, own_name, together, unknown,
 };
 use crate::admin::check;
 use crate::admin::operations::{Context, FrontEnd, Limit};
@@ -43,7 +43,7 @@ pub fn is_open_to_host_admins(key: &str) -> bool {
 }
 
 /// The state and options to store, or `None` to delete the row.
-type Row = Option<(StoredHostState, String)>;
+pub(super) type Row = Option<(StoredHostState, String)>;
 
 /// Adds a host, or serves a removed one again.
 pub(in crate::admin) async fn add(
@@ -53,6 +53,7 @@ pub(in crate::admin) async fn add(
     checks_dns: bool,
 ) -> Result<HostChanged, Failure> {
     let name = own_name(context, name)?;
+    together::prepare(context, &name, options).await?;
     let edit = |snapshot: &Snapshot| {
         let row = snapshot.row(&name);
         match row.map(|row| row.state) {
@@ -61,10 +62,11 @@ pub(in crate::admin) async fn add(
                 Err(Failure::new(FailureKind::Exists, what).hint(format!("eider host show {name}")))
             }
             Some(StoredHostState::Erasing) => Err(half_erased(&name)),
-            _ => Ok(Some((
-                StoredHostState::Served,
-                edited(&name, row, options)?,
-            ))),
+            _ => {
+                let options = edited(&name, row, options)?;
+                together::check_unchanged(&name, row, &options)?;
+                Ok(Some((StoredHostState::Served, options)))
+            }
         }
     };
     let mut changed = change(context, &name, &edit).await?.result;
@@ -99,7 +101,11 @@ pub(in crate::admin) async fn set(
     let edit = |snapshot: &Snapshot| match snapshot.row(&name) {
         None => Err(unknown(&name)),
         Some(row) if row.state == StoredHostState::Erasing => Err(half_erased(&name)),
-        Some(row) => Ok(Some((row.state, edited(&name, Some(row), options)?))),
+        Some(row) => {
+            let options = edited(&name, Some(row), options)?;
+            together::check_unchanged(&name, Some(row), &options)?;
+            Ok(Some((row.state, options)))
+        }
     };
     let changed = change(context, &name, &edit).await?.result;
     tracing::info!(host = name, options = ?options.keys(), "host changed by command");
@@ -140,6 +146,7 @@ pub(in crate::admin) async fn remove(
     }
     erase::run(context, &name).await?;
     crate::admin::hooks::erase_host(context, &name).await?;
+    together::release(context, &name).await?;
     // A new keeper may have finished the erasure first.
     let forget = |snapshot: &Snapshot| match snapshot.row(&name) {
         Some(row) if row.state != StoredHostState::Erasing => {
@@ -163,7 +170,11 @@ fn half_erased(name: &str) -> Failure {
 }
 
 /// The stored options with these changes, normalised, as JSON. Options that cannot be parsed at all are replaced.
-fn edited(name: &str, row: Option<&StoredHost>, changes: &HostOptions) -> Result<String, Failure> {
+pub(super) fn edited(
+    name: &str,
+    row: Option<&StoredHost>,
+    changes: &HostOptions,
+) -> Result<String, Failure> {
     let stored = row.and_then(|row| serde_json::from_str(&row.options).ok());
     let mut options: HostOptions = stored.unwrap_or_default();
     for (key, value) in changes {
@@ -185,13 +196,15 @@ fn edited(name: &str, row: Option<&StoredHost>, changes: &HostOptions) -> Result
     }
 }
 
-struct Applied {
+pub(super) struct Applied {
     result: HostChanged,
     /// Whether every running member has confirmed it.
-    is_everywhere: bool,
+    pub is_everywhere: bool,
+    /// Whether, besides, no member is still starting. Such a member may have read the hosts already, but cannot be asked yet.
+    pub is_unanimous: bool,
 }
 
-async fn change(
+pub(super) async fn change(
     context: &Context,
     name: &str,
     edit: &(dyn Fn(&Snapshot) -> Result<Row, Failure> + Sync),
@@ -232,7 +245,7 @@ async fn change(
 }
 
 /// Checks the configuration that would result, and describes the host in it.
-fn validate(before: &Snapshot, name: &str, row: &Row) -> Result<HostInfo, Failure> {
+pub(super) fn validate(before: &Snapshot, name: &str, row: &Row) -> Result<HostInfo, Failure> {
     let Some((state, options)) = row.clone() else {
         return Ok(HostInfo::stored(name, HostState::Erased));
     };
@@ -304,6 +317,7 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
         return Applied {
             result,
             is_everywhere: true,
+            is_unanimous: true,
         };
     };
     let host = result.info.host.clone();
@@ -319,6 +333,7 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
     let asked = outcomes.len();
     outcomes.retain(|(_, serves)| *serves == Some(is_served));
     let is_everywhere = loaded.is_ok() && outcomes.len() == asked;
+    let mut is_unanimous = is_everywhere && live.cluster.is_none();
     if let Some(cluster) = &live.cluster {
         let confirmed = outcomes
             .iter()
@@ -328,6 +343,11 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
             result
                 .members
                 .extend(loaded.is_ok().then_some(status.member));
+            let mut up = status
+                .members
+                .iter()
+                .filter(|one| one.up && one.role != "removed");
+            is_unanimous = is_everywhere && up.all(|one| result.members.contains(&one.member));
             let all = status
                 .members
                 .into_iter()
@@ -342,5 +362,6 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
     Applied {
         result,
         is_everywhere,
+        is_unanimous,
     }
 }

@@ -4,9 +4,12 @@ use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Placement};
 use crate::admin::commands::{ClusterCommands, not_a_member, running};
-use crate::admin::protocol::{ClusterStatus, Failure, NameHome, Talker};
+use crate::admin::protocol::{ClusterStatus, Failure, HostTraffic, NameHome, Talker};
 use crate::cluster::peers::messages;
 use crate::config::Config;
+
+/// How many hosts `cluster-traffic` lists.
+const BUSIEST_HOSTS: usize = 100;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ClusterShow>(),
@@ -14,6 +17,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ClusterPin>(),
     Entry::of::<ClusterHomes>(),
     Entry::of::<ClusterBusiest>(),
+    Entry::of::<ClusterTraffic>(),
     Entry::of::<ClusterDrain>(),
     Entry::of::<ClusterSave>(),
     Entry::of::<ClusterRecover>(),
@@ -35,7 +39,7 @@ inputs! {
 
     /// Pins a name to a member, or unpins it.
     pub struct ClusterPin {
-        /// The bare JID of an account or a room.
+        /// The bare JID of an account or a room, a remote domain, or a host with `keep_together`.
         pub name: String,
         /// The member's id; without it, the name is unpinned.
         pub member: Option<String>,
@@ -49,6 +53,9 @@ inputs! {
 
     /// Lists the names that cause the most traffic between members.
     pub struct ClusterBusiest {}
+
+    /// Lists the 100 hosts that cause the most traffic between members.
+    pub struct ClusterTraffic {}
 
     /// Hands a member's work over to the others, and stops it.
     pub struct ClusterDrain {
@@ -126,6 +133,33 @@ impl Operation for ClusterBusiest {
         let (cluster, peers) = (cluster(context)?, &context.live()?.accounts.sessions.peers);
         let outcomes = peers.ask_all_by_run(&messages::Talkers {}).await;
         cluster.busiest(context.answers(outcomes).await.concat())
+    }
+}
+
+impl Operation for ClusterTraffic {
+    type Output = Vec<HostTraffic>;
+    const DECLARATION: Declaration = Declaration::reads("cluster", "cluster-traffic");
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        cluster(context)?;
+        let peers = &context.live()?.accounts.sessions.peers;
+        let outcomes = peers.ask_all_once_upgraded(&messages::HostTraffic {}).await;
+        let mut sums = peers.host_traffic();
+        for (host, rates) in context.answers(outcomes).await.into_iter().flatten() {
+            sums.entry(host).or_default().merge(rates);
+        }
+        let config = context.commands.config.get();
+        let all = sums.into_iter().map(|(host, rates)| HostTraffic {
+            keep_together: config.keeps_together(&host),
+            host,
+            per_second: rates.stanzas,
+            internal_per_second: rates.internal,
+            bytes_per_second: rates.bytes,
+        });
+        let mut all: Vec<_> = all.collect();
+        all.sort_by(|a, b| b.per_second.total_cmp(&a.per_second));
+        all.truncate(BUSIEST_HOSTS);
+        Ok(all)
     }
 }
 

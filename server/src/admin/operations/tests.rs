@@ -121,6 +121,7 @@ cluster-remove {"request":"cluster-remove","member":"1"}
 cluster-pin {"request":"cluster-pin","name":"a@localhost","member":"1"}
 cluster-homes {"request":"cluster-homes","names":["a@localhost"]}
 cluster-busiest {"request":"cluster-busiest"}
+cluster-traffic {"request":"cluster-traffic"}
 cluster-recover {"request":"cluster-recover","replaces":"1"}
 cluster-save {"request":"cluster-save"}
 server-stop {"request":"server-stop","member":"1","restart":true,"delay_seconds":5}

@@ -185,7 +185,7 @@ impl MemberCommands {
         let named = |jid: BareJid| self.peers.named(&jid.to_jid());
         jid.and_then(named).ok_or_else(|| {
             let what = format!(
-                "\"{name}\" is not an account, a room or a remote domain; use a name such as juliet@example.org or example.net"
+                "\"{name}\" is not an account, a room or a remote domain, nor a host with keep_together; use a name such as juliet@example.org"
             );
             Failure::new(FailureKind::Usage, what)
         })
@@ -290,7 +290,14 @@ impl ClusterCommands for MemberCommands {
     }
 
     async fn pin(&self, typed: &str, member: Option<&str>) -> Result<(), Failure> {
-        let ((name, slot), member) = (self.named(typed)?, member.map(member_id).transpose()?);
+        // A pinned host may have been erased, and added again without `keep_together`.
+        let stale = || {
+            let mut pins = self.sight()?.table.pins.into_iter();
+            let (slot, (_, name)) = pins.find(|(_, pin)| member.is_none() && pin.1 == typed)?;
+            Some((name, slot))
+        };
+        let (name, slot) = self.named(typed).or_else(|error| stale().ok_or(error))?;
+        let member = member.map(member_id).transpose()?;
         let (spread, sight) = self
             .spread
             .get()

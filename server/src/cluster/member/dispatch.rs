@@ -64,6 +64,14 @@ impl Taker for Dispatcher {
 
     fn pushed(&self, run: Run, key: u64, push: &Push) {
         let session = self.parts.sessions.take_push(run, key, push);
+        let peers = &self.parts.sessions.peers;
+        if push.is_first
+            && !peers.is_own(run)
+            && let Some((session, from)) = session.as_ref().zip(push.stanza.from())
+        {
+            let bytes = push.stanza.as_bytes().len();
+            peers.count_pushed(from.domain(), session.bare.domain(), bytes);
+        }
         // The session has left the room. A room does the same directly for sessions on its own member.
         if let Some((session, from)) = session.zip(push.stanza.from())
             && origin(push) == Some(Origin::Answer)

@@ -57,13 +57,17 @@ pub(super) fn peers(
         Some(Box::new(wire) as Box<dyn Pipe>)
     };
     let (config, metrics) = (begun.reloader.watch(), begun.metrics.clone());
-    Peers::new(
-        own,
-        slots::key(run.cluster),
-        config,
-        metrics,
-        Box::new(connect),
-    )
+    let key = slots::key(run.cluster);
+    let peers = Peers::new(own, key, config, metrics, Box::new(connect));
+    let follow = peers.host_follower();
+    begun.reloader.in_turn(|config| {
+        follow(config);
+        begun.reloader.before(move |config| {
+            follow(config);
+            Vec::new()
+        });
+    });
+    peers
 }
 
 impl Member {

@@ -3,6 +3,7 @@
 //! Members of neighbouring versions talk to each other during a rolling upgrade, so the number, the fields and the reply of a
 //! released message never change, and a number is never reused. `docs/recipes.md` describes how to add a message.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use eider_xmpp::jid::{BareJid, Jid};
@@ -339,6 +340,9 @@ protocol::messages! {
 
     /// The access tokens of an account have expired, so its clients must log in again. The reply is their number.
     60 => ResetSessions { jid: Jid } -> Json<usize>;
+
+    /// Asks for the recent traffic between members that a run has counted, by host.
+    61 => HostTraffic {} -> Json<BTreeMap<String, payload::HostRates>>;
 }
 
 /// Encodes a message or a reply with postcard.

@@ -6,6 +6,8 @@
 
 mod channel;
 mod frame;
+mod host_slots;
+mod host_traffic;
 mod lanes;
 pub mod messages;
 mod open_slots;
@@ -51,6 +53,7 @@ use crate::metrics::Metrics;
 use crate::spec::Component;
 use channel::Channel;
 use frame::Frame;
+use host_slots::HostSlots;
 use lanes::{Held, Lanes};
 use open_slots::{Doors, State};
 use protocol::Route;
@@ -84,6 +87,7 @@ struct Shared {
     own: Run,
     /// The hash key of the cluster's slots.
     key: u64,
+    host_slots: HostSlots,
     config: ConfigWatch,
     metrics: Arc<Metrics>,
     connect: Connect,
@@ -116,7 +120,7 @@ impl Shared {
     }
 
     fn slot_of_author(&self, route: &Route<'_>) -> Option<Slot> {
-        route.author.map(|name| Slot::of(self.key, name))
+        route.author.map(|name| self.slot(name))
     }
 
     /// Whether a slot is closed for a move, but still assigned to this run.
@@ -228,6 +232,7 @@ impl Peers {
         let shared = Arc::new(Shared {
             own,
             key,
+            host_slots: HostSlots::default(),
             config,
             metrics,
             connect,
@@ -270,12 +275,6 @@ impl Peers {
         Some(self.0.as_ref()?.view.subscribe())
     }
 
-    /// The slot of an account or a room, by its bare JID.
-    pub fn slot(&self, name: &str) -> Slot {
-        let shared = self.0.as_ref();
-        shared.map_or(Slot::KEEPER, |shared| Slot::of(shared.key, name))
-    }
-
     /// The slot of a remote server's domain, or the keeper's slot for a component's domain.
     pub fn slot_of_domain(&self, domain: &str) -> Slot {
         match &self.0 {
@@ -286,11 +285,14 @@ impl Peers {
         }
     }
 
-    /// The account, room or remote domain that an address belongs to, with its slot.
+    /// The account, room, remote domain or host with `keep_together` that an address belongs to, with its slot.
     pub fn named(&self, address: &Jid) -> Option<(String, Slot)> {
         let (name, domain) = (address.bare_str(), address.domain());
         if !is_served(&self.0.as_ref()?.config.borrow(), address) {
             return Some((domain.to_owned(), self.slot_of_domain(domain)));
+        }
+        if self.0.as_ref()?.config.borrow().keeps_together(name) {
+            return Some((name.to_owned(), self.slot(name)));
         }
         let slot = self.slot_at(address).unwrap_or(Slot::KEEPER);
         address.localpart().map(|_| (name.to_owned(), slot))
@@ -395,10 +397,8 @@ impl Peers {
             return then(Reply::Failed);
         };
         let route = message.route();
-        for name in [route.sender, route.addressee].into_iter().flatten() {
-            shared.talkers.lock().count(name);
-        }
         let (from, message) = (shared.slot_of_author(&route), message.encode());
+        shared.count_sent(slot, &route, message.len());
         let mut gates = shared.gates.lock();
         if gates.is_abandoned {
             drop(gates);
@@ -436,12 +436,6 @@ impl Peers {
         });
         self.send_raw(slot, message, waiter);
         (reply, holds_move_up)
-    }
-
-    /// The messages per second that this run has recently sent, for the busiest senders and recipients. A name can appear twice.
-    pub fn talkers(&self) -> Vec<(String, f64)> {
-        let rates = |shared: &Arc<Shared>| shared.talkers.lock().rates(Instant::now());
-        self.0.as_ref().map(rates).unwrap_or_default()
     }
 
     /// Whether so many messages are unanswered that bulk senders should wait for each answer.

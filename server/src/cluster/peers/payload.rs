@@ -254,3 +254,23 @@ pub struct HookState {
     /// The time, in microseconds, and the cause of the last failure.
     pub last_error: Option<(i64, String)>,
 }
+
+/// What one host sends between members, per second.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+pub struct HostRates {
+    /// All its stanzas.
+    pub stanzas: f64,
+    /// Those whose sender and recipient both belong to the host.
+    pub internal: f64,
+    /// The bytes of all its stanzas.
+    pub bytes: f64,
+}
+
+impl HostRates {
+    /// Adds the rates of another flow or member.
+    pub fn merge(&mut self, other: HostRates) {
+        self.stanzas += other.stanzas;
+        self.internal += other.internal;
+        self.bytes += other.bytes;
+    }
+}

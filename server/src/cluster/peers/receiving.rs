@@ -50,6 +50,8 @@ pub struct Push {
     pub stanza: Stanza,
     pub origin: u8,
     pub position: i64,
+    /// Whether this is the first of the sessions that get the stanza.
+    pub is_first: bool,
 }
 
 /// A received message, with its source and the reply that it is owed.
@@ -244,13 +246,15 @@ impl Shared {
                     stanza,
                     origin,
                     position,
+                    is_first: true,
                 });
                 key
             }
             Frame::PushAgain(key) => key,
         };
-        if let Some((taker, push)) = self.taker().zip(pushed.as_ref()) {
+        if let Some((taker, push)) = self.taker().zip(pushed.as_mut()) {
             taker.pushed(run, key, push);
+            push.is_first = false;
         }
     }
 

@@ -438,6 +438,12 @@ fn sessions(lines: &mut Lines) {
     lines.acked(messages::Anonymous { session: moving() });
     let message = messages::Talkers {};
     lines.add(message, [vec![("a@h".into(), 1.5)]]);
+    let rates = HostRates {
+        stanzas: 2.0,
+        internal: 1.5,
+        bytes: 9.0,
+    };
+    lines.add(messages::HostTraffic {}, [[("h".to_owned(), rates)].into()]);
     lines.add(messages::Scrape {}, [(Some("m".into()), "a 1".into())]);
     let (keys, period) = (vec!["k".to_owned()], Period::covering(10, 30, 10));
     let (start, seconds, values) = (10, 9, vec![Some(1.5), None]);

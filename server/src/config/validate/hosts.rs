@@ -23,6 +23,14 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
     let mut seen = BTreeSet::new();
     for (i, host) in config.hosts.iter().enumerate() {
         one(config, i, host, found);
+        if host.keep_together && !host.is_stored {
+            let what = format!(
+                "cannot be set in the configuration file, because members read their files at different times: \
+                 run `eider host add {} keep_together=true` before the file names the host, and leave this option out",
+                host.name
+            );
+            found.add(&format!("hosts.{i}.keep_together"), true, what);
+        }
         if !seen.insert(&host.name) {
             found.add(
                 &format!("hosts.{i}.name"),

@@ -12,6 +12,7 @@ use crate::admin::operations::Limit;
 use crate::admin::operations::certificates::CertificateList;
 use crate::admin::operations::hosts::{HostList, HostShow};
 use crate::admin::protocol::Failure;
+use crate::config::KEEP_TOGETHER;
 
 fn state(info: &HostInfo) -> Cell {
     let tone = match info.state {
@@ -102,7 +103,11 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
 /// The options, with the changed ones first.
 fn options(visit: &Visit, host: &HostDetails) -> Table {
     let is_stored = matches!(host.info.source, HostSource::Database);
-    let may_change = |key: &str| visit.caller.hosts == Limit::All || is_open_to_host_admins(key);
+    let is_together = host.changed.iter().any(|key| key == KEEP_TOGETHER);
+    let may_change = |key: &str| {
+        let is_fixed = key == KEEP_TOGETHER || (is_together && key.ends_with(".label"));
+        !is_fixed && (visit.caller.hosts == Limit::All || is_open_to_host_admins(key))
+    };
     let mut options = Vec::from_iter(host.options.iter().filter(|(key, _)| *key != "name"));
     options.sort_by_key(|(key, _)| !host.changed.contains(key));
     let rows = options.into_iter().map(|(key, value)| {

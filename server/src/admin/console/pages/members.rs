@@ -36,6 +36,18 @@ pub fn version(member: &ClusterMember) -> Cell {
 }
 
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
+    if !visit.in_cluster() || !visit.may("cluster-traffic") {
+        return members(&visit).await;
+    }
+    let mut page = match visit.query.get("tab") {
+        Some("traffic") => super::traffic::show(&visit).await?,
+        _ => members(&visit).await?,
+    };
+    page.tabs = visit.tabs("tab", &[("members", "Members"), ("traffic", "Traffic")]);
+    Ok(page)
+}
+
+async fn members(visit: &Visit) -> Result<Page, Failure> {
     let status = visit.ask::<ServerStatus>(json!({})).await?;
     let mut summary = "This server runs alone, without a cluster.".to_owned();
     let mut members = None;
@@ -44,13 +56,13 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
         let mut statuses = Vec::new();
         summary.clear();
         if let Ok(cluster) = &cluster {
-            let asked = cluster.members.iter().map(|one| status_of(&visit, one));
+            let asked = cluster.members.iter().map(|one| status_of(visit, one));
             statuses = join_all(Vec::from_iter(asked)).await;
             let tolerated = cluster.deaths_borne;
             summary = format!("Voters that can fail without stopping the cluster: {tolerated}.");
         }
         members = Section::of("Cluster", cluster, |cluster| {
-            table(&visit, &cluster, statuses)
+            table(visit, &cluster, statuses)
         });
     }
     let details = Details::new([

@@ -15,6 +15,7 @@ mod reports;
 mod rooms;
 mod sessions;
 mod tokens;
+mod traffic;
 mod transfers;
 mod users;
 

@@ -472,6 +472,12 @@ impl Handle<Dispatcher> for messages::Talkers {
     }
 }
 
+impl Handle<Dispatcher> for messages::HostTraffic {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.parts.sessions.peers.host_traffic());
+    }
+}
+
 impl Handle<Dispatcher> for messages::Scrape {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let metrics = home.parts.metrics.clone();
