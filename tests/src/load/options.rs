@@ -97,6 +97,8 @@ pub enum Scenario {
     Homes,
     /// A large room, a large roster, many offline messages, mirrors and session records on three members.
     Crowds,
+    /// Chat and rooms within many small hosts on three members, with and without `keep_together`.
+    Tenants,
     /// The home of a cluster is killed, and its clients return.
     Death,
     /// A member is frozen: an ordinary one, the Raft leader and the keeper.
@@ -197,6 +199,12 @@ pub struct RunOptions {
     /// Seconds after which one size of those scenarios fails.
     #[arg(long, default_value_t = 900)]
     pub size_seconds: u32,
+    /// Hosts of 50 users in the scenario `tenants`.
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub tenants: u32,
+    /// In that scenario, clients connect to their home, as with `cluster.redirect`, instead of each member in turn.
+    #[arg(long)]
+    pub at_home: bool,
     /// Contacts of the large roster.
     #[arg(long, default_value_t = 5_000)]
     pub contacts: u32,

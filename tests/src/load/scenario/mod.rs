@@ -30,6 +30,7 @@ pub mod room;
 pub mod sizes;
 pub mod space;
 pub mod storm;
+pub mod tenants;
 pub mod web;
 
 use anyhow::Result;
@@ -75,6 +76,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Hop => hop::measure(run).await,
         Scenario::Homes => homes::measure(run).await,
         Scenario::Crowds => homes::crowds::measure(run).await,
+        Scenario::Tenants => tenants::measure(run).await,
         Scenario::Death => death::measure(run).await,
         Scenario::Frozen => frozen::measure(run).await,
         Scenario::ManySessions => sizes::measure(run, sizes::Subject::Sessions).await,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use eider_storage::{Config, PostgresConfig};
+use eider_storage::{Config, PostgresConfig, StoredHostState};
 use tokio::task::block_in_place;
 
 use super::{HOST, Plan, Site, eider, histogram};
@@ -69,6 +69,40 @@ impl Members {
         let members = Self::run(site, cluster, RUNNING)?;
         block_in_place(|| members.cluster.spread())?;
         Ok(members)
+    }
+
+    /// Starts three members with the default options and these stored hosts. Each has `options` and the accounts of `plan`.
+    pub async fn with_hosts(
+        site: &Site,
+        plan: &Plan,
+        hosts: &[&'static str],
+        options: &str,
+    ) -> Result<Self> {
+        let cluster = block_in_place(|| {
+            let database = Arc::new(Postgres::start(&SETTINGS)?);
+            Cluster::plan(database, RUNNING, &configuration(plan, ""))
+        })?;
+        let mut config = PostgresConfig::new(&cluster.dsn);
+        config.synchronous_commit = Some("off".to_owned());
+        let storage = eider_storage::open(&Config::Postgres(config)).await?;
+        for &host in hosts {
+            let version = storage.host_list(1).await?.version;
+            let row = Some((StoredHostState::Served, options));
+            let is_stored = storage.host_put(host, row, (&version, host.as_bytes()));
+            anyhow::ensure!(is_stored.await?, "{host} was not stored");
+            eider::fill(storage.clone(), &Plan { host, ..*plan }).await?;
+        }
+        storage.close().await;
+        let members = Self::run(site, cluster, RUNNING)?;
+        block_in_place(|| members.cluster.spread())?;
+        Ok(members)
+    }
+
+    /// The port of the connections between the members.
+    pub fn cluster_port(&self) -> Result<u16> {
+        let file = std::fs::read_to_string(self.cluster.members[0].config_file())?;
+        let port = file.parse::<toml::Table>()?["cluster"]["port"].as_integer();
+        Ok(port.context("no cluster.port")?.try_into()?)
     }
 
     /// For each member, the numbers below `count` of the accounts whose home it is. The accounts need not exist.
