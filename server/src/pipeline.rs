@@ -209,7 +209,7 @@ impl Pipeline {
     /// The text for the full-text index, if that is enabled and the message is archived.
     fn text(&self, out: &Outgoing<'_>, rows: &[Row], stanza: &Stanza) -> Option<String> {
         let is_found = out.config.archive.full_text && rows.iter().any(|row| row.archived);
-        is_found.then(|| hints::body_text(stanza)).flatten()
+        is_found.then(|| hints::readable_text(stanza)).flatten()
     }
 
     /// The sender's side of a message to a room. Only a private message is archived and copied for the sender's account.

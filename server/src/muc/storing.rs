@@ -81,7 +81,7 @@ impl Task {
             wakes,
             events: hooks.room_message(&self.jid, &from, &stanza, is_kept),
             rows: is_kept.then_some(row).into_iter().collect(),
-            text: full_text.then(|| hints::body_text(&stanza)).flatten(),
+            text: full_text.then(|| hints::readable_text(&stanza)).flatten(),
             tombstones: std::mem::take(&mut burial.tombstones),
             ..Message::new(stanza.clone(), from, self.jid.to_jid())
         };

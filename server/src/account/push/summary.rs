@@ -58,12 +58,9 @@ impl Summary {
     }
 }
 
-/// The start of a message's body. The body of an end-to-end encrypted message is only a hint for other clients.
+/// The start of a message's body, unless the message is end-to-end encrypted.
 pub(super) fn text_of(stanza: &Stanza) -> Option<String> {
-    let is_encrypted = stanza
-        .children()
-        .any(|child| matches!(child.name, "encrypted" | "encryption" | "openpgp"));
-    let text = hints::body_text(stanza).filter(|_| !is_encrypted)?;
+    let text = hints::readable_text(stanza)?;
     Some(text.chars().take(TEXT_MAX).collect())
 }
 

@@ -155,7 +155,9 @@ fn add(
     });
     let is_searchable = owner.config.archive.full_text && !old.is_offline;
     commit.messages.push(NewMessage {
-        text: is_searchable.then(|| hints::body_text(&stored)).flatten(),
+        text: is_searchable
+            .then(|| hints::readable_text(&stored))
+            .flatten(),
         bytes: stored.into_bytes(),
     });
     Ok(())

@@ -53,8 +53,16 @@ fn conversational(namespace: &str, name: &str) -> bool {
     }
 }
 
-/// The body's text, for full-text search (XEP-0431).
+/// The body's text.
 pub fn body_text(stanza: &Stanza) -> Option<String> {
     let body = stanza.child("body", ns::CLIENT)?.text();
     (!body.is_empty()).then_some(body)
+}
+
+/// The body's text, unless the message is end-to-end encrypted. Its body is then only a hint for other clients.
+pub fn readable_text(stanza: &Stanza) -> Option<String> {
+    let is_encrypted = stanza
+        .children()
+        .any(|child| matches!(child.name, "encrypted" | "encryption" | "openpgp"));
+    (!is_encrypted).then(|| body_text(stanza)).flatten()
 }
