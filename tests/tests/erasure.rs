@@ -191,7 +191,8 @@ async fn every_member_keeps_the_list() -> Result<()> {
     block_in_place(|| cluster.run(&[0, 1]))?;
     let began = Instant::now();
     let traces = "SELECT (SELECT count(*) FROM account WHERE localpart = 'anna')
-                  + (SELECT count(*) FROM archive WHERE peer = 'anna@localhost') + (SELECT count(*) FROM message_text)";
+                  + (SELECT count(*) FROM archive WHERE peer = 'anna@localhost' OR words IS NOT NULL)
+                  + (SELECT count(*) FROM message_text)";
     while cluster.database.sql("restored", traces)? != "0" {
         ensure!(began.elapsed() < 4 * PATIENCE, "{}", keeper.log_of_run());
         tokio::time::sleep(Duration::from_millis(250)).await;

@@ -138,6 +138,8 @@ pub struct WriterTask {
     /// Acknowledgements from a failed commit. They are older than those in the ledgers.
     paid: Vec<(AccountId, Acknowledged)>,
     ledger_period: Duration,
+    /// Decides [`Commit::is_compact`] for each commit.
+    pub is_compact: Box<dyn Fn() -> bool + Send + Sync>,
     pulse: Arc<Pulse>,
     queue: Arc<Queue>,
     metrics: Arc<Metrics>,
@@ -159,6 +161,7 @@ impl Writer {
             deliver,
             paid: Vec::new(),
             ledger_period: LEDGER_PERIOD,
+            is_compact: Box::new(|| false),
             pulse: pulse.clone(),
             queue: queue.clone(),
             metrics: metrics.clone(),
@@ -389,6 +392,7 @@ impl WriterTask {
                 at: now,
             }));
         }
+        commit.is_compact = (self.is_compact)();
         commit.watermarks = batch
             .paid
             .iter()

@@ -189,6 +189,7 @@ async fn compose(
     let election = Arc::new(OnceCell::new());
     let peers = duties::peers(&begun, joined.run, &election);
     peers.set_version_check(record::older_member_check(joined.store.clone()));
+    peers.set_upgrade_check(record::upgrade_check(joined.store.clone()));
     let files = open_files(&begun, &storage).await;
     let (shown, ended, uploads) = ((&tls, &policy), revocations.clone(), files.as_ref());
     let built = server::build(&begun, &storage, uploads, shown, ended, peers.clone());

@@ -270,13 +270,16 @@ fn presence_over(
 /// Creates the archive writer's handle and its task.
 fn archive_writer(ground: &Ground, delivery: &Arc<LocalDelivery>) -> (Writer, WriterTask) {
     let limits = &ground.config.borrow().limits;
-    Writer::new(
+    let (writer, mut task) = Writer::new(
         ground.storage.clone(),
         delivery.clone(),
         ground.metrics.clone(),
         limits.archive_queue_stanzas as usize,
         limits.archive_queue_bytes,
-    )
+    );
+    let (config, peers) = (ground.config.clone(), ground.peers.clone());
+    task.is_compact = Box::new(move || peers.is_upgraded() && config.borrow().archive.compact);
+    (writer, task)
 }
 
 /// Builds the dependencies of the extensions, the presence service, and the codec for resumption ids.

@@ -1,8 +1,8 @@
 //! XEP-0313: the message archive and delivery debts. XEP-0431: full-text search.
 //!
-//! A message's bytes are stored once. Each owner has a row for the message. The positions of an owner's rows increase without
-//! gaps in commit order, and are the rows' keys. An `(owner, position)` pair is never reused, even after deletions. The server
-//! derives the public stanza-id from it.
+//! Each owner has a row for a message, which refers to the shared bytes or has a packed copy ([`Commit::is_compact`]). The
+//! positions of an owner's rows increase without gaps in commit order, and are the rows' keys. An `(owner, position)` pair is
+//! never reused, even after deletions. The server derives the public stanza-id from it.
 //!
 //! A *debt* is a row with [`RowFlags::debt`] that is neither below the account's [`Watermark`] nor in one of its ranges. Rows
 //! that are not archived exist only for their debt, and are deleted by [`Archive::archive_forget_paid`].
@@ -160,6 +160,9 @@ pub struct Commit {
     pub hook_events: Vec<HookEvent>,
     /// For imported messages, the old id of each row; otherwise empty. An id that its owner already has fails the commit.
     pub imported_ids: Vec<String>,
+    /// Whether PostgreSQL stores compact rows, which have their packed stanza and their words in themselves. Versions before
+    /// schema 32 cannot read them. It has no effect on SQLite, or on imported history.
+    pub is_compact: bool,
 }
 
 impl Commit {

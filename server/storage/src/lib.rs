@@ -33,6 +33,7 @@ mod meter;
 mod metric_history;
 mod missing_keys;
 mod outbox;
+mod packing;
 mod password;
 mod postgres;
 mod preferences;

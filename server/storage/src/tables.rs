@@ -82,6 +82,8 @@ const ADDED: &[(&str, &str, &str)] = &[
     ("account", "oidc_grant", "''"),
     ("account", "privacy_lists", "NULL"),
     ("account", "missing_keys", "0"),
+    ("archive", "unpacked_size", "NULL"),
+    ("archive", "words", "NULL"),
     ("pubsub_subscription", "since", "0"),
     ("pubsub_subscription", "ends_at", "NULL"),
     ("roster", "shared", "NULL"),

@@ -538,7 +538,7 @@ async fn promote(site: &mut Site, promotions: u32, random: &Seeded) -> Result<u3
             primary.kill();
         }
         standby.ask("SELECT 1 FROM pg_promote()").await?;
-        let stored = "SELECT count(*) FROM message";
+        let stored = "SELECT count(*) FROM archive";
         let before = standby.ask_in("eider", stored).await?;
         while standby.ask_in("eider", stored).await? == before {
             ensure!(begun.elapsed() < KILL_MAX, "nothing is stored any more");

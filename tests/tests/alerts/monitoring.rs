@@ -315,7 +315,7 @@ impl World {
 
 async fn faults_of_the_database(world: &mut World) -> Result<()> {
     world.on_commit(None)?;
-    world.sql("CREATE TRIGGER fault AFTER INSERT ON message EXECUTE FUNCTION fault()")?;
+    world.sql("CREATE TRIGGER fault AFTER INSERT ON archive EXECUTE FUNCTION fault()")?;
     for (alert, statement) in [
         ("commits-slow", "PERFORM pg_sleep(1.3)"),
         ("messages-refused", "RAISE disk_full"),

@@ -254,7 +254,7 @@ async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
     );
     let mut second = comes(&authority, here).await?;
     let handled = deliver(&mut second, &user[0], 0..2).await?;
-    let stored = sqlx::query_scalar("SELECT count(*) FROM message");
+    let stored = sqlx::query_scalar("SELECT count(*) FROM archive");
     let stored: i64 = stored.fetch_one(&mut database).await?;
     ensure!(
         handled == 0 && stored == 0,

@@ -258,7 +258,7 @@ async fn an_unconfirmed_message_is_returned_with_a_warning() -> Result<()> {
     cluster.members[0].add_accounts(&users, PASSWORD).await?;
     let mut sender = log_in(&cluster.members[0], &users[0], PASSWORD).await?;
     let database = cluster.dsn.rsplit('/').next().context("no database")?;
-    let refuse = "ALTER TABLE message ADD CHECK (false) NOT VALID";
+    let refuse = "ALTER TABLE archive ADD CHECK (false) NOT VALID";
     block_in_place(|| cluster.database.sql(database, refuse))?;
     let message = format!(
         "<message type='chat' to='{}@localhost'><body>hi</body></message>",

@@ -111,6 +111,26 @@ pub fn older_member_check(store: Store) -> impl Fn() -> bool + Send + Sync + 'st
     }
 }
 
+/// Returns the function behind `Peers::is_upgraded`. A member without a record may be an older one that is restarting, so the
+/// answer becomes "yes" only when all members have one. It then stays until an older member appears.
+pub fn upgrade_check(store: Store) -> impl Fn() -> bool + Send + Sync + 'static {
+    let known = parking_lot::Mutex::new((None::<Instant>, false));
+    move || {
+        let (checked_at, is_upgraded) = &mut *known.lock();
+        if checked_at.is_none_or(|at| at.elapsed() >= LINK_POLL_INTERVAL) {
+            *checked_at = Some(Instant::now());
+            let members = store.status().into_iter().flat_map(|status| status.members);
+            let is_new = |about: About| about.part.is_some_and(|part| part.sasl2);
+            let versions: Vec<_> = members
+                .map(|one| of(&store, one.member).map(is_new))
+                .collect();
+            let are_known = !versions.is_empty() && !versions.contains(&None);
+            *is_upgraded = (*is_upgraded || are_known) && !versions.contains(&Some(false));
+        }
+        *is_upgraded
+    }
+}
+
 /// Ids of the members to which this one has had no link for a while. Members that are still starting have no record.
 fn unreachable(store: &Store, election: &OnceCell<Arc<KeeperElection>>) -> BTreeSet<String> {
     let unlinked = election

@@ -103,6 +103,8 @@ struct Shared {
     taker: OnceLock<Weak<dyn Taker>>,
     /// See [`Peers::has_older_member`].
     version_check: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
+    /// See [`Peers::is_upgraded`].
+    upgrade_check: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     /// See [`Source::repeated`].
     repeated: AtomicI64,
     /// See [`Peers::inherited`].
@@ -245,6 +247,7 @@ impl Peers {
             rejections: Mutex::default(),
             taker: OnceLock::new(),
             version_check: OnceLock::new(),
+            upgrade_check: OnceLock::new(),
             repeated: AtomicI64::new(0),
             inherited: Mutex::default(),
             ending: CancellationToken::new(),

@@ -22,6 +22,20 @@ impl Peers {
         check.is_some_and(|check| check())
     }
 
+    /// Sets the function that answers [`Peers::is_upgraded`]. Only the first call has an effect.
+    pub fn set_upgrade_check(&self, check: impl Fn() -> bool + Send + Sync + 'static) {
+        if let Some(shared) = &self.0 {
+            let _ = shared.upgrade_check.set(Box::new(check));
+        }
+    }
+
+    /// Whether all members are known to be upgraded, including those that are down. Stored formats need this instead of
+    /// [`Peers::has_older_member`], because an older member that has crashed comes back by itself.
+    pub fn is_upgraded(&self) -> bool {
+        let shared = self.0.as_ref();
+        shared.is_none_or(|shared| shared.upgrade_check.get().is_some_and(|check| check()))
+    }
+
     /// Like [`Peers::ask_all_by_run`], for a message that an older member does not know. While there is one, nothing is sent, and
     /// all runs count as silent.
     pub async fn ask_all_once_upgraded<M: PeerMessage>(

@@ -5,7 +5,8 @@ use tokio::time::Instant;
 
 use super::accounts::delete_rows;
 use super::pool::Lease;
-use super::{Postgres, archive_query, get, scalar};
+use super::{Postgres, archive_query, get, scalar, word_index};
+use crate::packing::stanza_of;
 use crate::{
     AccountId, Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, Commit, CommitError, DebtPage,
     DebtTotals, Error, Forgotten, Keep, PageRequest, PosRange, Position, ResendKey, Retained,
@@ -37,7 +38,12 @@ impl Postgres {
 #[async_trait]
 impl Archive for Postgres {
     async fn archive_commit(&self, commit: Commit) -> Result<Vec<Position>, CommitError> {
-        self.writer.commit(commit).await
+        let owners: Vec<_> = commit.rows.iter().map(|row| row.owner).collect();
+        let tombstones = commit.tombstones.iter();
+        let tombstones = tombstones.map(|one| (one.owner, one.pos)).collect();
+        let positions = self.writer.commit(commit).await?;
+        self.indexer.committed(&owners, &positions, tombstones);
+        Ok(positions)
     }
 
     async fn archive_resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error> {
@@ -177,10 +183,10 @@ impl Archive for Postgres {
         let mut lease = self.login.acquire().await?;
         let first = archive_query::first_at_or_after(&mut lease, owner, not_before).await?;
         let bytes_max = i64::try_from(bytes_max).unwrap_or(i64::MAX);
-        let sql = "SELECT a.pos, a.at, a.peer, a.peer_resource, coalesce(a.own_bytes, m.bytes, '') FROM
+        let sql = "SELECT a.pos, a.at, a.peer, a.peer_resource, coalesce(a.own_bytes, m.bytes, ''), a.unpacked_size FROM
                    (SELECT s.*, sum(s.size) OVER (ORDER BY s.pos DESC) AS total,
                     row_number() OVER (ORDER BY s.pos DESC) AS number FROM
-                    (SELECT a.pos, a.month, octet_length(coalesce(a.own_bytes, m.bytes, ''))::bigint AS size
+                    (SELECT a.pos, a.month, coalesce(a.unpacked_size, octet_length(coalesce(a.own_bytes, m.bytes, '')))::bigint AS size
                      FROM archive a LEFT JOIN message m ON m.id = a.message AND m.month = a.month
                      WHERE a.owner = $1 AND a.pos >= $2 AND a.pos < $5 AND a.flags & 4 = 4 ORDER BY a.pos DESC LIMIT $3) s) f
                    JOIN archive a ON a.owner = $1 AND a.pos = f.pos AND a.month = f.month
@@ -198,13 +204,12 @@ impl Archive for Postgres {
             .await?;
         rows.iter()
             .map(|row| {
-                let bytes: Vec<u8> = get(row, 4)?;
                 Ok(SentRow {
                     pos: Position(get(row, 0)?),
                     at: Timestamp(get(row, 1)?),
                     peer: get(row, 2)?,
                     peer_resource: get(row, 3)?,
-                    bytes: bytes.into(),
+                    bytes: stanza_of(get(row, 4)?, get(row, 5)?)?,
                 })
             })
             .collect()
@@ -296,6 +301,7 @@ async fn retain(
         lease
             .execute(sqlx::query(sql).bind(owner.0).bind(last))
             .await?;
+        word_index::forget(lease, owner, last).await?;
     }
     Ok(Retained {
         rows_deleted: gone,

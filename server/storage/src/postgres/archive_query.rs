@@ -3,23 +3,24 @@
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe};
 
+use super::archive_search::Search;
 use super::pool::Lease;
 use super::{get, scalar};
 use crate::clock_steps::{self, ClockSteps};
-use crate::codec::{decode_kind, decode_watermark, owner_word, told_by_newest_row};
-use crate::words::{MARKED, Wanted};
+use crate::codec::{decode_kind, decode_watermark, told_by_newest_row};
+use crate::packing::stanza_of;
 use crate::{
     AccountId, ArchiveFilter, ArchivePage, ArchivedRow, DEBT_SCAN_ROWS_MAX, DebtPage, DebtTotal,
     DebtTotals, Direction, Error, PageRequest, Position, RowFlags, Timestamp, Watermark,
 };
 
-const COLUMNS: &str =
-    "a.pos, a.at, a.flags, a.kind, a.peer, a.peer_resource, coalesce(a.own_bytes, m.bytes, '')";
+const COLUMNS: &str = "a.pos, a.at, a.flags, a.kind, a.peer, a.peer_resource, coalesce(a.own_bytes, m.bytes, ''), a.unpacked_size";
+/// The size of a row's stanza.
+const SIZE: &str = "coalesce(a.unpacked_size, octet_length(coalesce(a.own_bytes, m.bytes, '')))";
 const TABLES: &str = "archive a LEFT JOIN message m ON m.id = a.message AND m.month = a.month";
 
 /// The columns of [`COLUMNS`].
 fn archived_row(row: &PgRow) -> Result<ArchivedRow, Error> {
-    let bytes: Vec<u8> = get(row, 6)?;
     Ok(ArchivedRow {
         pos: Position(get(row, 0)?),
         at: Timestamp(get(row, 1)?),
@@ -27,7 +28,7 @@ fn archived_row(row: &PgRow) -> Result<ArchivedRow, Error> {
         kind: decode_kind(get(row, 3)?)?,
         peer: get(row, 4)?,
         peer_resource: get(row, 5)?,
-        bytes: bytes.into(),
+        bytes: stanza_of(get(row, 6)?, get(row, 7)?)?,
     })
 }
 
@@ -80,112 +81,74 @@ async fn bounds(
     Ok((low, high))
 }
 
-/// A query's condition and its values, bounds first.
-struct Condition {
-    sql: String,
-    arguments: PgArguments,
+/// The condition for the rows that a filter allows between two positions, apart from its text. The values begin with the owner and
+/// the bounds.
+pub(super) struct Condition {
+    pub sql: String,
+    pub arguments: PgArguments,
 }
 
-fn condition(
-    owner: AccountId,
-    filter: &ArchiveFilter,
-    low: i64,
-    high: i64,
-) -> Result<Condition, Error> {
-    let mut arguments = PgArguments::default();
-    let mut add = |value: Value<'_>| {
-        let added = match value {
-            Value::Integer(value) => arguments.add(value),
-            Value::Text(value) => arguments.add(value),
-            Value::Integers(value) => arguments.add(value),
-            Value::Texts(value) => arguments.add(value),
+impl Condition {
+    pub(super) fn new(
+        owner: AccountId,
+        filter: &ArchiveFilter,
+        low: i64,
+        high: i64,
+    ) -> Result<Condition, Error> {
+        let mut condition = Condition {
+            sql: "a.owner = $1 AND a.pos > $2 AND a.pos < $3 AND a.flags & 1 = 1".to_owned(),
+            arguments: PgArguments::default(),
         };
-        added.map_err(|e| Error::Other(e.to_string()))?;
-        Ok::<_, Error>(arguments.len())
-    };
-    for value in [owner.0, low, high] {
-        add(Value::Integer(value))?;
-    }
-    let mut sql = "a.owner = $1 AND a.pos > $2 AND a.pos < $3 AND a.flags & 1 = 1".to_owned();
-    // Bounds are enough, but within a step of the clock.
-    if let Some(start) = filter.start {
-        sql.push_str(&format!(" AND a.at >= ${}", add(Value::Integer(start.0))?));
-    }
-    if let Some(end) = filter.end {
-        sql.push_str(&format!(" AND a.at <= ${}", add(Value::Integer(end.0))?));
-    }
-    if let Some((peer, resource)) = &filter.with {
-        sql.push_str(&format!(" AND a.peer = ${}", add(Value::Text(peer))?));
-        if let Some(resource) = resource {
-            sql.push_str(&format!(
-                " AND a.peer_resource = ${}",
-                add(Value::Text(resource))?
-            ));
+        for value in [owner.0, low, high] {
+            condition.add(value)?;
         }
+        // Bounds are enough, but within a step of the clock.
+        if let Some(start) = filter.start {
+            condition.and("a.at >=", start.0)?;
+        }
+        if let Some(end) = filter.end {
+            condition.and("a.at <=", end.0)?;
+        }
+        if let Some((peer, resource)) = &filter.with {
+            condition.and("a.peer =", peer.clone())?;
+            if let Some(resource) = resource {
+                condition.and("a.peer_resource =", resource.clone())?;
+            }
+        }
+        if let Some(ids) = &filter.ids {
+            let ids: Vec<i64> = ids.iter().map(|pos| pos.0).collect();
+            condition.and("a.pos = ANY", ids)?;
+        }
+        Ok(condition)
     }
-    if let Some(ids) = &filter.ids {
-        let ids = ids.iter().map(|pos| pos.0).collect();
-        sql.push_str(&format!(
-            " AND a.pos = ANY (${}::bigint[])",
-            add(Value::Integers(ids))?
-        ));
+
+    /// Adds a value, and returns its place, `$n`.
+    pub(super) fn add<T>(&mut self, value: T) -> Result<String, Error>
+    where
+        T: sqlx::Encode<'static, sqlx::Postgres> + sqlx::Type<sqlx::Postgres> + 'static,
+    {
+        let added = self.arguments.add(value);
+        added.map_err(|e| Error::Other(e.to_string()))?;
+        Ok(format!("${}", self.arguments.len()))
     }
-    if let Some(text) = &filter.text {
-        let ways = Wanted::new(text);
-        let ways = ways.iter().map(|wanted| has_words(owner, wanted, &mut add));
-        let ways = ways.collect::<Result<Vec<_>, Error>>()?;
-        sql.push_str(&format!(" AND ({})", ways.join(" OR ")));
+
+    /// Adds a comparison with a value.
+    fn and<T>(&mut self, comparison: &str, value: T) -> Result<(), Error>
+    where
+        T: sqlx::Encode<'static, sqlx::Postgres> + sqlx::Type<sqlx::Postgres> + 'static,
+    {
+        let place = self.add(value)?;
+        self.sql.push_str(&format!(" AND {comparison} ({place})"));
+        Ok(())
     }
-    Ok(Condition { sql, arguments })
 }
 
-/// The condition for a text in which all of this is; `add` answers the place of a value.
-fn has_words(
-    owner: AccountId,
-    wanted: &Wanted,
-    add: &mut impl FnMut(Value<'_>) -> Result<usize, Error>,
-) -> Result<String, Error> {
-    let mut all = Vec::new();
-    if !wanted.words.is_empty() || wanted.is_empty() {
-        let query = matching(owner, &wanted.words);
-        all.push(format!(
-            "a.message IN (SELECT t.message FROM message_text t WHERE t.words @@ ${}::tsquery)",
-            add(Value::Text(&query))?
-        ));
+/// SQL for the order of positions.
+pub(super) fn order(direction: Direction) -> &'static str {
+    match direction {
+        Direction::Forward => "ASC",
+        Direction::Backward => "DESC",
     }
-    if !wanted.parts.is_empty() {
-        // They are letters, their marks and digits, so that nothing else in a pattern is special. As a value, not a
-        // condition: only this owner's texts are ever looked at.
-        let parts = wanted.parts.iter().map(|part| format!("%{part}%"));
-        all.push(format!(
-            "coalesce((SELECT t.content LIKE ALL (${}::text[]) AND NOT ({} AND t.content LIKE '%{MARKED}%')
-             FROM message_text t WHERE t.message = a.message), false)",
-            add(Value::Texts(parts.collect()))?,
-            wanted.is_unmarked
-        ));
-    }
-    Ok(all.join(" AND "))
-}
-
-enum Value<'v> {
-    Integer(i64),
-    Text(&'v str),
-    Integers(Vec<i64>),
-    Texts(Vec<String>),
-}
-
-/// All the words, each quoted; they are letters and digits, so that nothing in them is tsquery syntax. Every text carries
-/// its owners as words that no text can have.
-fn matching(owner: AccountId, words: &[String]) -> String {
-    // Nothing to look for finds nothing.
-    if words.is_empty() {
-        return "':none'".into();
-    }
-    let mut query = format!("'{}'", owner_word(owner));
-    for word in words {
-        query.push_str(&format!(" & '{word}'"));
-    }
-    query
 }
 
 pub(super) async fn page(
@@ -196,18 +159,62 @@ pub(super) async fn page(
 ) -> Result<ArchivePage, Error> {
     let (low, high) = bounds(lease, owner, filter).await?;
     let anchor = request.anchor.map(|pos| pos.0);
-    let (from_low, to_high, order) = match request.direction {
-        Direction::Forward => (low.max(anchor.unwrap_or(0)), high, "ASC"),
-        Direction::Backward => (low, high.min(anchor.unwrap_or(i64::MAX)), "DESC"),
+    let (from_low, to_high) = match request.direction {
+        Direction::Forward => (low.max(anchor.unwrap_or(0)), high),
+        Direction::Backward => (low, high.min(anchor.unwrap_or(i64::MAX))),
     };
-    let Condition { sql, arguments } = condition(owner, filter, from_low, to_high)?;
+    let search = |text, (low, high), most: u32| Search {
+        owner,
+        filter,
+        text,
+        low,
+        high,
+        direction: request.direction,
+        limit: most as usize + 1,
+    };
+    let mut condition = Condition::new(owner, filter, from_low, to_high)?;
+    if let Some(text) = filter.text.as_deref() {
+        let search = search(text, (from_low, to_high), request.limit);
+        condition.and("a.pos = ANY", search.positions(lease).await?)?;
+    }
+    let mut page = read_page(lease, condition, request).await?;
+    if request.count_max == 0 {
+        return Ok(page);
+    }
+    let count = match filter.text.as_deref() {
+        Some(_) if page.complete && anchor.is_none() => page.rows.len() as u64,
+        Some(text) => {
+            let search = search(text, (low, high), request.count_max);
+            search.positions(lease).await?.len() as u64
+        }
+        None => {
+            let Condition { sql, arguments } = Condition::new(owner, filter, low, high)?;
+            let sql = format!(
+                "SELECT count(*) FROM (SELECT 1 FROM archive a WHERE {sql} LIMIT {}) c",
+                i64::from(request.count_max) + 1
+            );
+            let statement = sqlx::query_with(AssertSqlSafe(sql), arguments);
+            scalar::<i64>(lease.optional(statement).await?)?.unwrap_or(0) as u64
+        }
+    };
+    page.count = (count <= u64::from(request.count_max)).then_some(count);
+    Ok(page)
+}
+
+/// A page without its count.
+async fn read_page(
+    lease: &mut Lease,
+    Condition { sql, arguments }: Condition,
+    request: &PageRequest,
+) -> Result<ArchivePage, Error> {
+    let order = order(request.direction);
     let limit = i64::from(request.limit) + 1;
     let bytes_max = i64::try_from(request.bytes_max).unwrap_or(i64::MAX);
     // Sizes are known without reading the bytes; only what fits is read and sent.
     let sql = format!(
         "WITH fitting AS (SELECT * FROM (SELECT s.*, sum(s.size) OVER seen AS total,
          row_number() OVER seen AS number, count(*) OVER () AS candidates FROM
-         (SELECT a.pos, a.month, octet_length(coalesce(a.own_bytes, m.bytes, ''))::bigint AS size
+         (SELECT a.pos, a.month, {SIZE}::bigint AS size
          FROM {TABLES} WHERE {sql} ORDER BY a.pos {order} LIMIT {limit}) s
          WINDOW seen AS (ORDER BY s.pos {order})) w WHERE w.total <= {bytes_max} OR w.number = 1)
          SELECT {COLUMNS}, f.candidates FROM fitting f
@@ -217,7 +224,7 @@ pub(super) async fn page(
     let rows = lease
         .all(sqlx::query_with(AssertSqlSafe(sql), arguments))
         .await?;
-    let candidates: i64 = rows.first().map_or(Ok(0), |row| get(row, 7))?;
+    let candidates: i64 = rows.first().map_or(Ok(0), |row| get(row, 8))?;
     let complete = candidates <= i64::from(request.limit) && candidates == rows.len() as i64;
     let mut rows = rows
         .iter()
@@ -227,23 +234,10 @@ pub(super) async fn page(
     if request.direction == Direction::Backward {
         rows.reverse();
     }
-    let mut count = None;
-    if request.count_max > 0 {
-        let Condition { sql, arguments } = condition(owner, filter, low, high)?;
-        let most = i64::from(request.count_max);
-        let sql = format!(
-            "SELECT count(*) FROM (SELECT 1 FROM archive a WHERE {sql} LIMIT {}) c",
-            most + 1
-        );
-        let row = lease
-            .optional(sqlx::query_with(AssertSqlSafe(sql), arguments))
-            .await?;
-        count = scalar::<i64>(row)?.filter(|n| *n <= most).map(|n| n as u64);
-    }
     Ok(ArchivePage {
         rows,
         complete,
-        count,
+        count: None,
     })
 }
 
@@ -262,8 +256,8 @@ pub(super) async fn watermark(lease: &mut Lease, owner: AccountId) -> Result<Wat
 /// The next rows of `$1` after `$2`, of which the debts are read.
 fn looked(rows: u32) -> String {
     format!(
-        "looked AS MATERIALIZED (SELECT pos, month, at, flags, kind, peer, peer_resource, message, own_bytes
-         FROM archive WHERE owner = $1 AND pos > $2 ORDER BY pos LIMIT {rows})"
+        "looked AS MATERIALIZED (SELECT pos, month, at, flags, kind, peer, peer_resource, message, unpacked_size,
+         CASE WHEN flags & 2 = 2 THEN own_bytes END AS own_bytes FROM archive WHERE owner = $1 AND pos > $2 ORDER BY pos LIMIT {rows})"
     )
 }
 
@@ -318,7 +312,7 @@ pub(super) async fn debts(
     let sql = format!(
         "WITH {}, fitting AS (SELECT * FROM (SELECT s.*, sum(s.size) OVER seen AS total,
          row_number() OVER seen AS number, count(*) OVER () AS candidates FROM
-         (SELECT a.*, octet_length(coalesce(a.own_bytes, m.bytes, ''))::bigint AS size
+         (SELECT a.*, {SIZE}::bigint AS size
          FROM {LOOKED_TABLES} WHERE {OWED} ORDER BY a.pos LIMIT $5 + 1) s WINDOW seen AS (ORDER BY s.pos)) w
          WHERE w.number <= $5 AND (w.total <= $6 OR w.number = 1))
          SELECT {COLUMNS}, a.candidates, l.looked, l.up_to
@@ -332,12 +326,12 @@ pub(super) async fn debts(
     let mut page = DebtPage::default();
     let mut candidates = 0;
     for row in &found {
-        page.up_to = get::<Option<i64>>(row, 9)?.map_or(after, Position);
-        page.complete = get::<i64>(row, 8)? < i64::from(DEBT_SCAN_ROWS_MAX);
+        page.up_to = get::<Option<i64>>(row, 10)?.map_or(after, Position);
+        page.complete = get::<i64>(row, 9)? < i64::from(DEBT_SCAN_ROWS_MAX);
         // Without a debt one row says how far the look went.
         if get::<Option<i64>>(row, 0)?.is_some() {
             page.rows.push(archived_row(row)?);
-            candidates = get(row, 7)?;
+            candidates = get(row, 8)?;
         }
     }
     if candidates > page.rows.len() as i64 {
@@ -357,7 +351,7 @@ pub(super) async fn debt_total(
     let sql = format!(
         "WITH {} SELECT count(*) FILTER (WHERE s.archived), coalesce(sum(s.size) FILTER (WHERE s.archived), 0)::bigint,
          count(*) FILTER (WHERE NOT s.archived), coalesce(sum(s.size) FILTER (WHERE NOT s.archived), 0)::bigint FROM
-         (SELECT octet_length(coalesce(a.own_bytes, m.bytes, '')) AS size, a.flags & 1 = 1 AS archived
+         (SELECT {SIZE} AS size, a.flags & 1 = 1 AS archived
          FROM {LOOKED_TABLES} WHERE {OWED} ORDER BY a.pos LIMIT {rows_max}) s",
         looked(rows_max.saturating_add(DEBT_SCAN_ROWS_MAX))
     );

@@ -38,6 +38,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0029_missing_keys_and_erasures.sql"),
     include_str!("../../migrations/postgres/0030_imports.sql"),
     include_str!("../../migrations/postgres/0031_resend_key_log.sql"),
+    include_str!("../../migrations/postgres/0032_compact_archive.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.
@@ -69,6 +70,7 @@ const LOCKS: &[(i64, &str)] = &[
     ),
     (28, "LOCK TABLE abuse_report IN ACCESS EXCLUSIVE MODE;"),
     (29, "LOCK TABLE account IN ACCESS EXCLUSIVE MODE;"),
+    (32, "LOCK TABLE archive IN ACCESS EXCLUSIVE MODE;"),
 ];
 
 /// The newest migration known.

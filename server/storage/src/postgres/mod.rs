@@ -5,6 +5,7 @@ mod access;
 mod accounts;
 mod archive;
 mod archive_query;
+mod archive_search;
 mod audit;
 mod captchas;
 mod clients;
@@ -46,6 +47,7 @@ pub(crate) mod tables;
 mod transfers;
 mod uploads;
 mod user_search;
+mod word_index;
 mod writer;
 mod writer_lock;
 
@@ -61,6 +63,7 @@ use connection::{Setup, error};
 use fence::Membership;
 use pool::{Lease, Pool, Statement};
 use replica::Replica;
+use word_index::Indexer;
 use writer::Writer;
 
 /// The engine behind `dyn Storage`.
@@ -75,6 +78,7 @@ pub(crate) struct Postgres {
     /// What takes its time: counts, dumps, checks.
     console: Arc<Pool>,
     writer: Writer,
+    indexer: Indexer,
 }
 
 impl Postgres {
@@ -119,14 +123,11 @@ impl Postgres {
             }
             None => None,
         };
+        let archive = Pool::new("archive", quick, config.archive_connections, deadline);
         Ok(Postgres {
             login,
-            archive: Pool::new(
-                "archive",
-                quick.clone(),
-                config.archive_connections,
-                deadline,
-            ),
+            indexer: Indexer::start(archive.clone()),
+            archive,
             replica,
             console,
             writer,

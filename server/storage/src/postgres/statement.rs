@@ -8,6 +8,8 @@ use sqlx::postgres::PgArguments;
 
 use super::outbox::{self, Cleared};
 use crate::codec::{encode_flags, encode_ranges, searchable};
+use crate::packing::pack;
+use crate::words::words;
 use crate::{Commit, Error, Position, Timestamp};
 
 /// Where a batch's rows go.
@@ -87,11 +89,42 @@ struct Columns<'b> {
     peer: Vec<&'b str>,
     resource: Vec<Option<&'b str>>,
     own: Vec<Option<&'b [u8]>>,
+    unpacked_size: Vec<Option<i32>>,
+    words: Vec<Option<&'b str>>,
     /// Rows that refer to each message.
     owners_of: Vec<i16>,
 }
 
-fn columns<'b>(batch: &'b Commit, places: &Places) -> Result<Columns<'b>, Error> {
+/// A message as compact rows have it.
+struct Packed {
+    bytes: Vec<u8>,
+    unpacked_size: i32,
+    words: Option<String>,
+}
+
+/// Packs the messages that rows refer to.
+fn pack_messages(batch: &Commit) -> Vec<Option<Packed>> {
+    let mut packed: Vec<Option<Packed>> = batch.messages.iter().map(|_| None).collect();
+    for row in batch.rows.iter().filter(|row| row.own_bytes.is_none()) {
+        if let Some(place) = packed.get_mut(row.message).filter(|place| place.is_none()) {
+            let message = &batch.messages[row.message];
+            let text = message.text.as_deref().map(|text| words(text).join(" "));
+            *place = Some(Packed {
+                bytes: pack(&message.bytes),
+                unpacked_size: i32::try_from(message.bytes.len()).unwrap_or(i32::MAX),
+                words: text.filter(|text| !text.is_empty()),
+            });
+        }
+    }
+    packed
+}
+
+/// `packed` is empty unless the rows are compact.
+fn columns<'b>(
+    batch: &'b Commit,
+    places: &Places,
+    packed: &'b [Option<Packed>],
+) -> Result<Columns<'b>, Error> {
     let mut columns = Columns {
         owners_of: vec![0; batch.messages.len()],
         ..Default::default()
@@ -100,7 +133,9 @@ fn columns<'b>(batch: &'b Commit, places: &Places) -> Result<Columns<'b>, Error>
         let count = columns.owners_of.get_mut(row.message);
         let count = count.ok_or_else(|| Error::Other("row without a message".into()))?;
         let Some((pos, at)) = place else { continue };
-        let shared = row.own_bytes.is_none();
+        let packed = packed.get(row.message).and_then(Option::as_ref);
+        let packed = packed.filter(|_| row.own_bytes.is_none());
+        let shared = row.own_bytes.is_none() && packed.is_none();
         *count += i16::from(shared);
         columns
             .message
@@ -112,13 +147,26 @@ fn columns<'b>(batch: &'b Commit, places: &Places) -> Result<Columns<'b>, Error>
         columns.kind.push(row.kind as i16);
         columns.peer.push(&row.peer);
         columns.resource.push(row.peer_resource.as_deref());
-        columns.own.push(row.own_bytes.as_deref());
+        let bytes = packed.map(|packed| &packed.bytes[..]);
+        columns.own.push(bytes.or(row.own_bytes.as_deref()));
+        let size = packed.map(|packed| packed.unpacked_size);
+        columns.unpacked_size.push(size);
+        let text = packed.and_then(|packed| packed.words.as_deref());
+        columns.words.push(text.filter(|_| row.flags.archived));
     }
     Ok(columns)
 }
 
 fn add_rows(builder: &mut Builder, batch: &Commit, places: &Places) -> Result<(), Error> {
-    let rows = columns(batch, places)?;
+    // Past months have no partitions, so imported history goes to that of copies. It is not compact, because it can be added
+    // below rows that the search index already covers.
+    let first = places.rows.iter().flatten().next();
+    let is_history = first.is_some_and(|(pos, _)| pos.is_imported());
+    let packed = match batch.is_compact && !is_history {
+        true => pack_messages(batch),
+        false => Vec::new(),
+    };
+    let rows = columns(batch, places, &packed)?;
     if rows.owner.is_empty() {
         return Ok(());
     }
@@ -128,8 +176,6 @@ fn add_rows(builder: &mut Builder, batch: &Commit, places: &Places) -> Result<()
         .map(|row| row.at)
         .max()
         .unwrap_or_default();
-    // Past months have no partitions, so imported history goes to that of copies.
-    let is_history = Position(rows.pos[0]).is_imported();
     let month = builder.add(if is_history { 0 } else { month_of(newest) })?;
     add_messages(
         builder,
@@ -150,15 +196,20 @@ fn add_rows(builder: &mut Builder, batch: &Commit, places: &Places) -> Result<()
         builder.add(rows.resource)?,
     ];
     if rows.own.iter().any(Option::is_some) {
-        names.push_str(", own_bytes");
+        names.push_str(", own_bytes, unpacked_size, words");
         source.push(builder.add(rows.own)?);
+        source.push(builder.add(rows.unpacked_size)?);
+        source.push(builder.add(rows.words)?);
     }
-    let source = source.join(", ");
+    // In FROM, each array would be copied into a table of its own first.
+    let source = source.join("), unnest(");
     builder.parts.push(format!(
-        "a AS (INSERT INTO archive ({names}, month)
-         SELECT u.*, {month} FROM unnest({source}) u ({names}))"
+        "a AS (INSERT INTO archive ({names}, month) SELECT unnest({source}), {month})"
     ));
-    add_texts(builder, batch, places)
+    match packed.is_empty() {
+        true => add_texts(builder, batch, places),
+        false => Ok(()),
+    }
 }
 
 fn add_messages(
@@ -251,7 +302,8 @@ fn add_resend_keys(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
     Ok(())
 }
 
-/// The rows get bytes of their own, and each message has so many owners less.
+/// The rows get bytes of their own, and each message has so many owners less. Their blocks in the search index lose
+/// their hashes, which reveal words.
 fn add_tombstones(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
     if batch.tombstones.is_empty() {
         return Ok(());
@@ -264,8 +316,10 @@ fn add_tombstones(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
     builder.parts.push(format!(
         "d AS (SELECT a.month, a.owner, a.pos, a.message, u.bytes FROM unnest({columns}) u (owner, pos, bytes)
          JOIN archive a ON a.owner = u.owner AND a.pos = u.pos),
-         da AS (UPDATE archive a SET own_bytes = d.bytes, message = NULL
+         da AS (UPDATE archive a SET own_bytes = d.bytes, message = NULL, unpacked_size = NULL, words = NULL
          FROM d WHERE a.owner = d.owner AND a.pos = d.pos AND a.month = d.month),
+         dw AS (UPDATE archive_words w SET hashes = NULL FROM d WHERE w.owner = d.owner AND w.last_pos >= d.pos AND w.hashes <> ''
+         AND w.after_pos = (SELECT max(after_pos) FROM archive_words WHERE owner = d.owner AND after_pos < d.pos)),
          dm AS (UPDATE message m SET owners = m.owners - d.owners
          FROM (SELECT month, message, count(*) AS owners FROM d WHERE message IS NOT NULL GROUP BY month, message) d
          WHERE m.id = d.message AND m.month = d.month)"

@@ -38,18 +38,28 @@ pub(super) async fn note_step(connection: &mut PgConnection, step: SetBack) -> R
 ///
 /// What only an owner's newest row tells of its watermark is noted here: the rows that follow may not know it, as where the
 /// owner is away since a crash.
+///
+/// An owner without a search index gets an empty first block, which says that no compact rows are below it. That need not wait
+/// for the disk, because the commit of the owner's next row follows it in the log. The statement must therefore stay a
+/// transaction of its own.
 pub(super) async fn load_heads(
     connection: &mut PgConnection,
     heads: &mut Heads,
     owners: Vec<i64>,
     claimed: bool,
 ) -> Result<(), Error> {
+    let last_imported = Position::LAST_IMPORTED.0;
     let sql = format!(
-        "SELECT o.owner, greatest(o.pos_floor, o.acked_up_to, a.pos, CASE WHEN $2 THEN {NOW_US} END), coalesce(a.at, 0),
-         nullif(greatest(o.acked_up_to, a.pos - nullif(a.flags >> 3, 0)), o.acked_up_to)
+        "WITH h AS (SELECT o.owner, greatest(o.pos_floor, o.acked_up_to, a.pos) AS pos, coalesce(a.at, 0) AS at,
+         nullif(greatest(o.acked_up_to, a.pos - nullif(a.flags >> 3, 0)), o.acked_up_to) AS told
          FROM archive_owner o LEFT JOIN LATERAL
          (SELECT pos, at, flags FROM archive WHERE owner = o.owner ORDER BY pos DESC LIMIT 1) a ON true
-         WHERE o.owner = ANY ($1)"
+         WHERE o.owner = ANY ($1)),
+         w AS (INSERT INTO archive_words (owner, after_pos, last_pos, hashes)
+         SELECT owner, -1, greatest(pos, CASE WHEN $2 THEN {last_imported} END), '' FROM h
+         WHERE (SELECT max(after_pos) FROM archive_words w WHERE w.owner = h.owner) IS NULL
+         ON CONFLICT DO NOTHING RETURNING set_config('synchronous_commit', 'off', true))
+         SELECT owner, greatest(pos, CASE WHEN $2 THEN {NOW_US} END), at, told FROM h"
     );
     let rows = sqlx::query(AssertSqlSafe(sql))
         .bind(owners)

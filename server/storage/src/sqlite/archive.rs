@@ -13,6 +13,7 @@ use super::archive_commit::{self, delete_row, raise_floor};
 use super::archive_query::{self, first_at_or_after};
 use super::worker::{Stage, withdraw};
 use super::{Sqlite, all, blob, optional, resend_keys};
+use crate::packing::stanza_of;
 use crate::{
     AccountId, Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, Commit, CommitError, DebtPage,
     DebtTotals, Error, Forgotten, Keep, PageRequest, Position, ResendKey, Retained, SentRow,
@@ -192,27 +193,30 @@ impl Archive for Sqlite {
         let bytes_max = i64::try_from(bytes_max).unwrap_or(i64::MAX);
         self.read(move |connection| {
             let first = first_at_or_after(connection, owner, not_before)?;
-            all(
+            let rows = all(
                 connection,
-                "SELECT a.pos, a.at, a.peer, a.peer_resource, coalesce(a.own_bytes, m.bytes) FROM
+                "SELECT a.pos, a.at, a.peer, a.peer_resource, coalesce(a.own_bytes, m.bytes), a.unpacked_size FROM
                  (SELECT s.*, sum(s.size) OVER (ORDER BY s.pos DESC) AS total,
                   row_number() OVER (ORDER BY s.pos DESC) AS number FROM
-                  (SELECT a.pos, length(coalesce(a.own_bytes, m.bytes)) AS size
+                  (SELECT a.pos, coalesce(a.unpacked_size, length(coalesce(a.own_bytes, m.bytes))) AS size
                    FROM archive a LEFT JOIN message m ON m.id = a.message
                    WHERE a.owner = ?1 AND a.pos >= ?2 AND a.pos < ?5 AND a.flags & 4 = 4 ORDER BY a.pos DESC LIMIT ?3) s) f
                  JOIN archive a ON a.owner = ?1 AND a.pos = f.pos LEFT JOIN message m ON m.id = a.message
                  WHERE f.total <= ?4 OR f.number = 1 ORDER BY a.pos DESC",
                 params![owner.0, first, limit, bytes_max, before.0],
                 |row| {
-                    Ok(SentRow {
+                    let stanza = stanza_of(blob(row, 4)?, row.get(5)?);
+                    let sent = SentRow {
                         pos: Position(row.get(0)?),
                         at: Timestamp(row.get(1)?),
                         peer: row.get(2)?,
                         peer_resource: row.get(3)?,
-                        bytes: Bytes::from(blob(row, 4)?),
-                    })
+                        bytes: Bytes::new(),
+                    };
+                    Ok(stanza.map(|bytes| SentRow { bytes, ..sent }))
                 },
-            )
+            )?;
+            rows.into_iter().collect()
         })
         .await
     }

@@ -76,13 +76,20 @@ fn bury(connection: &Connection, tombstone: &Tombstone) -> Result<(), Error> {
     )?;
     execute(
         connection,
-        "UPDATE archive SET own_bytes = ?3, message = NULL WHERE owner = ?1 AND pos = ?2",
+        "UPDATE archive SET own_bytes = ?3, message = NULL, unpacked_size = NULL, words = NULL WHERE owner = ?1 AND pos = ?2",
         params![owner, pos, &tombstone.bytes[..]],
     )?;
     match message.flatten() {
         Some(message) => release_message(connection, message),
-        None => Ok(()),
+        None => forget_hashes(connection, tombstone.owner, tombstone.pos),
     }
+}
+
+/// Removes the hashes of a compact row's words from the search index that was copied from PostgreSQL.
+fn forget_hashes(connection: &Connection, owner: AccountId, pos: Position) -> Result<(), Error> {
+    let sql = "UPDATE archive_words SET hashes = NULL WHERE owner = ?1 AND last_pos >= ?2 AND length(hashes) > 0
+               AND after_pos = (SELECT max(after_pos) FROM archive_words WHERE owner = ?1 AND after_pos < ?2)";
+    execute(connection, sql, [owner.0, pos.0]).map(drop)
 }
 
 /// Records that the clock was set back, which searches by time must take into account.
@@ -261,10 +268,10 @@ pub(super) fn delete_row(
         params![owner.0, pos.0],
         |row| row.get(0),
     )?;
-    let Some(message) = message else {
-        return Ok(());
-    };
-    message.map_or(Ok(()), |message| release_message(connection, message))
+    match message.flatten() {
+        Some(message) => release_message(connection, message),
+        None => forget_hashes(connection, owner, pos),
+    }
 }
 
 /// Decrements the message's reference count. At zero, deletes the message, its text and its search index entry.

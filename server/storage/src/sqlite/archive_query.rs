@@ -6,18 +6,19 @@ use rusqlite::{Connection, Row, params, params_from_iter};
 use super::{all, blob, error, optional};
 use crate::clock_steps::{self, ClockSteps};
 use crate::codec::{decode_kind, decode_watermark, owner_word, told_by_newest_row};
+use crate::packing::stanza_of;
 use crate::words::{MARKED, Wanted};
 use crate::{
     AccountId, ArchiveFilter, ArchivePage, ArchivedRow, DEBT_SCAN_ROWS_MAX, DebtPage, DebtTotals,
     Direction, Error, PageRequest, Position, RowFlags, Timestamp, Watermark,
 };
 
-const COLUMNS: &str =
-    "a.pos, a.at, a.flags, a.kind, a.peer, a.peer_resource, coalesce(a.own_bytes, m.bytes)";
+const COLUMNS: &str = "a.pos, a.at, a.flags, a.kind, a.peer, a.peer_resource, coalesce(a.own_bytes, m.bytes), a.unpacked_size";
 
 /// The columns of [`COLUMNS`].
 fn archived_row(row: &Row<'_>) -> rusqlite::Result<Result<ArchivedRow, Error>> {
     let kind = decode_kind(row.get(3)?);
+    let stanza = stanza_of(blob(row, 6)?, row.get(7)?);
     let read = ArchivedRow {
         pos: Position(row.get(0)?),
         at: Timestamp(row.get(1)?),
@@ -25,9 +26,15 @@ fn archived_row(row: &Row<'_>) -> rusqlite::Result<Result<ArchivedRow, Error>> {
         kind: crate::MessageKind::Normal,
         peer: row.get(4)?,
         peer_resource: row.get(5)?,
-        bytes: blob(row, 6)?.into(),
+        bytes: bytes::Bytes::new(),
     };
-    Ok(kind.map(|kind| ArchivedRow { kind, ..read }))
+    Ok(kind.and_then(|kind| {
+        stanza.map(|bytes| ArchivedRow {
+            kind,
+            bytes,
+            ..read
+        })
+    }))
 }
 
 /// Where the clock was set back.
@@ -94,7 +101,11 @@ fn bounds(
 }
 
 /// The conditions of a filter beyond its bounds, as SQL and values from parameter 4 on.
-fn conditions(owner: AccountId, filter: &ArchiveFilter) -> (String, Vec<Value>) {
+fn conditions(
+    owner: AccountId,
+    filter: &ArchiveFilter,
+    has_compact_rows: bool,
+) -> (String, Vec<Value>) {
     let mut sql = String::new();
     let mut values = Vec::new();
     let mut add = |text: &str, value: Value| {
@@ -124,10 +135,22 @@ fn conditions(owner: AccountId, filter: &ArchiveFilter) -> (String, Vec<Value>) 
     }
     if let Some(text) = &filter.text {
         let ways = Wanted::new(text);
-        let ways = ways
-            .into_iter()
-            .map(|wanted| has_words(owner, wanted, &mut values));
-        sql.push_str(&format!(" AND ({})", ways.collect::<Vec<_>>().join(" OR ")));
+        let mut any = Vec::new();
+        if has_compact_rows && !ways[0].is_empty() {
+            let mut parts = ways[0].parts.clone();
+            parts.extend(ways[0].words.iter().map(|word| format!(" {word} ")));
+            let parts = serde_json::to_string(&parts).expect("strings have a JSON form");
+            values.push(parts.into());
+            any.push(format!(
+                "a.words IS NOT NULL AND NOT EXISTS
+                 (SELECT 1 FROM json_each(?{}) p WHERE instr(' ' || a.words || ' ', p.value) = 0)",
+                values.len() + 3
+            ));
+        }
+        for wanted in ways {
+            any.push(has_words(owner, wanted, &mut values));
+        }
+        sql.push_str(&format!(" AND ({})", any.join(" OR ")));
     }
     (sql, values)
 }
@@ -178,7 +201,11 @@ pub(super) fn page(
     request: &PageRequest,
 ) -> Result<ArchivePage, Error> {
     let (low, high) = bounds(connection, owner, filter)?;
-    let (conditions, values) = conditions(owner, filter);
+    // Only an archive that was copied from PostgreSQL has compact rows. A search reads all of them.
+    let sql = "SELECT 1 FROM archive_words WHERE owner = ?1";
+    let has_compact_rows =
+        filter.text.is_some() && optional(connection, sql, [owner.0], |_| Ok(()))?.is_some();
+    let (conditions, values) = conditions(owner, filter, has_compact_rows);
     let from = format!(
         "FROM archive a LEFT JOIN message m ON m.id = a.message
          WHERE a.owner = ?1 AND a.pos > ?2 AND a.pos < ?3 AND a.flags & 1 = 1{conditions}"
@@ -317,7 +344,8 @@ pub(super) fn debt_total(
 ) -> Result<DebtTotals, Error> {
     let look_rows = rows_max.saturating_add(DEBT_SCAN_ROWS_MAX);
     let owed = owed(connection, owner, Position(0), look_rows)?;
-    let sql = "SELECT length(coalesce(a.own_bytes, m.bytes)), a.flags FROM archive a LEFT JOIN message m ON m.id = a.message
+    let sql = "SELECT coalesce(a.unpacked_size, length(coalesce(a.own_bytes, m.bytes))), a.flags
+               FROM archive a LEFT JOIN message m ON m.id = a.message
                WHERE a.owner = ?1 AND a.pos = ?2";
     let mut total = DebtTotals::default();
     for pos in owed.positions.iter().take(rows_max as usize) {

@@ -37,6 +37,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0029_missing_keys_and_erasures.sql"),
     include_str!("../../migrations/sqlite/0030_imports.sql"),
     include_str!("../../migrations/sqlite/0031_resend_key_log.sql"),
+    include_str!("../../migrations/sqlite/0032_compact_archive.sql"),
 ];
 
 /// The newest migration known.

@@ -264,6 +264,18 @@ pub(crate) const TABLES: &[Table] = &[
             ("peer", Text),
             ("peer_resource", Text),
             ("own_bytes", Bytes),
+            ("unpacked_size", Integer),
+            ("words", Text),
+        ],
+    },
+    Table {
+        name: "archive_words",
+        key: 2,
+        columns: &[
+            ("owner", Integer),
+            ("after_pos", Integer),
+            ("last_pos", Integer),
+            ("hashes", Bytes),
         ],
     },
     Table {

@@ -19,3 +19,4 @@ mod server;
 mod slow;
 mod sqlite;
 mod waiting;
+mod word_index;

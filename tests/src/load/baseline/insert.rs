@@ -50,53 +50,42 @@ pub async fn insert(url: &str, batch: u32, seconds: u32, rate: u32) -> Result<()
     Ok(())
 }
 
-/// One statement with the rows of `batch` messages: bytes once, an archive row and the words for each
-/// side, as Eider's own statement has them.
+/// One statement with the rows of `batch` messages: a compact row for each side, as Eider's own statement has them.
 fn bound<'q>(first: u64, batch: u32) -> Query<'q, Database, PgArguments> {
-    let (mut ids, mut stanzas) = (Vec::new(), Vec::new());
-    let (mut owners, mut positions, mut messages) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut owners, mut positions, mut stanzas) = (Vec::new(), Vec::new(), Vec::new());
     let (mut peers, mut resources, mut words) = (Vec::new(), Vec::new(), Vec::new());
     for n in (first..).take(batch as usize) {
         let from = n % (ACCOUNTS / 2) * 2;
-        let (to, id) = (from + 1, n as i64);
-        ids.push(id);
-        stanzas.push(stanza(n, from, to).into_bytes());
+        let to = from + 1;
         for (owner, peer, resource) in [(from, to, None), (to, from, Some("load"))] {
             owners.push(owner as i64);
-            positions.push(id);
-            messages.push(id);
+            positions.push(n as i64);
             peers.push(format!("u{peer}@localhost"));
             resources.push(resource);
+            stanzas.push(packed_stanza(n, from, to).into_bytes());
+            words.push(format!("{n:012} {WORDS}"));
         }
-        words.push(format!(":{from} :{to} {n:012} {WORDS}"));
     }
-    let query = sqlx::query(STATEMENT)
-        .bind(ids)
-        .bind(stanzas)
-        .bind(owners)
-        .bind(positions);
-    query.bind(messages).bind(peers).bind(resources).bind(words)
+    let query = sqlx::query(STATEMENT).bind(owners).bind(positions);
+    query.bind(peers).bind(resources).bind(stanzas).bind(words)
 }
 
-/// The text of [`stanza`] as words.
-const WORDS: &str = "shall we meet at the harbour at seven or is that too late for you";
+/// The text of [`packed_stanza`] as words.
+const WORDS: &str = "at for harbour is late meet or seven shall that the too we you";
 
-fn stanza(n: u64, from: u64, to: u64) -> String {
+/// About as long as a packed stanza, in which two or three bytes stand for each piece of markup.
+fn packed_stanza(n: u64, from: u64, to: u64) -> String {
     format!(
-        "<message from='u{from}@localhost/load' to='u{to}@localhost' type='chat' id='m{n}'><body>{n:012} \
-         Shall we meet at the harbour at seven, or is that too late for you?</body></message>"
+        "..u{from}@localhost/load'..u{to}...'....m{n}'>..{n:012} \
+         Shall we meet at the harbour at seven, or is that too late for you?.."
     )
 }
 
-/// Into Eider's own tables.
+/// Into Eider's own table.
 const STATEMENT: &str = "
-    WITH m AS (INSERT INTO message (month, id, owners, bytes)
-        SELECT 24000, id, 2, bytes FROM UNNEST($1::bigint[], $2::bytea[]) AS u (id, bytes)),
-    a AS (INSERT INTO archive (month, owner, pos, message, peer, peer_resource, at, flags, kind)
-        SELECT 24000, u.*, 1700000000000000, 1, 0
-        FROM UNNEST($3::bigint[], $4::bigint[], $5::bigint[], $6::text[], $7::text[]) AS u)
-    INSERT INTO message_text (message, content)
-        SELECT * FROM UNNEST($1::bigint[], $8::text[]) AS u";
+    INSERT INTO archive (owner, pos, peer, peer_resource, own_bytes, words, month, at, flags, kind, unpacked_size)
+    SELECT unnest($1::bigint[]), unnest($2::bigint[]), unnest($3::text[]), unnest($4::text[]),
+        unnest($5::bytea[]), unnest($6::text[]), 24000, 1700000000000000, 1, 0, 170";
 
 /// Runs the part with this batch size beside the row of the same scenario.
 pub async fn measure(

@@ -6,6 +6,7 @@ pub mod accounts;
 pub mod archive;
 pub mod captchas;
 pub mod clients;
+pub mod compact;
 pub mod debts;
 pub mod groups;
 pub mod hooks;
@@ -194,6 +195,7 @@ macro_rules! conformance {
             archive::tombstones_come_with_what_names_them, archive::retention,
             archive::unknown_owners_are_left_out, archive::sent_rows, archive::concurrent_commits,
             archive::metadata_and_existence, search::hostile_text, search::peers_are_listed_once_with_their_newest_row,
+            compact::searches_find_compact_rows, compact::compact_rows_count_with_their_unpacked_size,
             debts::debts_follow_the_watermark, debts::rows_bring_the_watermark_along, debts::what_a_row_tells_outlasts_it, debts::unarchived_debts, debts::watermark_never_falls,
             debts::messages_go_with_their_last_owner, debts::limits, debts::debts_among_sent_rows,
             debts::paid_debts_of_many_accounts,

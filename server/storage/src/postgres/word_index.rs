@@ -1,0 +1,244 @@
+//! The search index of compact rows. An owner's rows are divided into consecutive blocks, and one row of `archive_words` has the
+//! hashes of the words in a block.
+//!
+//! Blocks are written in the background, so a commit updates no search index. The index only lets a search skip rows: rows above
+//! the last block, and those of a block without hashes, are read directly. A job that is lost therefore costs only time.
+
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+
+use super::get;
+use super::pool::{Lease, Pool};
+use crate::{AccountId, Error, Position};
+
+/// An owner's rows are indexed whenever its position is a multiple of this.
+const BLOCK_ROWS: i64 = 256;
+/// A block ends after this many rows, or bytes of words.
+const BLOCK_ROWS_MAX: i64 = 2 * BLOCK_ROWS;
+const BLOCK_BYTES_MAX: i64 = 256 << 10;
+/// The maximum number of waiting jobs. Later ones are dropped.
+const JOBS_MAX: usize = 1024;
+
+/// The last block of the owner `$1`, and whether it has no words. The first block is written before the owner's first compact row
+/// (`stored.rs`), and the last one is never deleted.
+pub(super) const LAST_BLOCK: &str =
+    "SELECT last_pos, after_pos, coalesce(hashes = '', false) FROM archive_words
+    WHERE owner = $1 ORDER BY after_pos DESC LIMIT 1";
+
+/// The hash of a word. It is stored, so it never changes.
+pub(super) type Hash = [u8; 2];
+
+pub(super) fn hash(word: &str) -> Hash {
+    // FNV-1a, folded.
+    let step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
+    let [a, b, c, d] = word.bytes().fold(0x811c_9dc5, step).to_be_bytes();
+    [a ^ c, b ^ d]
+}
+
+/// For each row with words: its distance from the previous one, the number of its words, and their hashes.
+fn encode(after_pos: i64, rows: &[(i64, Option<String>)]) -> Vec<u8> {
+    let (mut out, mut previous) = (Vec::new(), after_pos);
+    for (pos, words) in rows {
+        let Some(words) = words else { continue };
+        for mut number in [(pos - previous) as u64, words.split(' ').count() as u64] {
+            // LEB128.
+            while number >= 0x80 {
+                out.push(number as u8 | 0x80);
+                number >>= 7;
+            }
+            out.push(number as u8);
+        }
+        out.extend(words.split(' ').flat_map(hash));
+        previous = *pos;
+    }
+    out
+}
+
+fn take_number(input: &mut &[u8]) -> Option<u64> {
+    let mut number = 0;
+    for shift in (0..64).step_by(7) {
+        let byte = *input.split_off_first()?;
+        number |= u64::from(byte & 0x7f) << shift;
+        if byte < 0x80 {
+            return Some(number);
+        }
+    }
+    None
+}
+
+/// The positions in a block whose rows have all of these hashes, in ascending order. `None` if the block is damaged.
+pub(super) fn candidates(after_pos: i64, mut block: &[u8], wanted: &[Hash]) -> Option<Vec<i64>> {
+    let (mut found, mut pos) = (Vec::new(), after_pos);
+    while !block.is_empty() {
+        pos = pos.checked_add_unsigned(take_number(&mut block)?)?;
+        let length = usize::try_from(take_number(&mut block)?.checked_mul(2)?).ok()?;
+        let (hashes, _) = block.split_off(..length)?.as_chunks::<2>();
+        if wanted.iter().all(|hash| hashes.contains(hash)) {
+            found.push(pos);
+        }
+    }
+    Some(found)
+}
+
+enum Job {
+    /// Indexes an owner's rows up to this position.
+    Extend(AccountId, Position),
+    /// Rewrites the blocks of rows that have become tombstones.
+    Rebuild(Vec<(AccountId, Position)>),
+}
+
+/// The handle of the task that writes blocks. The task ends when this is dropped.
+pub(super) struct Indexer(mpsc::Sender<Job>);
+
+impl Indexer {
+    pub(super) fn start(pool: Arc<Pool>) -> Indexer {
+        let (sender, mut jobs) = mpsc::channel(JOBS_MAX);
+        tokio::spawn(async move {
+            while let Some(job) = jobs.recv().await {
+                let done = match job {
+                    Job::Extend(owner, up_to) => extend(&pool, owner, up_to).await,
+                    Job::Rebuild(rows) => rebuild(&pool, rows).await,
+                };
+                if let Err(error) = done {
+                    tracing::debug!(%error, "cannot update the search index");
+                }
+            }
+        });
+        Indexer(sender)
+    }
+
+    /// Notes the rows and the tombstones of a commit.
+    pub(super) fn committed(
+        &self,
+        owners: &[AccountId],
+        positions: &[Position],
+        tombstones: Vec<(AccountId, Position)>,
+    ) {
+        for (owner, pos) in owners.iter().zip(positions) {
+            if pos.0 > 0 && pos.0 % BLOCK_ROWS == 0 {
+                let _ = self.0.try_send(Job::Extend(*owner, *pos));
+            }
+        }
+        if !tombstones.is_empty() {
+            let _ = self.0.try_send(Job::Rebuild(tombstones));
+        }
+    }
+}
+
+/// An owner's rows are committed in the order of their positions, so no compact row can appear within a block later.
+async fn extend(pool: &Arc<Pool>, owner: AccountId, up_to: Position) -> Result<(), Error> {
+    loop {
+        let mut lease = pool.acquire().await?;
+        let last_block = sqlx::query(LAST_BLOCK).bind(owner.0);
+        let Some(last_block) = lease.optional(last_block).await? else {
+            return Ok(());
+        };
+        let indexed: i64 = get(&last_block, 0)?;
+        let rows = read(&mut lease, owner, (indexed, up_to.0), false).await?;
+        let Some(&(last_pos, _)) = rows.last() else {
+            return Ok(());
+        };
+        let hashes = encode(indexed, &rows);
+        let write = if hashes.is_empty() && get::<bool>(&last_block, 2)? {
+            let sql = "UPDATE archive_words SET last_pos = greatest(last_pos, $3) WHERE owner = $1 AND after_pos = $2";
+            let after_pos: i64 = get(&last_block, 1)?;
+            sqlx::query(sql)
+                .bind(owner.0)
+                .bind(after_pos)
+                .bind(last_pos)
+        } else {
+            // The owner's previous home may be writing the same block.
+            let sql = "INSERT INTO archive_words (owner, after_pos, last_pos, hashes)
+                       SELECT owner, $2, $3, $4 FROM archive_owner WHERE owner = $1 ON CONFLICT DO NOTHING";
+            let insert = sqlx::query(sql).bind(owner.0).bind(indexed);
+            insert.bind(last_pos).bind(hashes)
+        };
+        if lease.execute(write).await? == 0 || last_pos == up_to.0 {
+            return Ok(());
+        }
+    }
+}
+
+/// A tombstone's commit has removed the hashes of its block, unless the block was being written just then.
+async fn rebuild(pool: &Arc<Pool>, mut rows: Vec<(AccountId, Position)>) -> Result<(), Error> {
+    rows.sort_unstable_by_key(|(owner, pos)| (owner.0, pos.0));
+    let mut rebuilt = (0, 0);
+    for (owner, pos) in rows {
+        if (owner.0, pos.0) <= rebuilt {
+            continue;
+        }
+        let mut lease = pool.acquire().await?;
+        let sql = "SELECT after_pos, last_pos FROM (SELECT * FROM archive_words WHERE owner = $1 AND after_pos < $2
+                   ORDER BY after_pos DESC LIMIT 1) w WHERE last_pos >= $2 AND hashes IS DISTINCT FROM ''";
+        let block = sqlx::query(sql).bind(owner.0).bind(pos.0);
+        let Some(block) = lease.optional(block).await? else {
+            continue;
+        };
+        let (after_pos, last_pos): (i64, i64) = (get(&block, 0)?, get(&block, 1)?);
+        // These rows have fitted into the block before.
+        let rows = read(&mut lease, owner, (after_pos, last_pos), true).await?;
+        let sql = "UPDATE archive_words SET hashes = $3 WHERE owner = $1 AND after_pos = $2";
+        let update = sqlx::query(sql).bind(owner.0).bind(after_pos);
+        lease.write(update.bind(encode(after_pos, &rows))).await?;
+        rebuilt = (owner.0, last_pos);
+    }
+    Ok(())
+}
+
+/// The positions and words of the first rows in a range, as many as one block takes.
+async fn read(
+    lease: &mut Lease,
+    owner: AccountId,
+    (after_pos, last_pos): (i64, i64),
+    needs_words: bool,
+) -> Result<Vec<(i64, Option<String>)>, Error> {
+    let sql = "SELECT pos, words FROM (SELECT pos, words, size, sum(size) OVER (ORDER BY pos ROWS UNBOUNDED PRECEDING) AS total
+               FROM (SELECT pos, words, coalesce(octet_length(words), 0) AS size FROM archive
+               WHERE owner = $1 AND pos > $2 AND pos <= $3 AND (words IS NOT NULL OR NOT $4) ORDER BY pos LIMIT $5) r) s
+               WHERE total - size < $6 ORDER BY pos";
+    let statement = sqlx::query(sql)
+        .bind(owner.0)
+        .bind(after_pos)
+        .bind(last_pos)
+        .bind(needs_words)
+        .bind(BLOCK_ROWS_MAX)
+        .bind(BLOCK_BYTES_MAX);
+    let rows = lease.all(statement).await?;
+    let row = |row| Ok((get(row, 0)?, get(row, 1)?));
+    rows.iter().map(row).collect()
+}
+
+/// Removes the hashes of rows that retention has deleted, up to this position, because they reveal words.
+pub(super) async fn forget(lease: &mut Lease, owner: AccountId, up_to: i64) -> Result<(), Error> {
+    for sql in [
+        "DELETE FROM archive_words w WHERE owner = $1 AND after_pos < $2
+         AND after_pos < (SELECT max(after_pos) FROM archive_words WHERE owner = $1)
+         AND coalesce((SELECT min(pos) FROM archive a WHERE a.owner = $1 AND a.pos > w.after_pos) > w.last_pos, true)",
+        "UPDATE archive_words SET hashes = NULL WHERE owner = $1 AND after_pos < $2 AND hashes <> ''",
+    ] {
+        lease
+            .execute(sqlx::query(sql).bind(owner.0).bind(up_to))
+            .await?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_block_leads_to_the_rows_that_have_all_words() {
+        let far = 1 << 51;
+        let row = |pos, words: &str| (pos, Some(words.to_owned()));
+        let many = "word ".repeat(200) + "red";
+        let rows = [row(8, "a red"), (9, None), row(10, "a"), row(far, &many)];
+        let block = encode(7, &rows);
+        assert_eq!(block[..4], [1, 2, 0xcd, 0x20], "the stored format");
+        assert_eq!(candidates(7, &block, &[hash("red")]).unwrap(), [8, far]);
+        let both = [hash("red"), hash("a")];
+        assert_eq!(candidates(7, &block, &both).unwrap(), [8]);
+        assert_eq!(candidates(7, &block[..block.len() - 1], &both), None);
+    }
+}

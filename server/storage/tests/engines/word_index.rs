@@ -1,0 +1,89 @@
+//! PostgreSQL's search index of compact rows, and what backups make of both.
+
+use eider_storage::{ArchiveFilter, Commit, Config, PostgresConfig, SqliteConfig};
+
+use crate::conformance::archive::{BOB, backward, forward};
+use crate::conformance::compact::{check_searches, delete_up_to, fill};
+use crate::conformance::{ARCHIVED, account, at, bury, message, row};
+use crate::server::Postgres;
+use crate::sqlite::Directory;
+use crate::waiting::until;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_index_forgets_deleted_words_and_survives_a_restore() {
+    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    let config = |name| Config::Postgres(PostgresConfig::new(server.database(name).unwrap()));
+    let s = eider_storage::open(&config("eider")).await.unwrap();
+    let alice = account(&s, "alice").await;
+    fill(&s, alice).await;
+    let sql = |sql: &str| server.sql("eider", sql).expect("reads");
+    assert_eq!(sql("SELECT count(*) FROM message"), "100");
+    let blocks = || {
+        sql(
+            "SELECT string_agg(last_pos || ':' || (hashes IS NOT NULL), ' ' ORDER BY last_pos) FROM archive_words",
+        )
+    };
+    let indexed = "0:true 256:true 512:true 768:true 1024:true";
+    until("the rows are indexed", async || blocks() == indexed).await;
+    check_searches(&s, alice, |_| true).await;
+
+    let size = || sql("SELECT length(hashes) FROM archive_words WHERE last_pos = 768");
+    let before: usize = size().parse().unwrap();
+    bury(&s, alice, 603).await;
+    // The row's three hashes, their number and its distance.
+    let after = (before - 8).to_string();
+    until("the block is rewritten", async || size() == after).await;
+    delete_up_to(&s, alice, 330).await;
+    assert_eq!(blocks(), "512:false 768:true 1024:true");
+    let is_left = |pos: i64| pos > 330 && pos != 603;
+    check_searches(&s, alice, is_left).await;
+
+    let directory = Directory::new();
+    let backup = directory.file("backup");
+    s.backup(&backup, &|_, _| {}).await.unwrap();
+    let sqlite = Config::Sqlite(SqliteConfig::new(directory.file("restored")));
+    for to in [sqlite, config("restored")] {
+        let restored = eider_storage::restore(&backup, &to, &|_, _| {}).await;
+        restored.expect("restores");
+        let restored = eider_storage::open(&to).await.unwrap();
+        check_searches(&restored, alice, is_left).await;
+        restored.close().await;
+    }
+
+    s.account_remove(alice, &[]).await.unwrap();
+    while s.sweep(at(0)).await.unwrap() > 0 {}
+    assert_eq!(blocks(), "");
+    s.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_search_continues_through_more_blocks_than_one_statement_reads() {
+    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    let config = Config::Postgres(PostgresConfig::new(server.database("eider").unwrap()));
+    let s = eider_storage::open(&config).await.unwrap();
+    let alice = account(&s, "alice").await;
+    let commit = Commit {
+        is_compact: true,
+        messages: vec![message("word")],
+        rows: vec![row(alice, 0, BOB, ARCHIVED, at(0)); 100],
+        ..Commit::default()
+    };
+    s.archive_commit(commit).await.unwrap();
+    let blocks =
+        "INSERT INTO archive_words SELECT owner, pos - 1, pos, NULL FROM archive WHERE pos <= 96";
+    server.sql("eider", blocks).expect("writes");
+    let filter = ArchiveFilter {
+        text: Some("word".into()),
+        ..ArchiveFilter::default()
+    };
+    for (request, all) in [
+        (forward(None, 200), 1..=100),
+        (forward(Some(5), 70), 6..=75),
+        (backward(None, 200), 1..=100),
+        (backward(Some(99), 70), 29..=98),
+    ] {
+        let page = s.archive_query(alice, &filter, &request).await.unwrap();
+        assert!(page.rows.iter().map(|row| row.pos.0).eq(all));
+    }
+    s.close().await;
+}
