@@ -10,7 +10,8 @@ use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 
 use super::saved::{Saved, SavedDelivery};
-use crate::cluster::peers::messages::MirrorNews;
+use crate::cluster::peers::Repeats;
+use crate::cluster::peers::messages::{MirrorNews, MirrorShared};
 use crate::cluster::slots::{Run, Slot, Slots};
 
 /// A copy of one session, which covers everything that its client has received.
@@ -74,8 +75,22 @@ impl Mirror {
     }
 }
 
-/// The mirrors from one run of another member, by session key.
-type OfRun = HashMap<u64, Box<Mirror>, RandomState>;
+/// The mirrors from one run of another member.
+#[derive(Default)]
+struct OfRun {
+    by_key: HashMap<u64, Box<Mirror>, RandomState>,
+    repeats: Repeats,
+}
+
+impl OfRun {
+    fn take(&mut self, news: MirrorNews) -> bool {
+        if news.is_whole {
+            self.by_key.insert(news.key, Box::default());
+        }
+        let mirror = self.by_key.get_mut(&news.key);
+        mirror.map(|mirror| mirror.take(news)).is_some()
+    }
+}
 
 /// All mirrors on this member, grouped by the run that has the real sessions.
 #[derive(Default)]
@@ -84,19 +99,24 @@ pub struct Mirrors(Mutex<HashMap<Run, OfRun>>);
 impl Mirrors {
     /// Applies an update to a session of that run. Returns false if it is a partial update for an unknown mirror.
     pub fn take(&self, run: Run, news: MirrorNews) -> bool {
-        let mut all = self.0.lock();
+        self.0.lock().entry(run).or_default().take(news)
+    }
+
+    /// Like [`Mirrors::take`]. An update that repeats an unknown stanza removes its mirror, which would be incomplete.
+    pub fn take_shared(&self, run: Run, shared: MirrorShared) -> bool {
+        let (mut all, key) = (self.0.lock(), shared.news.key);
         let mirrors = all.entry(run).or_default();
-        if news.is_whole {
-            mirrors.insert(news.key, Box::default());
-        }
-        let mirror = mirrors.get_mut(&news.key);
-        mirror.map(|mirror| mirror.take(news)).is_some()
+        let Some(news) = mirrors.repeats.unpack(shared) else {
+            mirrors.by_key.remove(&key);
+            return false;
+        };
+        mirrors.take(news)
     }
 
     /// Removes a mirror, because its session has ended or is now mirrored on another member.
     pub fn remove(&self, run: Run, key: u64) {
         if let Some(mirrors) = self.0.lock().get_mut(&run) {
-            mirrors.remove(&key);
+            mirrors.by_key.remove(&key);
         }
     }
 
@@ -115,7 +135,7 @@ impl Mirrors {
         let is_wanted =
             |_: &u64, one: &mut Box<Mirror>| one.slot.is_some_and(|slot| slots.contains(&slot));
         for (_, mirrors) in all.iter_mut().filter(|(run, _)| is_dead(**run)) {
-            taken.extend(mirrors.extract_if(is_wanted));
+            taken.extend(mirrors.by_key.extract_if(is_wanted));
         }
         // Convert them outside the lock, because live sessions are waiting for their mirror updates.
         taken.into_iter().filter_map(|(_, mirror)| mirror.saved())
@@ -123,6 +143,6 @@ impl Mirrors {
 
     /// The number of mirrors.
     pub fn count(&self) -> usize {
-        self.0.lock().values().map(HashMap::len).sum()
+        self.0.lock().values().map(|run| run.by_key.len()).sum()
     }
 }

@@ -11,8 +11,8 @@ use tokio::time::Instant;
 
 use super::Session;
 use crate::c2s::saved::{self, Orphaned, Saved};
-use crate::cluster::peers::Heir;
 use crate::cluster::peers::messages::{self, MirrorNews};
+use crate::cluster::peers::{Haste, Heir};
 use crate::cluster::slots::{NOBODY, Run, Slot};
 use crate::sessions::mailbox::Missed;
 
@@ -167,12 +167,10 @@ impl Session {
         let Some(news) = self.mirror_news(is_whole) else {
             return false;
         };
-        let news = messages::Mirror { news };
-        let peers = &self.parts.sessions.peers;
-        if !waits {
-            peers.tell_run(heir, &news);
-        } else if let Some(mirrored) = self.mirrored.as_mut() {
-            mirrored.awaited = Some(Box::pin(peers.ask_promptly(heir, &news)));
+        let haste = if waits { Haste::Awaited } else { Haste::Now };
+        let awaited = self.parts.sessions.peers.update_mirror(heir, news, haste);
+        if let Some(mirrored) = self.mirrored.as_mut() {
+            mirrored.awaited = awaited;
         }
         waits
     }
@@ -187,7 +185,7 @@ impl Session {
         let mirrored = self.mirrored.as_mut()?;
         mirrored.is_confirmed = was_confirmed && is_counted && mirrored.version == version;
         let peers = &self.parts.sessions.peers;
-        peers.tell_run_soon(heir, &messages::Mirror { news });
+        peers.update_mirror(heir, news, Haste::Soon);
         Some(())
     }
 

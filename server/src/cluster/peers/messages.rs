@@ -343,6 +343,9 @@ protocol::messages! {
 
     /// Asks for the recent traffic between members that a run has counted, by host.
     61 => HostTraffic {} -> Json<BTreeMap<String, payload::HostRates>>;
+
+    /// Like [`Mirror`], with a serial number for each stanza that may be repeated. An empty stanza is the one with its number.
+    64 => MirrorShared { news: MirrorNews, serials: Vec<Option<u64>> } -> ();
 }
 
 /// Encodes a message or a reply with postcard.

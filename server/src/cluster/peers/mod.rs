@@ -14,9 +14,11 @@ mod open_slots;
 pub mod payload;
 mod protocol;
 mod receiving;
+mod repeats;
 mod reply;
 mod slot_changes;
 mod slot_queues;
+mod successors;
 #[cfg(test)]
 mod tests;
 mod traffic;
@@ -44,9 +46,11 @@ pub use channel::Pipe;
 pub use open_slots::Stay;
 pub use protocol::{Encode, Handle, PeerMessage};
 pub use receiving::{Arrival, Push, Receipt, Source, Taker};
+pub use repeats::Repeats;
 pub use reply::{ReplyKind, Verdict};
+pub use successors::{Haste, Heir};
 
-use crate::cluster::slots::{NOBODY, Run, Slot, View};
+use crate::cluster::slots::{Run, Slot, View};
 use crate::config::ConfigWatch;
 use crate::destination::{Destination, is_served};
 use crate::metrics::Metrics;
@@ -79,6 +83,8 @@ pub type Connect = Box<dyn Fn(Run) -> Option<Box<dyn Pipe>> + Send + Sync>;
 struct Peer {
     channel: Arc<Channel>,
     reading: tokio::sync::Mutex<Reading>,
+    /// The stanzas that its mirrors got last.
+    repeats: Mutex<Repeats>,
     /// Requests for slots that the peer already sees at this run, held until this run's view catches up.
     early: Mutex<HashMap<Slot, VecDeque<Ask>, RandomState>>,
 }
@@ -187,19 +193,6 @@ pub async fn handled<K>(answers: impl IntoIterator<Item = Answer<K>>) {
         };
         let _ = timeout(SHORT_TIMEOUT, all).await;
     }
-}
-
-/// A slot's successor, which takes it over if this run fails, and how well it can be reached.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Heir {
-    /// The slot has no successor.
-    Nobody,
-    /// Nothing can be sent to it now.
-    Unreached,
-    /// Messages will arrive, but the caller should not wait for them.
-    Slow(Run),
-    /// It answers promptly.
-    Prompt(Run),
 }
 
 /// A handle for pushing stanzas to the mailboxes of sessions on another run.
@@ -458,13 +451,6 @@ impl Peers {
         }
     }
 
-    /// Like [`Peers::tell_run`], but the link may hold the message back briefly.
-    pub fn tell_run_soon(&self, run: Run, message: &dyn Encode) {
-        if let Some(channel) = self.channel(run) {
-            channel.send_soon(&Frame::Tell(0, message.encode()));
-        }
-    }
-
     /// Sends a message to a run, and returns the receiver of its reply.
     fn ask_run(&self, run: Run, message: &dyn Encode) -> oneshot::Receiver<Reply> {
         let (waiter, answer) = reply_channel();
@@ -473,39 +459,6 @@ impl Peers {
             channel.send(&Frame::Tell(number, message.encode()));
         }
         answer
-    }
-
-    /// Sends a message to a run, and waits briefly for the reply. After a timeout, the run counts as slow until it answers
-    /// anything. Returns false if the message failed, and true if it was acknowledged or timed out.
-    pub fn ask_promptly(
-        &self,
-        run: Run,
-        message: &dyn PeerMessage<Reply = ()>,
-    ) -> impl Future<Output = bool> + use<> {
-        let (answer, channel) = (self.ask_run(run, message), self.channel(run));
-        async move {
-            let reply = timeout(SHORT_TIMEOUT, answer).await;
-            if let Some(channel) = channel.filter(|_| reply.is_err()) {
-                channel.is_slow.store(true, Ordering::Relaxed);
-            }
-            matches!(reply, Ok(Ok(Reply::Done)) | Err(_))
-        }
-    }
-
-    /// The run that takes over a slot if this run fails.
-    pub fn heir(&self, slot: Slot) -> Heir {
-        let Some(shared) = &self.0 else {
-            return Heir::Nobody;
-        };
-        let run = shared.view.borrow().heir(slot);
-        if run == shared.own || run == NOBODY {
-            return Heir::Nobody;
-        }
-        match shared.channel(run).filter(|channel| !channel.is_full()) {
-            Some(channel) if channel.is_prompt() => Heir::Prompt(run),
-            Some(_) => Heir::Slow(run),
-            None => Heir::Unreached,
-        }
     }
 
     /// If this run took over slots from a dead run so recently that messages for them may still be repeated: the earliest time at

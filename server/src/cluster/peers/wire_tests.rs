@@ -431,6 +431,10 @@ fn sessions(lines: &mut Lines) {
         key: 300,
     });
     lines.acked(messages::Mirror { news: news() });
+    lines.acked(messages::MirrorShared {
+        news: news(),
+        serials: vec![Some(7)],
+    });
     lines.acked(messages::Unmirror { key: 300 });
     lines.acked(messages::Reopened {
         slots: [slot(1), slot(300)].into(),

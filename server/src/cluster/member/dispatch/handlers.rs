@@ -420,6 +420,14 @@ impl Handle<Dispatcher> for messages::Mirror {
     }
 }
 
+impl Handle<Dispatcher> for messages::MirrorShared {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        if home.mirrors.take_shared(source.run, self) {
+            receipt.done();
+        }
+    }
+}
+
 impl Handle<Dispatcher> for messages::Unmirror {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         home.mirrors.remove(source.run, self.key);

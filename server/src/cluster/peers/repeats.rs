@@ -1,0 +1,95 @@
+//! Sends a stanza to a successor once, although the mirrors of many sessions get it.
+//!
+//! Both ends of a channel remember the last stanzas by serial number. An update names a stanza that it repeats by that number.
+
+use super::messages::{MirrorNews, MirrorShared};
+
+/// The number of stanzas that each end remembers.
+const CELLS: usize = 64;
+/// Larger stanzas are always sent whole.
+const STANZA_BYTES: usize = 32 * 1024;
+
+/// The stanzas that were last sent from one run to another, each with its serial number.
+#[derive(Default)]
+pub struct Repeats {
+    cells: Vec<(u64, Box<str>)>,
+    last: u64,
+}
+
+impl Repeats {
+    /// Leaves out the stanzas that the receiver has. The results must be sent in the order of the calls.
+    pub fn pack(&mut self, mut news: MirrorNews) -> MirrorShared {
+        let mut serials = Vec::with_capacity(news.sent.len());
+        for (stanza, debt, _) in &mut news.sent {
+            // A message with a delivery debt is for one account only.
+            let may_repeat = debt.is_none() && (1..=STANZA_BYTES).contains(&stanza.len());
+            serials.push(may_repeat.then(|| self.serial(stanza)));
+        }
+        MirrorShared { news, serials }
+    }
+
+    fn serial(&mut self, stanza: &mut String) -> u64 {
+        let mut newest_first = (1..=self.last).rev().take(CELLS);
+        if let Some(serial) = newest_first.find(|serial| self.get(*serial) == Some(stanza.as_str()))
+        {
+            stanza.clear();
+            return serial;
+        }
+        self.last += 1;
+        self.set(self.last, stanza);
+        self.last
+    }
+
+    /// Restores the stanzas that were left out. `None` if one is unknown.
+    pub fn unpack(&mut self, shared: MirrorShared) -> Option<MirrorNews> {
+        let MirrorShared { mut news, serials } = shared;
+        for ((stanza, ..), serial) in news.sent.iter_mut().zip(serials) {
+            match serial {
+                Some(serial) if stanza.is_empty() => *stanza = self.get(serial)?.to_owned(),
+                Some(serial) => self.set(serial, stanza),
+                None => {}
+            }
+        }
+        Some(news)
+    }
+
+    fn get(&self, serial: u64) -> Option<&str> {
+        let (held, stanza) = self.cells.get(serial as usize % CELLS)?;
+        (*held == serial).then_some(&**stanza)
+    }
+
+    fn set(&mut self, serial: u64, stanza: &str) {
+        self.cells.resize_with(CELLS, Default::default);
+        self.cells[serial as usize % CELLS] = (serial, stanza.into());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn news(numbers: impl IntoIterator<Item = usize>) -> MirrorNews {
+        let stanza = |number| (format!("<message id='{number}'/>"), None, true);
+        MirrorNews {
+            sent: numbers.into_iter().map(stanza).collect(),
+            ..MirrorNews::default()
+        }
+    }
+
+    #[test]
+    fn a_stanza_is_sent_again_only_after_it_was_forgotten() {
+        let (mut sender, mut receiver) = (Repeats::default(), Repeats::default());
+        let mut sent_whole = |news: MirrorNews| {
+            let packed = sender.pack(news.clone());
+            let whole = packed.news.sent.iter().filter(|one| !one.0.is_empty());
+            let whole = whole.count();
+            assert_eq!(receiver.unpack(packed).unwrap().sent, news.sent);
+            whole
+        };
+        assert_eq!(sent_whole(news([0, 1, 0])), 2);
+        assert_eq!(sent_whole(news([1, 0])), 0);
+        assert_eq!(sent_whole(news(0..=CELLS)), CELLS - 1);
+        assert_eq!(sent_whole(news([1, 0, 1])), 2);
+        assert!(Repeats::default().unpack(sender.pack(news([1]))).is_none());
+    }
+}
