@@ -63,6 +63,14 @@ fn joined(table: &str, alias: &str, by_jid: bool) -> String {
     }
 }
 
+/// The condition that a column equals a parameter if that is given. With `?3 IS NULL OR`, SQLite would not use an index.
+fn equals(column: &str, parameter: &str, value: Option<&str>) -> String {
+    match value {
+        Some(_) => format!("{column} = {parameter}"),
+        None => format!("{parameter} IS NULL"),
+    }
+}
+
 #[async_trait]
 impl Pubsub for Sqlite {
     async fn pubsub_create(
@@ -498,9 +506,10 @@ impl Pubsub for Sqlite {
         );
         let sql = format!(
             "SELECT {SUBSCRIPTION} FROM {}
-             WHERE n.service = ?1 AND (?2 IS NULL OR n.node = ?2) AND (?3 IS NULL OR s.jid = ?3)
-             ORDER BY n.node, s.jid, s.subid",
-            joined("pubsub_subscription s", "s", jid.is_some())
+             WHERE n.service = ?1 AND {} AND {} ORDER BY n.node, s.jid, s.subid",
+            joined("pubsub_subscription s", "s", jid.is_some()),
+            equals("n.node", "?2", node.as_deref()),
+            equals("s.jid", "?3", jid.as_deref())
         );
         self.read(move |c| all(c, &sql, params![service, node, jid], relation))
             .await
@@ -566,9 +575,10 @@ impl Pubsub for Sqlite {
         );
         let sql = format!(
             "SELECT n.node, a.jid, '', a.state, a.options, NULL FROM {}
-             WHERE n.service = ?1 AND (?2 IS NULL OR n.node = ?2) AND (?3 IS NULL OR a.jid = ?3)
-             ORDER BY n.node, a.jid",
-            joined("pubsub_affiliation a", "a", jid.is_some())
+             WHERE n.service = ?1 AND {} AND {} ORDER BY n.node, a.jid",
+            joined("pubsub_affiliation a", "a", jid.is_some()),
+            equals("n.node", "?2", node.as_deref()),
+            equals("a.jid", "?3", jid.as_deref())
         );
         self.read(move |c| all(c, &sql, params![service, node, jid], relation))
             .await
