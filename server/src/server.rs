@@ -312,6 +312,7 @@ impl Begun {
             hooks: core.parts.sessions.hooks.clone(),
             actor: core.parts.router.clone(),
             rooms: core.parts.router.rooms().clone(),
+            pubsub: core.parts.router.pubsub().clone(),
             stanza_ids: core.parts.stanza_ids.clone(),
             remote_domains: core.dispatcher.remote_domains.clone(),
             attempts: attempts.clone(),

@@ -11,7 +11,7 @@ pub struct ClusterStatus {
     pub cluster: String,
     /// The member that is asked.
     pub member: String,
-    /// The keeper: it serves components, pubsub services and all slots that are not spread. `None`: nobody now.
+    /// The keeper: it serves components and all slots that are not spread. `None`: nobody now.
     pub home: Option<String>,
     /// Who leads; `None`: nobody that is known.
     pub leader: Option<String>,

@@ -31,6 +31,7 @@ use crate::hooks::Hooks;
 use crate::lifecycle::Lifecycle;
 use crate::metrics::Metrics;
 use crate::muc::Rooms;
+use crate::pubsub::service::PubsubServices;
 use crate::s2s::Federation;
 use crate::services::acting::Actor;
 use crate::tls::TlsContext;
@@ -56,6 +57,8 @@ pub struct Live {
     pub actor: Arc<dyn Actor>,
     /// Its group chats.
     pub rooms: Rooms,
+    /// Its pubsub services.
+    pub pubsub: PubsubServices,
     /// Decodes its stanza-ids.
     pub stanza_ids: Arc<StanzaIds>,
     /// Sends its requests to other servers.

@@ -38,9 +38,9 @@ pub enum Cluster {
         /// The member's ID from `eider cluster status`; by default, this member
         member: Option<String>,
     },
-    /// Show which member is the home of an account, a room or a remote domain
+    /// Show which member is the home of an account, a room, a pubsub node or a remote domain
     Home {
-        /// The JIDs of accounts or rooms, remote domains, or hosts with keep_together
+        /// The JIDs of accounts or rooms, nodes as SERVICE/NODE, remote domains, or hosts with keep_together
         #[arg(required = true)]
         names: Vec<String>,
     },
@@ -52,11 +52,11 @@ pub enum Cluster {
     ///
     /// The rates cover the last one to two minutes. A host with keep_together saves the share that stays within the host.
     Traffic,
-    /// Make a member the home of an account, a room or a remote domain
+    /// Make a member the home of an account, a room, a pubsub node or a remote domain
     ///
     /// The whole slot moves, including the other names in it. A host with keep_together moves as a whole.
     Pin {
-        /// The JID of an account or a room, a remote domain, or a host with keep_together
+        /// The JID of an account or a room, a node as SERVICE/NODE, a remote domain, or a host with keep_together
         name: String,
         /// The member's ID from `eider cluster status`
         member: String,

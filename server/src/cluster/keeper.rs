@@ -1,4 +1,4 @@
-//! Elects the keeper: the one run that serves components and pubsub services, runs maintenance, and has all unspread slots.
+//! Elects the keeper: the one run that serves components, runs maintenance, and has all unspread slots.
 //!
 //! Every member follows the keeper record in the Raft store. If there is no keeper, the live runs try to take over one after the
 //! other (`order.rs`), and the previous keeper is fenced first (`takeover.rs`). The election also keeps a link to every other run

@@ -14,6 +14,7 @@ mod failed_logins;
 mod joining;
 mod local_ca;
 mod lost_cluster;
+mod node_placement;
 mod record;
 pub mod recovery;
 mod removal;
@@ -112,6 +113,7 @@ pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
     let (member, streams, bound) = compose(begun, &joined).await?;
     member.answer();
     record::keep(&member, &members, &streams);
+    node_placement::keep(&member);
     let (store, home) = (joined.store.clone(), member.clone());
     let started = async move {
         let election = KeeperElection::start(store, members, joined.run, home.clone());

@@ -1,7 +1,7 @@
 //! Slots, and a member's view of their homes.
 //!
-//! Every account, room and remote domain is hashed to one slot, and every slot has one home. A name moves between members only
-//! together with its slot.
+//! Every account, room, pubsub node and remote domain is hashed to one slot, and every slot has one home. A name moves between
+//! members only together with its slot.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,7 @@ pub struct Slot(u16);
 pub type Slots = BTreeSet<Slot>;
 
 impl Slot {
-    /// The slot for what a cluster has only once: components and pubsub services. It follows the slots for names, and its home is
+    /// The slot for what a cluster has only once, such as components. It follows the slots for names, and its home is
     /// the keeper.
     pub const KEEPER: Slot = Slot(SLOTS as u16);
 

@@ -11,7 +11,7 @@ use eider_xmpp::payload::pubsub::{Change, Error, Request};
 use super::access::{Affiliation, Standing, SubscriptionState};
 use super::config::NodeConfig;
 use super::nodes::default_configuration;
-use super::{Answer, Call, Contact, Engine, Problem};
+use super::{Answer, Call, Contact, Engine, Problem, Queued};
 
 /// Names of nodes and items, in bytes (as for resources, RFC 7622 §3.4).
 const MAX_NAME_BYTES: usize = 1023;
@@ -86,6 +86,18 @@ pub(super) fn checked_name(name: &str) -> Result<(), Problem> {
     Ok(())
 }
 
+fn queued_by(request: &Request) -> Queued {
+    match request {
+        Request::Publish { node, .. } | Request::Retract { node, .. } | Request::Purge { node } => {
+            Queued::At(node.clone())
+        }
+        Request::Create { form: Some(_), .. }
+        | Request::Configure { form: Some(_), .. }
+        | Request::Delete { .. } => Queued::Anywhere,
+        _ => Queued::Nowhere,
+    }
+}
+
 impl From<Error> for Problem {
     fn from(error: Error) -> Self {
         match error {
@@ -101,7 +113,11 @@ impl Engine {
     /// Answers an iq whose payload is `<pubsub/>` in either of its namespaces.
     pub async fn handle(&self, call: &Call<'_>, pubsub: &Element) -> Result<Answer, StanzaError> {
         let answer = match Request::parse(pubsub, call.set) {
-            Ok(request) => self.dispatch(call, request).await,
+            Ok(request) => {
+                let queued = queued_by(&request);
+                let answer = self.dispatch(call, request).await;
+                answer.map(|answer| Answer { queued, ..answer })
+            }
             Err(error) => Err(error.into()),
         };
         answer.map_err(|problem| {

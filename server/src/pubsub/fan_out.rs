@@ -4,7 +4,7 @@
 //! again for each subscriber, and a subscription that is no longer allowed is removed.
 
 use async_trait::async_trait;
-use eider_storage::{PubsubEvent, PubsubRelation, Timestamp};
+use eider_storage::{PubsubEvent, PubsubRelation, PubsubUntold, Timestamp};
 use eider_xmpp::datetime;
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
@@ -16,11 +16,11 @@ use parking_lot::Mutex;
 
 use super::access::{Affiliation, Standing, SubscriptionState};
 use super::config::{Amount, NodeConfig, NotificationType};
-use super::recipients::{PAGE, Recipient, Subject};
+use super::recipients::{Addressee, PAGE, Recipient, Subject};
 use super::subscriptions::{Options, has_ended, state_message};
 use super::{Engine, Problem};
 
-/// Messages under way at once: those that are owed wait for their commit together.
+/// Subscribers that are checked at once, so that changes of their subscriptions share commits.
 const AT_ONCE: usize = 256;
 /// How often it is tried to tell a subscriber. As long as the database is away none of that counts.
 const TRIES: usize = 600;
@@ -28,11 +28,11 @@ const TRIES: usize = 600;
 /// Brings messages to subscribers.
 #[async_trait]
 pub trait Carrier: Send + Sync {
-    /// Brings a message without `to` to a subscriber, `only_there`: where it is available. Done once it is stored or given
-    /// up; false where it cannot be taken now, and may be later.
-    async fn carry(&self, to: &Jid, message: &Stanza, only_there: bool) -> bool;
+    /// Delivers a message without `to` to subscribers, with `only_there` only to those who are online. Completes when each copy
+    /// is stored, delivered or given up. Returns the indices of those whose copy cannot be accepted now, but may be later.
+    async fn carry(&self, to: &[Addressee], message: &Stanza, only_there: bool) -> Vec<usize>;
 
-    /// Waits before another try; false where there is none, because the server stops.
+    /// Waits before another try; false where there is none, because the server stops or the node moves.
     async fn pause(&self) -> bool;
 
     /// Who may do all that owners may, at this service.
@@ -71,21 +71,46 @@ struct Event<'a> {
     is_of_items: bool,
     /// The node is deleted.
     is_end: bool,
+    /// A subscriber without an affiliation keeps its subscription, whoever it is.
+    admits_all: bool,
     now: Timestamp,
 }
 
+impl Event<'_> {
+    /// Whether a subscriber needs no check of its own, as is true for most: it has one ordinary subscription to the node itself.
+    fn is_plain(&self, own: &[Recipient], jid: &Jid) -> bool {
+        let [only] = own else { return false };
+        let subscription = &only.subscription;
+        self.admits_all
+            && only.steps == 0
+            && subscription.state == SubscriptionState::Subscribed.as_str()
+            && subscription.options.is_empty()
+            && !has_ended(subscription, self.now)
+            && !self.subject.affiliations.contains_key(jid.bare_str())
+    }
+}
+
+/// The value of [`Event::admits_all`] for a node.
+fn admits_all(config: &NodeConfig) -> bool {
+    let subscription = SubscriptionState::Subscribed;
+    let stranger = Standing {
+        subscription,
+        ..Standing::stranger()
+    };
+    !config.asks_roster() && stranger.settles(config, subscription) == subscription
+}
+
 impl Engine {
-    /// Nodes whose subscribers are still to be told something, some of them more than once: those that follow the node `after`,
-    /// then from the first on.
+    /// The nodes with pending notifications whose numbers are above `after`.
     ///
     /// # Errors
     /// Storage's.
-    pub async fn untold(&self, after: i64, most: u32) -> Result<Vec<i64>, eider_storage::Error> {
-        let mut found = self.storage.pubsub_untold(after, most).await?;
-        if found.len() < most as usize {
-            found.extend(self.storage.pubsub_untold(0, most).await?);
-        }
-        Ok(found)
+    pub async fn untold(
+        &self,
+        after: i64,
+        most: u32,
+    ) -> Result<Vec<PubsubUntold>, eider_storage::Error> {
+        self.storage.pubsub_untold(after, most).await
     }
 
     /// Tells the next page of a node's subscribers; false where all of them know everything, or the server stops.
@@ -116,6 +141,7 @@ impl Engine {
         subject.owners.extend(admins.iter().cloned());
         let says = |names: &[&str]| message.as_ref().is_some_and(|message| says(message, names));
         let what = Event {
+            admits_all: admits_all(&subject.config),
             subject,
             admins,
             is_of_items: says(&["items", "purge"]),
@@ -148,16 +174,8 @@ impl Engine {
         let mut left: Vec<&'p [Recipient]> = page.chunk_by(|a, b| a.jid() == b.jid()).collect();
         let mut tries = 0;
         while tries < TRIES {
-            let failed = Mutex::new(Vec::new());
-            let untold = &failed;
-            stream::iter(left)
-                .for_each_concurrent(AT_ONCE, |own| async move {
-                    if !self.is_told(what, own, carrier, token).await {
-                        untold.lock().push(own);
-                    }
-                })
-                .await;
-            left = failed.into_inner();
+            let failed = self.tell_once(what, &left, carrier, token).await;
+            left = failed.into_iter().map(|index| left[index]).collect();
             if left.is_empty() {
                 return None;
             }
@@ -185,42 +203,69 @@ impl Engine {
         same.await.is_ok()
     }
 
-    /// Tells one JID; false where that is worth another try.
-    async fn is_told(
+    /// Notifies these subscribers, each given by its subscriptions. Returns the indices of those that are worth another try.
+    async fn tell_once(
         &self,
         what: &Event<'_>,
-        own: &[Recipient],
+        subscribers: &[&[Recipient]],
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
-    ) -> bool {
-        match self.tell_one(what, own, carrier, token).await {
-            Ok(is_told) => is_told,
-            Err(Problem::Storage(error)) if error.is_transient() => false,
-            Err(error) => {
-                tracing::warn!(service = what.event.service, %error, "cannot notify a pubsub subscriber; skipping it");
-                true
+    ) -> Vec<usize> {
+        let (mut to, mut indices) = (Vec::with_capacity(subscribers.len()), Vec::new());
+        let (mut unchecked, mut failed) = (Vec::new(), Vec::new());
+        for (index, own) in subscribers.iter().enumerate() {
+            match Jid::parse(own[0].jid()) {
+                Ok(jid) if what.is_plain(own, &jid) => {
+                    to.push(Addressee::new(jid));
+                    indices.push(index);
+                }
+                Ok(jid) => unchecked.push((index, jid)),
+                Err(_) => {}
             }
         }
+        let outcomes = Mutex::new(Vec::new());
+        let checked = &outcomes;
+        stream::iter(unchecked)
+            .for_each_concurrent(AT_ONCE, |(index, jid)| async move {
+                let outcome = self.check(what, subscribers[index], jid, carrier, token);
+                let outcome = outcome.await;
+                checked.lock().push((index, outcome));
+            })
+            .await;
+        for (index, outcome) in outcomes.into_inner() {
+            match outcome {
+                Ok(Some(addressee)) => {
+                    to.push(addressee);
+                    indices.push(index);
+                }
+                Ok(None) => {}
+                Err(Problem::Storage(error)) if error.is_transient() => failed.push(index),
+                Err(error) => {
+                    tracing::warn!(service = what.event.service, %error, "cannot notify a pubsub subscriber; skipping it");
+                }
+            }
+        }
+        if let Some(message) = &what.message {
+            let only_there = what.subject.config.presence_based_delivery;
+            let refused = carrier.carry(&to, message, only_there).await;
+            failed.extend(refused.into_iter().map(|at| indices[at]));
+        }
+        failed
     }
 
-    /// Tells one JID, once for all its subscriptions (§6.1.6), as [`Carrier::carry`] does.
-    async fn tell_one(
+    /// Checks the subscriptions of one JID. If any wants the event, the JID gets it once for all of them (§6.1.6).
+    async fn check(
         &self,
         what: &Event<'_>,
         own: &[Recipient],
+        jid: Jid,
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
-    ) -> Result<bool, Problem> {
-        let Ok(jid) = Jid::parse(own[0].jid()) else {
-            return Ok(true);
-        };
+    ) -> Result<Option<Addressee>, Problem> {
         let mut wanted = Vec::new();
         for recipient in own {
             let is_told = match recipient.steps {
-                0 => {
-                    let id = token();
-                    self.settled(what, recipient, &jid, carrier, &id).await?
-                }
+                0 => self.settled(what, recipient, &jid, carrier, token).await?,
                 _ => {
                     self.is_notified_by_collection(what, recipient, &jid.bare())
                         .await?
@@ -228,12 +273,7 @@ impl Engine {
             };
             wanted.extend(is_told.then_some(recipient));
         }
-        let Some(message) = what.message.as_ref().filter(|_| !wanted.is_empty()) else {
-            return Ok(true);
-        };
-        let message = what.subject.said(message, &wanted);
-        let only_there = what.subject.config.presence_based_delivery;
-        Ok(carrier.carry(&jid, &message, only_there).await)
+        Ok((!wanted.is_empty()).then(|| Addressee::by(jid, &wanted)))
     }
 
     /// Gives a subscription to the node itself the state that it has by now; whether the event is told by it.
@@ -243,12 +283,13 @@ impl Engine {
         recipient: &Recipient,
         jid: &Jid,
         carrier: &dyn Carrier,
-        id: &str,
+        token: &(dyn Fn() -> String + Send + Sync),
     ) -> Result<bool, Problem> {
-        let subscription = &recipient.one.subscription;
+        let subscription = &recipient.subscription;
         let state = self.state_of(what, recipient, &jid.bare()).await?;
         if subscription.state != state.as_str() {
-            self.change(what, subscription, state, jid, carrier, id)
+            let id = token();
+            self.change(what, subscription, state, jid, carrier, &id)
                 .await?;
         }
         Ok(match state {
@@ -266,7 +307,7 @@ impl Engine {
         recipient: &Recipient,
         entity: &BareJid,
     ) -> Result<bool, Problem> {
-        let subscription = &recipient.one.subscription;
+        let subscription = &recipient.subscription;
         let options = Options::of(subscription);
         if subscription.state != SubscriptionState::Subscribed.as_str()
             || has_ended(subscription, what.now)
@@ -276,7 +317,7 @@ impl Engine {
             return Ok(false);
         }
         let none = SubscriptionState::None;
-        let standing = self.standing_of(what, recipient, none, entity).await?;
+        let standing = self.standing_of(what, none, entity).await?;
         Ok(standing.may_retrieve(&what.subject.config).is_ok())
     }
 
@@ -287,13 +328,13 @@ impl Engine {
         recipient: &Recipient,
         entity: &BareJid,
     ) -> Result<SubscriptionState, Problem> {
-        let subscription = &recipient.one.subscription;
+        let subscription = &recipient.subscription;
         let state = SubscriptionState::from_word(&subscription.state);
         let state = state.unwrap_or(SubscriptionState::None);
         if has_ended(subscription, what.now) {
             return Ok(SubscriptionState::None);
         }
-        let standing = self.standing_of(what, recipient, state, entity).await?;
+        let standing = self.standing_of(what, state, entity).await?;
         Ok(standing.settles(&what.subject.config, state))
     }
 
@@ -301,7 +342,6 @@ impl Engine {
     async fn standing_of(
         &self,
         what: &Event<'_>,
-        recipient: &Recipient,
         subscription: SubscriptionState,
         entity: &BareJid,
     ) -> Result<Standing, Problem> {
@@ -311,7 +351,8 @@ impl Engine {
         let subject = &what.subject;
         let contact = self.contact_of(&subject.owners, &subject.config, entity);
         let contact = contact.await?;
-        let affiliation = Affiliation::from_word(&recipient.one.affiliation);
+        let affiliation = subject.affiliations.get(entity.as_str());
+        let affiliation = affiliation.and_then(|word| Affiliation::from_word(word));
         Ok(Standing {
             affiliation: affiliation.unwrap_or(Affiliation::None),
             sees_presence: contact.sees_presence,
@@ -338,7 +379,8 @@ impl Engine {
         let changed = self.store_state(&service, node, subscription, state);
         if let Some(changed) = changed.await? {
             let message = Stanza::from_element(&state_message(&service, id, &changed));
-            carrier.carry(jid, &message, true).await;
+            let to = [Addressee::new(jid.clone())];
+            carrier.carry(&to, &message, true).await;
         }
         Ok(())
     }

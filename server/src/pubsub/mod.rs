@@ -43,6 +43,7 @@ pub use fan_out::Carrier;
 pub use form::{NODE as NODE_FIELD, pending_form};
 pub use nodes::farewell;
 use quota::Space;
+pub use recipients::Addressee;
 
 /// A roster contact of an account, as far as pubsub asks.
 #[derive(Debug, Clone)]
@@ -119,6 +120,20 @@ pub struct Answer {
     pub payload: Option<Element>,
     /// What others are told, in order, after the result.
     pub notices: Vec<Notice>,
+    /// Where the request may have stored notifications.
+    pub queued: Queued,
+}
+
+/// The nodes of a standalone service at which a request may have stored notifications.
+#[derive(Debug, Default)]
+pub enum Queued {
+    /// At none.
+    #[default]
+    Nowhere,
+    /// At the node with this name.
+    At(String),
+    /// At any, because collections are notified too.
+    Anywhere,
 }
 
 impl Answer {
@@ -158,6 +173,11 @@ impl Engine {
             publishes: Counter::default(),
             notifications: Counter::default(),
         }
+    }
+
+    /// Tells the engine that other processes publish to the same services, and so use up the same quotas.
+    pub fn share_quotas(&self) {
+        self.space.share();
     }
 
     /// An account's authority over its own nodes, where `from` asks.

@@ -2,25 +2,47 @@
 //! up their sizes for each published item.
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use eider_storage::{Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
 use parking_lot::Mutex;
 
-/// A sum that leaves no room is believed for so long: items may have gone since.
-const FULL_BELIEVED_SECONDS: u64 = 5;
+/// How long a total is trusted if it leaves no room, or if other members add to it.
+const TRUSTED_SECONDS: u64 = 5;
+/// A member of a cluster reads the total again once it has used this fraction of the free space.
+const SHARES: u64 = 16;
 
 /// Bytes of items by service.
 #[derive(Default)]
-pub(super) struct Space(Mutex<HashMap<BareJid, Count>>);
+pub(super) struct Space {
+    counts: Mutex<HashMap<BareJid, Count>>,
+    /// Other members of a cluster publish too.
+    is_shared: AtomicBool,
+}
 
 /// Added up at this time, and what was published since. What was removed since still counts.
 struct Count {
-    bytes: u64,
+    read: u64,
+    added: u64,
     at: Timestamp,
 }
 
+impl Count {
+    fn take(&mut self, bytes: u64, most: u64) -> bool {
+        let fits = self.added.saturating_add(bytes) <= most.saturating_sub(self.read);
+        if fits {
+            self.added += bytes;
+        }
+        fits
+    }
+}
+
 impl Space {
+    pub(super) fn share(&self) {
+        self.is_shared.store(true, Ordering::Relaxed);
+    }
+
     /// Takes room for so many bytes; false where the service has none.
     ///
     /// # Errors
@@ -32,21 +54,33 @@ impl Space {
         (bytes, most): (u64, u64),
         now: Timestamp,
     ) -> Result<bool, eider_storage::Error> {
-        let count = |counts: &mut HashMap<BareJid, Count>| {
-            let count = counts.get_mut(service)?;
-            let fits = count.bytes.saturating_add(bytes) <= most;
-            if fits {
-                count.bytes += bytes;
-            }
-            let is_fresh = count.at > now.minus_seconds(FULL_BELIEVED_SECONDS);
-            (fits || is_fresh).then_some(fits)
-        };
-        if let Some(fits) = count(&mut self.0.lock()) {
+        if let Some(fits) = self.take_counted(service, (bytes, most), now) {
             return Ok(fits);
         }
-        let bytes = storage.pubsub_bytes(service.as_str()).await?;
-        let mut counts = self.0.lock();
-        counts.insert(service.clone(), Count { bytes, at: now });
-        Ok(count(&mut counts).unwrap_or_default())
+        let mut count = Count {
+            read: storage.pubsub_bytes(service.as_str()).await?,
+            added: 0,
+            at: now,
+        };
+        let fits = count.take(bytes, most);
+        self.counts.lock().insert(service.clone(), count);
+        Ok(fits)
+    }
+
+    /// Decides by the running total. `None` if the total must be read first.
+    fn take_counted(
+        &self,
+        service: &BareJid,
+        (bytes, most): (u64, u64),
+        now: Timestamp,
+    ) -> Option<bool> {
+        let mut counts = self.counts.lock();
+        let count = counts.get_mut(service)?;
+        let is_fresh = count.at > now.minus_seconds(TRUSTED_SECONDS);
+        if !count.take(bytes, most) {
+            return is_fresh.then_some(false);
+        }
+        let is_within_share = is_fresh && count.added <= most.saturating_sub(count.read) / SHARES;
+        (is_within_share || !self.is_shared.load(Ordering::Relaxed)).then_some(true)
     }
 }

@@ -6,9 +6,9 @@
 
 use std::collections::HashMap;
 
-use eider_storage::{PubsubEvent, PubsubSubscriber};
+use eider_storage::{PubsubEvent, PubsubRelation};
 use eider_xmpp::element::Element;
-use eider_xmpp::jid::BareJid;
+use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{Fragment, Stanza};
 
@@ -18,22 +18,21 @@ use super::dispatch::Node;
 use super::{Engine, Problem};
 
 /// Subscriptions read at once.
-pub(super) const PAGE: u32 = 500;
+pub(super) const PAGE: u32 = 1_000;
 /// XEP-0131.
 const SHIM: &str = "http://jabber.org/protocol/shim";
 
 /// One subscription by which somebody hears of an event.
 pub(super) struct Recipient {
-    /// With the affiliation to the node that the event is about.
-    pub one: PubsubSubscriber,
-    /// Steps from the subscribed node down to that one.
+    pub subscription: PubsubRelation,
+    /// Steps from the subscribed node down to the one that the event is about.
     pub steps: u32,
 }
 
 impl Recipient {
     /// Whose it is.
     pub fn jid(&self) -> &str {
-        &self.one.subscription.jid
+        &self.subscription.jid
     }
 }
 
@@ -43,8 +42,6 @@ struct Source {
     steps: u32,
     /// Subscriptions that were made before this.
     before: i64,
-    /// What they hear where that is by a collection.
-    message: Option<(String, Stanza)>,
 }
 
 /// What an event is about, and who hears of it.
@@ -52,24 +49,65 @@ pub(super) struct Subject {
     pub config: NodeConfig,
     pub owners: Vec<BareJid>,
     sources: Vec<Source>,
-    /// By bare JID, where subscribers of collections hear of it.
-    affiliations: HashMap<String, String>,
+    /// The affiliations of the node that the event is about, by bare JID.
+    pub affiliations: HashMap<String, String>,
 }
 
-/// §7.1.2.4 and XEP-0248 §5.3.1: by which subscriptions, and by which collections, somebody hears of something.
-fn headers<'a>(
-    subids: impl Iterator<Item = &'a str>,
-    collections: impl Iterator<Item = &'a str>,
-) -> Fragment {
-    let header = |name, text| {
-        Element::new("header", SHIM)
-            .with_attr("name", name)
-            .with_text(text)
-    };
-    let headers = Element::new("headers", SHIM)
-        .with_children(subids.map(|id| header("SubID", id)))
-        .with_children(collections.map(|name| header("Collection", name)));
-    Fragment::new(&headers)
+/// An address that gets a notification, with the headers of its copy (§7.1.2.4 and XEP-0248 §5.3.1).
+#[derive(Debug, Clone)]
+pub struct Addressee {
+    /// The subscribed address.
+    pub jid: Jid,
+    /// The ids of its subscriptions, if it has several.
+    pub subids: Vec<String>,
+    /// The collections through which it is subscribed.
+    pub collections: Vec<String>,
+}
+
+impl Addressee {
+    /// An address whose copy has no headers.
+    pub fn new(jid: Jid) -> Addressee {
+        Addressee {
+            jid,
+            subids: Vec::new(),
+            collections: Vec::new(),
+        }
+    }
+
+    /// An address that is notified because of these subscriptions.
+    pub(super) fn by(jid: Jid, by: &[&Recipient]) -> Addressee {
+        let mut addressee = Addressee::new(jid);
+        for Recipient {
+            subscription,
+            steps,
+        } in by.iter().copied()
+        {
+            if by.len() > 1 {
+                addressee.subids.push(subscription.subid.clone());
+            }
+            if *steps > 0 && addressee.collections.last() != Some(&subscription.node) {
+                addressee.collections.push(subscription.node.clone());
+            }
+        }
+        addressee
+    }
+
+    /// The message with this addressee's headers, still without `to`.
+    pub fn copy_of(&self, message: &Stanza) -> Stanza {
+        if self.subids.is_empty() && self.collections.is_empty() {
+            return message.clone();
+        }
+        let header = |name: &'static str, text: &String| {
+            Element::new("header", SHIM)
+                .with_attr("name", name)
+                .with_text(text.as_str())
+        };
+        let collections = self.collections.iter();
+        let headers = Element::new("headers", SHIM)
+            .with_children(self.subids.iter().map(|id| header("SubID", id)))
+            .with_children(collections.map(|name| header("Collection", name)));
+        message.rewrite().append(&Fragment::new(&headers)).build()
+    }
 }
 
 /// The node that comes into the collection whose event this is, or leaves it.
@@ -92,49 +130,38 @@ impl Engine {
         message: Option<&Stanza>,
     ) -> Result<Option<Subject>, Problem> {
         let mut about = Node::read(event.node.clone())?;
-        let mut found = vec![(about.id, about.name.clone())];
+        let mut found = vec![about.id];
         if about.collection.is_some() && message.is_some() {
-            found.extend(self.storage.pubsub_above(about.id).await?);
+            let above = self.storage.pubsub_above(about.id).await?;
+            found.extend(above.into_iter().map(|(id, _)| id));
         }
+        let mut affiliations: HashMap<_, _> = event.affiliations.iter().cloned().collect();
         let child = message.and_then(child_of);
         let first = u32::from(child.is_some());
         if let Some(name) = child {
-            let child = self.storage.pubsub_node(&event.service, &name).await?;
+            let (service, storage) = (event.service.as_str(), &self.storage);
+            let child = storage.pubsub_node(service, &name).await?;
             let Some(child) = child else { return Ok(None) };
             about = Node::read(child)?;
+            let states = storage.pubsub_affiliations(service, Some(&name), None);
+            let states = states.await?.into_iter();
+            affiliations = states.map(|one| (one.jid, one.state)).collect();
         }
-        let steps = first..;
-        let sources = steps.zip(found).enumerate();
-        let sources = sources.map(|(at, (steps, (node, name)))| Source {
+        let sources = (first..).zip(found).map(|(steps, node)| Source {
             node,
             steps,
-            before: if at == 0 { event.seq } else { i64::MAX },
-            message: message.filter(|_| steps > 0).map(|message| {
-                let header = headers([].into_iter(), [name.as_str()].into_iter());
-                (name, message.rewrite().append(&header).build())
-            }),
+            before: if steps == first { event.seq } else { i64::MAX },
         });
-        let mut subject = Subject {
+        let owners = (affiliations.iter())
+            .filter(|(_, state)| state.as_str() == Affiliation::Owner.as_str())
+            .filter_map(|(jid, _)| BareJid::parse(jid).ok())
+            .collect();
+        Ok(Some(Subject {
             config: about.config,
-            owners: Vec::new(),
+            owners,
             sources: sources.collect(),
-            affiliations: HashMap::new(),
-        };
-        let mut owners = event.owners.clone();
-        if subject.sources.iter().any(|source| source.steps > 0) {
-            let (service, name) = (event.service.as_str(), Some(about.name.as_str()));
-            let found = self
-                .storage
-                .pubsub_affiliations(service, name, None)
-                .await?;
-            let is_owner = |state: &str| state == Affiliation::Owner.as_str();
-            let own = found.iter().filter(|one| is_owner(&one.state));
-            owners = own.map(|one| one.jid.clone()).collect();
-            subject.affiliations = found.into_iter().map(|one| (one.jid, one.state)).collect();
-        }
-        let owners = owners.iter().map(|owner| BareJid::parse(owner));
-        subject.owners = owners.filter_map(Result::ok).collect();
-        Ok(Some(subject))
+            affiliations,
+        }))
     }
 
     /// The next page of who hears of it, in the order of JIDs.
@@ -143,44 +170,18 @@ impl Engine {
         subject: &Subject,
         after: &str,
     ) -> Result<Vec<Recipient>, Problem> {
-        let mut page = Vec::new();
+        let mut page: Vec<Recipient> = Vec::new();
         for source in &subject.sources {
             let found = self
                 .storage
                 .pubsub_subscribers(source.node, source.before, after, PAGE);
-            for mut one in found.await? {
-                if source.steps > 0 {
-                    let (jid, affiliations) = (&one.subscription.jid, &subject.affiliations);
-                    let bare = jid.split('/').next().unwrap_or_default();
-                    one.affiliation = affiliations.get(bare).cloned().unwrap_or_default();
-                }
-                page.push(Recipient {
-                    one,
-                    steps: source.steps,
-                });
-            }
+            page.extend(found.await?.into_iter().map(|subscription| Recipient {
+                subscription,
+                steps: source.steps,
+            }));
         }
         page.sort_by(|a, b| a.jid().cmp(b.jid()));
         page.truncate(PAGE as usize);
         Ok(page)
-    }
-}
-
-impl Subject {
-    /// The message as somebody gets it who hears of it by these subscriptions.
-    pub(super) fn said(&self, message: &Stanza, by: &[&Recipient]) -> Stanza {
-        let collection = |recipient: &&&Recipient| recipient.steps > 0;
-        if let [only] = by {
-            let sources = self.sources.iter().filter(|_| only.steps > 0);
-            let mut messages = sources.filter_map(|source| source.message.as_ref());
-            let found = messages.find(|(name, _)| *name == only.one.subscription.node);
-            return found.map_or(message, |(_, message)| message).clone();
-        }
-        let subids = by.iter().map(|one| one.one.subscription.subid.as_str());
-        let above = by.iter().filter(collection);
-        let mut above: Vec<&str> = above.map(|one| &*one.one.subscription.node).collect();
-        above.dedup();
-        let headers = headers(subids, above.into_iter());
-        message.rewrite().append(&headers).build()
     }
 }

@@ -58,8 +58,7 @@ impl Engine {
         let read = self
             .storage
             .pubsub_subscribers(node, i64::MAX, after, limit);
-        let read = read.await?.into_iter().map(|one| one.subscription);
-        let mut found: Vec<_> = read.collect();
+        let mut found = read.await?;
         let count = found.len();
         let last = found.iter().take(most as usize).next_back();
         let last = last.map(|one| one.jid.clone());

@@ -168,6 +168,9 @@ pub(crate) async fn give_away(
     let peers = &parts.sessions.peers;
     let slot = |handle: &SessionHandle| peers.slot(handle.bare.as_str());
     peers.leave(&slots);
+    // A page of pubsub notifications may have subscribers in these slots, so it must end while they are open.
+    let notifying = parts.router.pubsub().finish_pages(&slots, time_limit).await;
+    slots = &slots - &notifying;
     // The slots must still be open, because these sessions may still send to each other.
     let sessions = sessions_of(parts, &slots);
     let quiet = sessions

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use eider_storage::Timestamp;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -50,11 +51,25 @@ impl Post {
     /// # Errors
     /// Why nobody gets it.
     pub async fn send(&self, stanza: &Stanza, to: &Jid) -> Result<(), StanzaError> {
+        // The last home of its room may have sent it before it died.
+        self.send_again(stanza, to, self.peers.inherited()).await
+    }
+
+    /// Like [`Post::send`]. With `repeated`, a member that has failed may have sent or stored the message since that time.
+    ///
+    /// # Errors
+    /// Why nobody gets it.
+    pub async fn send_again(
+        &self,
+        stanza: &Stanza,
+        to: &Jid,
+        repeated: Option<Timestamp>,
+    ) -> Result<(), StanzaError> {
         let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
         let config = self.config.borrow().clone();
         let destination = Destination::of(&config, to);
-        // The last home of its room may have sent it before it died: then it takes the way on which that is found out.
-        let doubt = doubt_of(None, self.peers.inherited(), stanza);
+        // A possible duplicate takes the path between members, on which duplicates are detected.
+        let doubt = doubt_of(None, repeated, stanza);
         let here = match doubt {
             Some(_) if matches!(destination, Destination::Account(_)) => {
                 Err(self.slot(to, destination))

@@ -104,7 +104,7 @@ pub use pubsub::{
 pub use pubsub_collections::{
     COLLECTION_NODES_MAX, COLLECTIONS_ABOVE_MAX, PubsubCollections, PubsubMove,
 };
-pub use pubsub_events::{PubsubEvent, PubsubEvents, PubsubSubscriber};
+pub use pubsub_events::{PubsubEvent, PubsubEvents, PubsubUntold};
 pub use push::{Push, PushDue, PushRegistration};
 pub use reports::{Report, ReportMark, Reports};
 pub use rooms::{

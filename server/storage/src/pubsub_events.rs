@@ -35,17 +35,19 @@ pub struct PubsubEvent {
     pub service: String,
     /// The node.
     pub node: PubsubNode,
-    /// Bare JIDs.
-    pub owners: Vec<String>,
+    /// The node's affiliations, as bare JID and state, in the order of the JIDs.
+    pub affiliations: Vec<(String, String)>,
 }
 
-/// Who is to be told.
+/// A node with pending notifications.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PubsubSubscriber {
-    /// One of its subscriptions.
-    pub subscription: PubsubRelation,
-    /// The state of its affiliation; empty: none.
-    pub affiliation: String,
+pub struct PubsubUntold {
+    /// The node's number.
+    pub id: i64,
+    /// The domain of its service, also if the node was deleted.
+    pub service: String,
+    /// Its name.
+    pub node: String,
 }
 
 /// Storage of pending pubsub notifications. Nodes are identified by number, because a deleted node may share its name with a new
@@ -54,7 +56,7 @@ pub struct PubsubSubscriber {
 pub trait PubsubEvents {
     /// Nodes with events in the order of their numbers above `after`, at most `limit`. A node whose name another had before
     /// waits until all have heard that that one is gone.
-    async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<i64>, Error>;
+    async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<PubsubUntold>, Error>;
 
     /// The oldest event of a node.
     async fn pubsub_event(&self, node: i64) -> Result<Option<PubsubEvent>, Error>;
@@ -66,7 +68,7 @@ pub trait PubsubEvents {
         seq: i64,
         after: &str,
         limit: u32,
-    ) -> Result<Vec<PubsubSubscriber>, Error>;
+    ) -> Result<Vec<PubsubRelation>, Error>;
 
     /// Notes who has been told: all up to this JID. `None`: everybody; then the event is done, and after the last one a
     /// deleted node goes. It may be noted more than once.

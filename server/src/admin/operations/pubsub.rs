@@ -122,6 +122,9 @@ impl Operation for PubsubDelete {
         let service = pubsub::named(&self.service, &context.config)?;
         let node = self.node;
         let info = pubsub::delete(context.storage(), &service, &node).await?;
+        if let Ok(live) = context.live() {
+            live.pubsub.changed(service.as_str());
+        }
         tracing::info!(%service, node, "pubsub node deleted by command");
         Ok(info)
     }

@@ -181,6 +181,9 @@ impl MemberCommands {
 
     /// A name as it was typed, and its slot.
     fn named(&self, name: &str) -> Result<(String, Slot), Failure> {
+        if let Some(slot) = self.peers.named_node(name) {
+            return Ok((name.to_owned(), slot));
+        }
         let jid = BareJid::parse(name).ok();
         let named = |jid: BareJid| self.peers.named(&jid.to_jid());
         jid.and_then(named).ok_or_else(|| {

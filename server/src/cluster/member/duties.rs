@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::client_streams::{CLIENT, CLIENT_SINCE};
 use super::{EXIT_FENCED, Member, record, requests};
 use crate::cluster::peers::{Peers, Pipe};
-use crate::cluster::slots::{self, Run, Slot, Slots, View};
+use crate::cluster::slots::{self, Run, Slots, View};
 use crate::cluster::{self, KeeperElection, Serving, Standing, Version, WireEnd};
 use crate::server::core::Core;
 use crate::server::{self, Begun, session_transfer};
@@ -229,9 +229,6 @@ impl Member {
         };
         let telling = parts.presence.look_for_left(slots, is_given, takeover);
         tokio::spawn(parts.draining.clone().run_until_cancelled_owned(telling));
-        if slots.contains(&Slot::KEEPER) {
-            parts.router.pubsub().start();
-        }
         Some(())
     }
 }

@@ -97,15 +97,19 @@ pub fn all_avoid_gaps(store: &Store) -> bool {
     all(store).all(|about| about.part.is_some_and(|part| part.avoids_gaps))
 }
 
-/// Returns the function behind `Peers::has_older_member`: whether a member has published a record without [`Part::sasl2`], the
-/// newest flag. It runs for each connection and each push event, so the answer "no" is reused for a moment.
+/// Whether a member has published a record without [`Part::sasl2`], the newest flag.
+pub fn any_is_older(store: &Store) -> bool {
+    !all(store).all(|about| about.part.is_some_and(|part| part.sasl2))
+}
+
+/// Returns the function behind `Peers::has_older_member`, which calls [`any_is_older`].
+/// It runs for each connection and each push event, so the answer "no" is reused for a moment.
 pub fn older_member_check(store: Store) -> impl Fn() -> bool + Send + Sync + 'static {
     let upgraded_at = parking_lot::Mutex::new(None::<Instant>);
     move || {
         let mut upgraded_at = upgraded_at.lock();
         if upgraded_at.is_none_or(|at| at.elapsed() >= LINK_POLL_INTERVAL) {
-            let is_upgraded = all(&store).all(|about| about.part.is_some_and(|part| part.sasl2));
-            *upgraded_at = is_upgraded.then(Instant::now);
+            *upgraded_at = (!any_is_older(&store)).then(Instant::now);
         }
         upgraded_at.is_none()
     }

@@ -344,6 +344,19 @@ protocol::messages! {
     /// Asks for the recent traffic between members that a run has counted, by host.
     61 => HostTraffic {} -> Json<BTreeMap<String, payload::HostRates>>;
 
+    /// A notification of a pubsub service, for the subscribers whose home is the receiving run. The reply lists the indices of
+    /// those whose copy cannot be accepted now.
+    62 => Notices {
+        stanza: Stanza,
+        /// Each address, with the subscription ids and the collections for the headers of its copy.
+        to: Vec<(Jid, Vec<String>, Vec<String>)>,
+        /// It is not stored for subscribers who are offline, whatever its type.
+        only_online: bool,
+    } -> Json<Vec<usize>>, route: |m| Route::by(m.stanza.from());
+
+    /// A pubsub node whose home is the receiving run may have new notifications in the database.
+    63 => NoticesPending {} -> ();
+
     /// Like [`Mirror`], with a serial number for each stanza that may be repeated. An empty stanza is the one with its number.
     64 => MirrorShared { news: MirrorNews, serials: Vec<Option<u64>> } -> ();
 }

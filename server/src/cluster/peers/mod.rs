@@ -10,6 +10,7 @@ mod host_slots;
 mod host_traffic;
 mod lanes;
 pub mod messages;
+mod nodes;
 mod open_slots;
 pub mod payload;
 mod protocol;
@@ -298,7 +299,10 @@ impl Peers {
     fn slot_at(&self, to: &Jid) -> Option<Slot> {
         let shared = self.0.as_ref()?;
         match Destination::of(&shared.config.borrow(), to) {
-            Destination::Component(Component::Pubsub, _) => Some(Slot::KEEPER),
+            // The keeper of an older member learns of a change only by making it.
+            Destination::Component(Component::Pubsub, _) => {
+                self.has_older_member().then_some(Slot::KEEPER)
+            }
             Destination::Account(_) | Destination::Component(Component::Rooms, _) => {
                 to.localpart().map(|_| self.slot(to.bare_str()))
             }

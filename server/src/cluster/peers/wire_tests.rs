@@ -218,6 +218,13 @@ fn presence(lines: &mut Lines) {
         stanza: stanza(),
         is_pep: true,
     });
+    let message = messages::Notices {
+        stanza: stanza(),
+        to: vec![(jid("c@h"), vec!["s".into()], vec!["top".into()])],
+        only_online: true,
+    };
+    lines.add(message, [vec![0]]);
+    lines.acked(messages::NoticesPending {});
     lines.acked(messages::LastItems {
         viewer: bare("b@h"),
         account: bare("a@h"),

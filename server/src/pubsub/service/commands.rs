@@ -66,7 +66,7 @@ impl Shared {
         let this = self.clone();
         request
             .afterwards
-            .set(async move { this.send(answer.notices).await });
+            .set(async move { this.send(answer.notices, false).await });
         reply("completed", &[], None)
     }
 

@@ -1,7 +1,8 @@
 //! XEP-0060: the standalone publish-subscribe service of each host, built on the engine in `pubsub/`.
 //!
-//! `requests` answers IQs and messages, and `commands` the owners' ad-hoc command. `notifier` schedules the nodes that have
-//! pending notifications, and `delivery` delivers those.
+//! `requests` answers IQs and messages, and `commands` the owners' ad-hoc command. `homes` decides which nodes this process
+//! serves, and `notifier` schedules those with pending notifications. `fan_out` divides them among the members, and `delivery`
+//! delivers them.
 
 use eider_xmpp::jid::BareJid;
 
@@ -10,9 +11,12 @@ use crate::xep::pep::token;
 
 mod commands;
 mod delivery;
+mod fan_out;
+mod homes;
 mod notifier;
 mod requests;
 
+pub use homes::NodePlacement;
 pub use requests::{PubsubParts, PubsubServices};
 
 /// What the owners of a stored node call it.

@@ -1,28 +1,37 @@
-//! The background task that sends stored notifications. Each node's events are sent in order, and several nodes are served
-//! concurrently, in turns.
+//! The background task that sends the stored notifications of this process's nodes. Each node's events are sent in order, and
+//! several nodes are served concurrently, in turns.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::JoinSet;
+use eider_storage::PubsubUntold;
+use tokio::sync::watch;
+use tokio::task::{Id, JoinSet};
+use tokio::time::{Instant, sleep_until};
 
+use super::homes::NodePlacement;
 use super::requests::{PubsubServices, Shared};
+use crate::cluster::slots::{Slot, View};
 use crate::xep::pep::token;
 
 /// Nodes whose subscribers are told at once.
 const NODES_AT_ONCE: usize = 16;
 /// Pages that a node has told when the next one has its turn.
 const PAGES_PER_TURN: usize = 4;
+/// The number of nodes that one query lists. A search ends once it has found as many nodes of this process.
+const NODES_PER_QUERY: usize = 4_096;
 /// What a crash has cut off goes on after this time: by then clients are there again to hear it.
 const FIRST_PAUSE: Duration = Duration::from_secs(10);
 /// Before another try where storage fails.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How often pending notifications are checked for if nothing wakes the task.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
+/// The same after a failed query, and on the keeper of older members, which a member that has not noticed them yet does not wake.
+const SHORT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 impl PubsubServices {
-    /// Has subscribers told, until the server stops. To be called once the sessions of the last run are there.
+    /// Has subscribers told, until the server stops. On a single server, call it once the sessions of the last run are restored.
     pub fn start(&self) {
         self.0.tasks.spawn(run(self.0.clone()));
     }
@@ -35,53 +44,140 @@ impl PubsubServices {
     }
 }
 
-async fn run(shared: Arc<Shared>) {
-    let mut pause = FIRST_PAUSE;
-    let (mut busy, mut telling) = (HashMap::new(), JoinSet::new());
-    // Whose turn it was last.
-    let mut last = 0;
-    while !shared.closing.is_cancelled() {
-        // So many that not all of them are busy.
-        let most = 2 * NODES_AT_ONCE as u32;
-        let untold = shared.pep.engine().untold(last, most).await;
-        let untold = untold.unwrap_or_else(|error| {
-            tracing::warn!(%error, "cannot read pending pubsub notifications; will retry");
-            Vec::new()
-        });
-        for node in untold {
-            if busy.len() < NODES_AT_ONCE && !busy.values().any(|other| *other == node) {
-                let task = telling.spawn(tell(shared.clone(), node, pause));
-                busy.insert(task.id(), node);
-                last = node;
+/// The nodes that have pending notifications and their home here.
+#[derive(Default)]
+struct Schedule {
+    /// Those that wait for their turn.
+    due: VecDeque<PubsubUntold>,
+    /// Those that have their turn, by task.
+    busy: HashMap<Id, i64>,
+    telling: JoinSet<()>,
+    /// Those that a crash has interrupted, with the time at which they continue.
+    paused: HashMap<i64, Instant>,
+    /// The next search continues after the node with this number.
+    after: i64,
+    /// The view at the last search. On a single server it is empty.
+    searched: Option<Arc<View>>,
+}
+
+impl Schedule {
+    /// Starts the turns of due nodes. Returns whether there is room for more.
+    fn start_turns(&mut self, shared: &Arc<Shared>) -> bool {
+        while self.busy.len() < NODES_AT_ONCE {
+            let Some(node) = self.due.pop_front() else {
+                return true;
+            };
+            let number = node.id;
+            let task = self.telling.spawn(tell(shared.clone(), node));
+            self.busy.insert(task.id(), number);
+        }
+        false
+    }
+
+    /// Whether the slot has come from a process that has exited, since the last search.
+    fn is_inherited(&self, shared: &Shared, view: &View, slot: Slot) -> bool {
+        let peers = &shared.sessions.peers;
+        match &self.searched {
+            None if !peers.is_member() => true,
+            None => peers.inherited().is_some(),
+            Some(before) => !view.runs.contains(&before.home(slot)) && peers.inherited().is_some(),
+        }
+    }
+
+    /// Fills the empty queue of due nodes from the database.
+    async fn search(
+        &mut self,
+        shared: &Shared,
+        placement: NodePlacement,
+    ) -> Result<(), eider_storage::Error> {
+        let mut may_wrap = self.after > 0;
+        loop {
+            let untold = shared
+                .pep
+                .engine()
+                .untold(self.after, NODES_PER_QUERY as u32);
+            let untold = untold.await?;
+            let is_last = untold.len() < NODES_PER_QUERY;
+            self.after = untold.last().filter(|_| !is_last).map_or(0, |last| last.id);
+            let views = shared.sessions.peers.views();
+            let view: Option<Arc<View>> = views.map(|views| views.borrow().clone());
+            let view = view.or_else(|| self.searched.clone()).unwrap_or_default();
+            for node in untold {
+                let is_known = self.paused.contains_key(&node.id)
+                    || self.busy.values().any(|busy| *busy == node.id);
+                let Some(slot) = shared.own_slot(&node, placement).filter(|_| !is_known) else {
+                    continue;
+                };
+                if self.paused.len() < NODES_PER_QUERY && self.is_inherited(shared, &view, slot) {
+                    self.paused.insert(node.id, Instant::now() + FIRST_PAUSE);
+                } else {
+                    self.due.push_back(node);
+                }
+            }
+            let wraps = is_last && self.due.is_empty() && std::mem::take(&mut may_wrap);
+            if self.due.len() >= NODES_PER_QUERY || (is_last && !wraps) {
+                self.searched = Some(view);
+                return Ok(());
             }
         }
-        pause = Duration::ZERO;
+    }
+}
+
+async fn run(shared: Arc<Shared>) {
+    let mut schedule = Schedule::default();
+    let (mut views, mut placements) = (shared.sessions.peers.views(), shared.placement.subscribe());
+    while !shared.closing.is_cancelled() {
+        let placement = *placements.borrow_and_update();
+        let mut interval = match placement {
+            NodePlacement::Keeper => SHORT_POLL_INTERVAL,
+            NodePlacement::Slots | NodePlacement::Nowhere => POLL_INTERVAL,
+        };
+        let now = Instant::now();
+        schedule.paused.retain(|_, end| *end > now);
+        if schedule.start_turns(&shared) && placement != NodePlacement::Nowhere {
+            if let Err(error) = schedule.search(&shared, placement).await {
+                tracing::warn!(%error, "cannot read pending pubsub notifications; will retry");
+                interval = SHORT_POLL_INTERVAL;
+            }
+            schedule.start_turns(&shared);
+        }
+        let next = schedule.paused.values().copied();
+        let next = next.fold(Instant::now() + interval, Instant::min);
         tokio::select! {
             () = shared.news.notified() => {}
-            Some(told) = telling.join_next_with_id() => {
+            Some(told) = schedule.telling.join_next_with_id() => {
                 let task = told.map_or_else(|panic| panic.id(), |(id, ())| id);
-                busy.remove(&task);
+                schedule.busy.remove(&task);
             }
-            () = tokio::time::sleep(POLL_INTERVAL) => {}
+            // Slots may have come here, or a member may have died before it could wake this one.
+            () = view_changed(&mut views) => {}
+            Ok(()) = placements.changed() => {}
+            () = sleep_until(next) => {}
             () = shared.closing.cancelled() => {}
         }
     }
-    while telling.join_next().await.is_some() {}
+    while schedule.telling.join_next().await.is_some() {}
+}
+
+async fn view_changed(views: &mut Option<watch::Receiver<Arc<View>>>) {
+    if let Some(views) = views
+        && views.changed().await.is_ok()
+    {
+        return;
+    }
+    std::future::pending().await
 }
 
 /// Tells subscribers of a node what they do not know yet, for one turn.
-async fn tell(shared: Arc<Shared>, node: i64, pause: Duration) {
-    let pause = shared
-        .closing
-        .run_until_cancelled(tokio::time::sleep(pause));
-    pause.await;
+async fn tell(shared: Arc<Shared>, node: PubsubUntold) {
     for _ in 0..PAGES_PER_TURN {
-        if shared.closing.is_cancelled() {
+        let Some(page) = shared.begin_page(&node).filter(|page| !page.must_end()) else {
             break;
-        }
-        let engine = shared.pep.engine();
-        let now = crate::clock::timestamp();
-        match engine.tell_page(node, &*shared, now, &token).await {
+        };
+        let (engine, now) = (shared.pep.engine(), crate::clock::timestamp());
+        let told = engine.tell_page(node.id, &page, now, &token).await;
+        drop(page);
+        match told {
             Ok(true) => {}
             Ok(false) => break,
             Err(error) => {

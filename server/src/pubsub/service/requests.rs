@@ -10,21 +10,24 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::disco::{Identity, Info};
 use eider_xmpp::stanza::{Stanza, error_reply};
 use futures_util::future::BoxFuture;
-use tokio::sync::Notify;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::commands::command_info;
+use super::homes::NodePlacement;
 use crate::account::cache::AccountCache;
 use crate::account::delivery::LocalDelivery;
 use crate::account::federation::RemoteDomains;
 use crate::account::presence::PresenceWatcher;
 use crate::account::roster::Rosters;
 use crate::account::writer::Writer;
+use crate::cluster::slots::Slot;
 use crate::config::{ConfigWatch, Host, NodeMakers};
 use crate::muc::Rooms;
 use crate::pipeline::Pipeline;
-use crate::pubsub::{self, Authority, Call, Carrier, Limits, NodeConfig};
+use crate::pubsub::{self, Authority, Call, Limits, NodeConfig};
 use crate::services::messages::Post;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
@@ -71,6 +74,9 @@ pub struct Shared {
     pub(super) rooms: Rooms,
     /// Subscribers are to be told something.
     pub(super) news: Notify,
+    pub(super) placement: watch::Sender<NodePlacement>,
+    /// The slot of each page of notifications that is being sent.
+    pub(super) pages: Mutex<Vec<Slot>>,
     /// The server stops.
     pub(super) closing: CancellationToken,
     pub(super) tasks: TaskTracker,
@@ -119,6 +125,11 @@ impl PubsubServices {
             writer,
             peers: sessions.peers.clone(),
         };
+        let mut placement = NodePlacement::Slots;
+        if sessions.peers.is_member() {
+            placement = NodePlacement::Nowhere;
+            pep.engine().share_quotas();
+        }
         PubsubServices(Arc::new(Shared {
             remote_domains,
             config,
@@ -128,6 +139,8 @@ impl PubsubServices {
             post,
             rooms,
             news: Notify::new(),
+            placement: watch::Sender::new(placement),
+            pages: Mutex::default(),
             closing: CancellationToken::new(),
             tasks: TaskTracker::new(),
         }))
@@ -235,7 +248,7 @@ impl Shared {
         let call = self.call(&service, &sender, Some(from), true);
         let decided = self.pep.engine().authorization(&call, &form).await;
         let answer = decided.map_err(|problem| problem.to_error())?;
-        self.send(answer.ok_or_else(other)?.notices).await;
+        self.send(answer.ok_or_else(other)?.notices, false).await;
         Ok(())
     }
 
@@ -244,10 +257,10 @@ impl Shared {
         let call = self.call(&request.to, &request.from, session, request.set);
         let answer = self.pep.engine().handle(&call, &request.payload).await?;
         if request.set {
-            let this = self.clone();
+            let (this, service) = (self.clone(), request.to.clone());
             request.afterwards.set(async move {
-                this.send(answer.notices).await;
-                this.news.notify_one();
+                this.send(answer.notices, false).await;
+                this.wake(service.as_str(), &answer.queued);
             });
         }
         Ok(answer.payload)
@@ -289,10 +302,7 @@ impl Shared {
             let nodes = engine.sending_last(&call, nodes).await?;
             let notices = engine.last_items(&call, &session.full, &nodes).await?;
             drop(turn);
-            for notice in notices {
-                let message = Stanza::from_element(&notice.message);
-                self.carry(&from, &message, true).await;
-            }
+            self.send(notices, true).await;
         }
         Ok(())
     }
@@ -368,7 +378,7 @@ impl PresenceWatcher for Watcher {
             let from = contact.to_jid();
             let call = shared.call(&service, &from, None, true);
             match shared.pep.engine().contact_changed(&call, contact).await {
-                Ok(answer) => shared.send(answer.notices).await,
+                Ok(answer) => shared.send(answer.notices, false).await,
                 Err(error) => {
                     tracing::warn!(%account, %error, "cannot recheck a contact's pubsub subscriptions")
                 }

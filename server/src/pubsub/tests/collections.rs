@@ -26,7 +26,7 @@ async fn subscribe(service: &Service, node: &str, jid: &str, subid: &str) {
 
 #[tokio::test]
 async fn who_hears_by_several_subscriptions_hears_once() {
-    const SUBSCRIBERS: usize = 600;
+    const SUBSCRIBERS: usize = 1_100;
     let service = Service::new(World::default()).await;
     for (node, fields) in [
         ("top", "node_type=collection"),
@@ -48,7 +48,7 @@ async fn who_hears_by_several_subscriptions_hears_once() {
     ask(&service, "juliet@a/x", &item("1")).await.expect("told");
     let heard = Heard::default();
     for node in service.engine.untold(0, 9).await.expect("nodes") {
-        while tell(&service, node, &heard).await {}
+        while tell(&service, node.id, &heard).await {}
     }
     let mut told = heard.told();
     told.retain(|(_, message)| message.contains("<item id='1'>"));

@@ -8,6 +8,7 @@ use futures_util::future::{join_all, ready};
 use parking_lot::Mutex;
 
 use super::*;
+use crate::pubsub::Addressee;
 use crate::pubsub::fan_out::note;
 
 pub(super) const DOMAIN: &str = "pubsub.capulet.lit";
@@ -31,18 +32,22 @@ impl Heard {
 
 #[async_trait]
 impl Carrier for Heard {
-    async fn carry(&self, to: &Jid, message: &Stanza, _: bool) -> bool {
-        let mut busy = self.busy.lock();
-        if let Some(at) = busy.iter().position(|jid| jid == to.as_str()) {
-            busy.swap_remove(at);
-            return false;
+    async fn carry(&self, to: &[Addressee], message: &Stanza, _: bool) -> Vec<usize> {
+        let (mut busy, mut failed) = (self.busy.lock(), Vec::new());
+        for (index, one) in to.iter().enumerate() {
+            if let Some(at) = busy.iter().position(|jid| jid == one.jid.as_str()) {
+                busy.swap_remove(at);
+                failed.push(index);
+                continue;
+            }
+            let message = one.copy_of(message);
+            let event = message.child("event", ns::PUBSUB_EVENT).expect("an event");
+            let headers = message.child("headers", "http://jabber.org/protocol/shim");
+            let headers = headers.map(|headers| headers.to_xml()).unwrap_or_default();
+            let told = (one.jid.as_str().to_owned(), event.to_xml() + &headers);
+            self.told.lock().push(told);
         }
-        let event = message.child("event", ns::PUBSUB_EVENT).expect("an event");
-        let headers = message.child("headers", "http://jabber.org/protocol/shim");
-        let headers = headers.map(|headers| headers.to_xml()).unwrap_or_default();
-        let told = (to.as_str().to_owned(), event.to_xml() + &headers);
-        self.told.lock().push(told);
-        true
+        failed
     }
 
     async fn pause(&self) -> bool {
@@ -136,11 +141,11 @@ async fn everybody_is_told_once_in_one_order_also_where_it_was_cut_off() {
         busy: Mutex::new(busy.map(|number| format!("s{number}@a")).collect()),
         ..Heard::default()
     };
-    assert!(tell(&service, nodes[0], &heard).await);
+    assert!(tell(&service, nodes[0].id, &heard).await);
     let told = heard.told.lock().len();
     assert!((1..SUBSCRIBERS).contains(&told), "a page");
     // Nothing is remembered but what is stored: so it is after a crash.
-    while tell(&service, nodes[0], &heard).await {}
+    while tell(&service, nodes[0].id, &heard).await {}
     let untold = service.engine.untold(0, 9).await.expect("nodes");
     assert!(untold.is_empty());
     let mut by_subscriber: HashMap<String, Vec<String>> = HashMap::new();
@@ -170,7 +175,7 @@ async fn a_stop_leaves_nobody_out() {
     ask(&service, "juliet@a/x", &item("1"))
         .await
         .expect("published");
-    let node = service.engine.untold(0, 9).await.expect("nodes")[0];
+    let node = service.engine.untold(0, 9).await.expect("nodes")[0].id;
     let cut_off = Heard {
         busy: Mutex::new(vec!["c@d".into()]),
         stops: true,
@@ -300,4 +305,22 @@ async fn bytes_of_a_service_are_counted() {
     ask(&service, "juliet@a/x", &item("next"))
         .await
         .expect("there is room");
+}
+
+#[tokio::test]
+async fn members_share_the_bytes_of_a_service() {
+    let service = Service::new(World::default()).await;
+    let (storage, audience) = (&service.engine.storage, &service.engine.audience);
+    let other = Engine::new(storage.clone(), audience.clone(), Limits::default);
+    let members = [&service.engine, &other];
+    members.iter().for_each(|member| member.share_quotas());
+    let mut accepted = 0;
+    for id in 0..10 {
+        let publish = item(&id.to_string());
+        let xml = format!("<pubsub xmlns='{}'>{publish}</pubsub>", ns::PUBSUB);
+        let request = Element::parse(&xml).expect("test input");
+        let answer = async |call: &Call<'_>| members[id % 2].handle(call, &request).await;
+        accepted += usize::from(asking(&service, "juliet@a/x", answer).await.is_ok());
+    }
+    assert_eq!(accepted, 100 / "<x xmlns='urn:x'/>".len());
 }

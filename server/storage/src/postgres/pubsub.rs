@@ -21,7 +21,7 @@ pub(super) const NODE: &str = "n.id, n.node, n.config, n.version, n.created_at,
      coalesce((SELECT size.subscriptions FROM pubsub_size size WHERE size.node = n.id), 0),
      (SELECT child.collection FROM pubsub_child child WHERE child.node = n.id)";
 /// What [`relation`] reads of a subscription.
-pub(super) const SUBSCRIPTION: &str = "n.node, s.jid, s.subid, s.state, s.options, s.ends_at";
+const SUBSCRIPTION: &str = "n.node, s.jid, s.subid, s.state, s.options, s.ends_at";
 
 /// The condition that leaves a JID's own, or everybody's, as $3: apart, so that a plan kept for one does not serve the other.
 fn whose(column: &str, jid: Option<&str>) -> String {

@@ -4,11 +4,11 @@ use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
 
 use super::pool::Lease;
-use super::pubsub::{NODE, SUBSCRIPTION, node, relation};
+use super::pubsub::{NODE, node, relation};
 use super::pubsub_changes::remove_node_step;
 use super::{Postgres, get, scalar};
 use crate::pubsub_events::check_waiting;
-use crate::{Error, PubsubEvent, PubsubEvents, PubsubSubscriber};
+use crate::{Error, PubsubEvent, PubsubEvents, PubsubRelation, PubsubUntold};
 
 /// Puts news behind what else subscribers of the node are to be told; `Full` where that is too much.
 pub(super) async fn tell(lease: &mut Lease, node: i64, message: &[u8]) -> Result<(), Error> {
@@ -53,13 +53,13 @@ async fn told(lease: &mut Lease, node: i64, seq: i64) -> Result<(), Error> {
 
 #[async_trait]
 impl PubsubEvents for Postgres {
-    async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<i64>, Error> {
+    async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<PubsubUntold>, Error> {
         // From node to node by the index, however many events each has. '0' follows '/'.
         let sql = "WITH RECURSIVE untold (node) AS (
                        SELECT min(node) FROM pubsub_event WHERE node > $1 UNION ALL
                        SELECT (SELECT min(e.node) FROM pubsub_event e WHERE e.node > u.node)
                        FROM untold u WHERE u.node IS NOT NULL)
-                   SELECT n.id FROM untold u JOIN pubsub_node n ON n.id = u.node
+                   SELECT n.id, split_part(n.service, '/', 1), n.node FROM untold u JOIN pubsub_node n ON n.id = u.node
                    WHERE NOT EXISTS (SELECT 1 FROM pubsub_node old WHERE old.node = n.node AND old.id < n.id
                        AND old.service > split_part(n.service, '/', 1) || '/'
                        AND old.service < split_part(n.service, '/', 1) || '0'
@@ -67,13 +67,21 @@ impl PubsubEvents for Postgres {
                    ORDER BY n.id LIMIT $2";
         let statement = sqlx::query(sql).bind(after).bind(i64::from(limit));
         let rows = self.all(statement).await?;
-        rows.iter().map(|row| get(row, 0)).collect()
+        let untold = |row| {
+            Ok(PubsubUntold {
+                id: get(row, 0)?,
+                service: get(row, 1)?,
+                node: get(row, 2)?,
+            })
+        };
+        rows.iter().map(untold).collect()
     }
 
     async fn pubsub_event(&self, key: i64) -> Result<Option<PubsubEvent>, Error> {
         let sql = format!(
             "SELECT e.seq, e.message, e.told, n.service,
-             ARRAY (SELECT jid FROM pubsub_affiliation WHERE node = n.id AND state = 'owner' ORDER BY jid), {NODE}
+             ARRAY (SELECT jid FROM pubsub_affiliation WHERE node = n.id ORDER BY jid),
+             ARRAY (SELECT state FROM pubsub_affiliation WHERE node = n.id ORDER BY jid), {NODE}
              FROM pubsub_event e JOIN pubsub_node n ON n.id = e.node WHERE e.node = $1 ORDER BY e.seq LIMIT 1"
         );
         let statement = sqlx::query(AssertSqlSafe(sql)).bind(key);
@@ -81,13 +89,14 @@ impl PubsubEvents for Postgres {
             return Ok(None);
         };
         let message: Vec<u8> = get(&row, 1)?;
+        let (jids, states): (Vec<String>, Vec<String>) = (get(&row, 4)?, get(&row, 5)?);
         Ok(Some(PubsubEvent {
             seq: get(&row, 0)?,
             message: message.into(),
             told: get(&row, 2)?,
             service: get(&row, 3)?,
-            owners: get(&row, 4)?,
-            node: node(&row, 5)?,
+            affiliations: jids.into_iter().zip(states).collect(),
+            node: node(&row, 6)?,
         }))
     }
 
@@ -97,24 +106,15 @@ impl PubsubEvents for Postgres {
         seq: i64,
         after: &str,
         limit: u32,
-    ) -> Result<Vec<PubsubSubscriber>, Error> {
-        // An affiliation is of a bare JID.
-        let sql = format!(
-            "SELECT {SUBSCRIPTION}, coalesce(a.state, '')
-             FROM pubsub_node n JOIN pubsub_subscription s ON s.node = n.id
-             LEFT JOIN pubsub_affiliation a ON a.node = s.node AND a.jid = split_part(s.jid, '/', 1)
-             WHERE n.id = $1 AND s.since < $2 AND s.jid > $3 ORDER BY s.jid, s.subid LIMIT $4"
-        );
-        let statement = sqlx::query(AssertSqlSafe(sql)).bind(node);
-        let statement = statement.bind(seq).bind(after);
+    ) -> Result<Vec<PubsubRelation>, Error> {
+        // The subquery hides the limit from the planner. With statistics from when the node was small, it would otherwise expect
+        // fewer rows than the limit, and sort all remaining subscriptions for each page.
+        let sql = "SELECT (SELECT node FROM pubsub_node WHERE id = $1), jid, subid, state, options, ends_at
+                   FROM pubsub_subscription WHERE node = $1 AND since < $2 AND jid > $3
+                   ORDER BY jid, subid LIMIT (SELECT $4::bigint)";
+        let statement = sqlx::query(sql).bind(node).bind(seq).bind(after);
         let rows = self.all(statement.bind(i64::from(limit))).await?;
-        let subscriber = |row| {
-            Ok(PubsubSubscriber {
-                subscription: relation(row)?,
-                affiliation: get(row, 6)?,
-            })
-        };
-        rows.iter().map(subscriber).collect()
+        rows.iter().map(relation).collect()
     }
 
     async fn pubsub_told(&self, node: i64, seq: i64, up_to: Option<&str>) -> Result<(), Error> {

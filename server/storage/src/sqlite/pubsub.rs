@@ -20,7 +20,7 @@ use crate::{
 pub(super) const NODE: &str = "n.id, n.node, n.config, n.version, n.created_at, n.subscriptions,
      (SELECT child.collection FROM pubsub_child child WHERE child.node = n.id)";
 /// What [`relation`] reads of a subscription.
-pub(super) const SUBSCRIPTION: &str = "n.node, s.jid, s.subid, s.state, s.options, s.ends_at";
+const SUBSCRIPTION: &str = "n.node, s.jid, s.subid, s.state, s.options, s.ends_at";
 const ITEM: &str = "i.id, i.publisher, i.payload, i.at";
 
 fn item_at(row: &Row<'_>, first: usize) -> rusqlite::Result<PubsubItem> {

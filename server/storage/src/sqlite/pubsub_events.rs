@@ -3,11 +3,11 @@
 use async_trait::async_trait;
 use rusqlite::{Connection, params};
 
-use super::pubsub::{NODE, SUBSCRIPTION, node, relation};
+use super::pubsub::{NODE, node, relation};
 use super::pubsub_changes::remove_node_step;
 use super::{Sqlite, all, blob, execute, optional};
 use crate::pubsub_events::check_waiting;
-use crate::{Error, PubsubEvent, PubsubEvents, PubsubSubscriber};
+use crate::{Error, PubsubEvent, PubsubEvents, PubsubRelation, PubsubUntold};
 
 /// Puts news behind what else subscribers of the node are to be told; `Full` where that is too much.
 pub(super) fn tell(connection: &Connection, node: i64, message: &[u8]) -> Result<(), Error> {
@@ -46,20 +46,29 @@ pub(super) fn add_event(connection: &Connection, node: i64, message: &[u8]) -> R
 
 #[async_trait]
 impl PubsubEvents for Sqlite {
-    async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<i64>, Error> {
+    async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<PubsubUntold>, Error> {
         // From node to node by the index, however many events each has. '0' follows '/'.
         let sql = "WITH RECURSIVE untold (node) AS (
                        SELECT min(node) FROM pubsub_event WHERE node > ?1 UNION ALL
                        SELECT (SELECT min(e.node) FROM pubsub_event e WHERE e.node > u.node)
                        FROM untold u WHERE u.node IS NOT NULL)
-                   SELECT n.id FROM untold u CROSS JOIN pubsub_node n ON n.id = u.node
+                   SELECT n.id, substr(n.service, 1, instr(n.service || '/', '/') - 1), n.node
+                   FROM untold u CROSS JOIN pubsub_node n ON n.id = u.node
                    WHERE NOT EXISTS (SELECT 1 FROM pubsub_node old WHERE old.node = n.node AND old.id < n.id
                        AND old.service > substr(n.service, 1, instr(n.service || '/', '/') - 1) || '/'
                        AND old.service < substr(n.service, 1, instr(n.service || '/', '/') - 1) || '0'
                        AND EXISTS (SELECT 1 FROM pubsub_event e WHERE e.node = old.id))
                    ORDER BY n.id LIMIT ?2";
-        self.read(move |c| all(c, sql, params![after, limit], |row| row.get(0)))
-            .await
+        self.read(move |connection| {
+            all(connection, sql, params![after, limit], |row| {
+                Ok(PubsubUntold {
+                    id: row.get(0)?,
+                    service: row.get(1)?,
+                    node: row.get(2)?,
+                })
+            })
+        })
+        .await
     }
 
     async fn pubsub_event(&self, key: i64) -> Result<Option<PubsubEvent>, Error> {
@@ -68,8 +77,10 @@ impl PubsubEvents for Sqlite {
              FROM pubsub_event e JOIN pubsub_node n ON n.id = e.node WHERE e.node = ?1 ORDER BY e.seq LIMIT 1"
         );
         self.read(move |connection| {
-            let owners = "SELECT jid FROM pubsub_affiliation WHERE node = ?1 AND state = 'owner' ORDER BY jid";
-            let owners = all(connection, owners, [key], |row| row.get(0))?;
+            let states = "SELECT jid, state FROM pubsub_affiliation WHERE node = ?1 ORDER BY jid";
+            let affiliations = all(connection, states, [key], |row| {
+                Ok((row.get(0)?, row.get(1)?))
+            })?;
             optional(connection, &sql, [key], |row| {
                 Ok(PubsubEvent {
                     seq: row.get(0)?,
@@ -77,7 +88,7 @@ impl PubsubEvents for Sqlite {
                     told: row.get(2)?,
                     service: row.get(3)?,
                     node: node(row, 4)?,
-                    owners,
+                    affiliations,
                 })
             })
         })
@@ -90,25 +101,13 @@ impl PubsubEvents for Sqlite {
         seq: i64,
         after: &str,
         limit: u32,
-    ) -> Result<Vec<PubsubSubscriber>, Error> {
+    ) -> Result<Vec<PubsubRelation>, Error> {
         let after = after.to_owned();
-        // An affiliation is of a bare JID.
-        let sql = format!(
-            "SELECT {SUBSCRIPTION}, coalesce(a.state, '')
-             FROM pubsub_node n CROSS JOIN pubsub_subscription s ON s.node = n.id
-             LEFT JOIN pubsub_affiliation a ON a.node = s.node
-                 AND a.jid = substr(s.jid, 1, instr(s.jid || '/', '/') - 1)
-             WHERE n.id = ?1 AND s.since < ?2 AND s.jid > ?3 ORDER BY s.jid, s.subid LIMIT ?4"
-        );
-        self.read(move |c| {
-            all(c, &sql, params![node, seq, after, limit], |row| {
-                Ok(PubsubSubscriber {
-                    subscription: relation(row)?,
-                    affiliation: row.get(6)?,
-                })
-            })
-        })
-        .await
+        // Without a join: with one, SQLite may sort all remaining subscriptions for each page.
+        let sql = "SELECT (SELECT node FROM pubsub_node WHERE id = ?1), jid, subid, state, options, ends_at
+                   FROM pubsub_subscription WHERE node = ?1 AND since < ?2 AND jid > ?3 ORDER BY jid, subid LIMIT ?4";
+        self.read(move |c| all(c, sql, params![node, seq, after, limit], relation))
+            .await
     }
 
     async fn pubsub_told(&self, node: i64, seq: i64, up_to: Option<&str>) -> Result<(), Error> {

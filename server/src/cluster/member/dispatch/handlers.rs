@@ -325,6 +325,8 @@ impl Handle<Dispatcher> for messages::AccountGone {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let rooms = home.parts.router.rooms();
         rooms.account_gone_locally(&self.account).await;
+        // Its nodes may have been deleted.
+        home.parts.router.pubsub().wake_here();
         receipt.done();
     }
 }
@@ -576,5 +578,19 @@ impl Handle<Dispatcher> for messages::ApplyGroups {
             home.groups.apply(&self.account).await;
             Some(())
         });
+    }
+}
+
+impl Handle<Dispatcher> for messages::Notices {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let pubsub = home.parts.router.pubsub().clone();
+        spawn_handler(receipt, async move { Some(pubsub.receive(self).await) });
+    }
+}
+
+impl Handle<Dispatcher> for messages::NoticesPending {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts.router.pubsub().wake_here();
+        receipt.done();
     }
 }

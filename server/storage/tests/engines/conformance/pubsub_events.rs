@@ -13,9 +13,18 @@ fn said(message: &[u8]) -> PubsubAlong<'_> {
     }
 }
 
+/// The numbers of nodes with events.
+async fn untold(bench: &Bench, after: i64, limit: u32) -> Vec<i64> {
+    let nodes = bench.storage.pubsub_untold(after, limit).await.unwrap();
+    for one in &nodes {
+        assert_eq!(one.service, SERVICE, "also of a deleted node");
+    }
+    nodes.into_iter().map(|one| one.id).collect()
+}
+
 /// The number of the one node with events, and the next of these.
 async fn next(bench: &Bench) -> (i64, PubsubEvent) {
-    let nodes = bench.storage.pubsub_untold(0, 9).await.unwrap();
+    let nodes = untold(bench, 0, 9).await;
     assert_eq!(nodes.len(), 1);
     let event = bench.storage.pubsub_event(nodes[0]).await.unwrap();
     (nodes[0], event.expect("it has one"))
@@ -83,7 +92,8 @@ pub async fn events_wait_in_the_order_of_changes(bench: &mut Bench) {
     let (_, event) = next(bench).await;
     assert_eq!(event.service, format!("{SERVICE}/{node}"));
     assert_eq!(&event.node.config[..], b"{1}");
-    assert_eq!(event.owners, ["alice@x"]);
+    let owner = ("alice@x".to_owned(), "owner".to_owned());
+    assert_eq!(event.affiliations, [owner]);
     assert_eq!(tell_all(bench).await, "configured");
     assert_eq!(tell_all(bench).await, "deleted");
     assert_eq!(s.pubsub_event(node).await.unwrap(), None);
@@ -151,7 +161,7 @@ pub async fn a_large_node_goes_by_and_by(bench: &mut Bench) {
     let second = make().await;
     subscribe(second, 1).await;
     s.pubsub_tell(SERVICE, second, b"told").await.unwrap();
-    assert_eq!(s.pubsub_untold(0, 9).await.unwrap(), [second]);
+    assert_eq!(untold(bench, 0, 9).await, [second]);
     while s.sweep(NOW).await.unwrap() > 0 {}
     assert_eq!((left(first).await, left(second).await), (0, 1));
     let counts = s.counts(&|_, _| {}).await.unwrap();
@@ -173,8 +183,8 @@ pub async fn events_are_bounded_and_told_in_turn(bench: &mut Bench) {
         s.pubsub_tell(SERVICE, node, b"two").await.unwrap();
         nodes.push(node);
     }
-    assert_eq!(s.pubsub_untold(0, 2).await.unwrap(), nodes[..2]);
-    assert_eq!(s.pubsub_untold(nodes[0], 9).await.unwrap(), nodes[1..]);
+    assert_eq!(untold(bench, 0, 2).await, nodes[..2]);
+    assert_eq!(untold(bench, nodes[0], 9).await, nodes[1..]);
     assert!(s.pubsub_untold(nodes[2], 9).await.unwrap().is_empty());
     let much = vec![b'x'; 8 * 1024 * 1024];
     s.pubsub_tell(SERVICE, nodes[0], &much).await.unwrap();
@@ -218,12 +228,13 @@ pub async fn subscribers_are_told_in_pages(bench: &mut Bench) {
     let (_, event) = next(bench).await;
     let page = async |after: &str, limit| {
         let found = s.pubsub_subscribers(node, event.seq, after, limit).await;
-        let of = |one: eider_storage::PubsubSubscriber| (one.subscription.jid, one.affiliation);
-        found.unwrap().into_iter().map(of).collect::<Vec<_>>()
+        found.unwrap()
     };
-    let bob = ("bob@x/r".to_owned(), "outcast".to_owned());
-    assert_eq!(page("", 2).await, [bob.clone(), bob]);
-    let carol = ("carol@x".to_owned(), String::new());
+    let outcast = ("bob@x".to_owned(), "outcast".to_owned());
+    assert_eq!(event.affiliations[1..], [outcast]);
+    let bob = ["1", "2"].map(|subid| relation("n", "bob@x/r", subid, "subscribed"));
+    assert_eq!(page("", 2).await, bob);
+    let carol = relation("n", "carol@x", "", "subscribed");
     assert_eq!(page("bob@x/r", 9).await, [carol], "dave came later");
     s.pubsub_told(node, event.seq, Some("bob@x/r"))
         .await
