@@ -372,7 +372,8 @@ fn rooms(found: &mut Found<'_>, cpu: Figure, value: Figure) {
 }
 
 fn subscribers(found: &mut Found<'_>, cpu: Figure, value: Figure) {
-    let many = 10_000;
+    let many = pubsub::CONNECTED_MAX;
+    homes::nodes::goals(found);
     found.within(
         "CPU against a delivery in a room of 200",
         &pubsub::notice(many, false),

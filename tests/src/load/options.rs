@@ -77,7 +77,7 @@ pub enum Scenario {
     Room,
     /// Deliveries in a members-only room with many absent members, none of whom has push.
     PrivateRoom,
-    /// Notices of a publish-subscribe service, and its memory with many subscribers.
+    /// Notices of a publish-subscribe service, its memory with many subscribers and, as root, what three members carry.
     Pubsub,
     /// Chat between two servers; many other servers that come back at once, and the memory of their streams.
     Federation,
@@ -214,7 +214,7 @@ pub struct RunOptions {
     /// Members of the members-only room.
     #[arg(long, default_value_t = 1_000)]
     pub members: u32,
-    /// Subscribers of a pubsub node.
+    /// Subscribers of a pubsub node. Above 10,000, `pubsub` only compares the time and memory of this size with a tenth of it.
     #[arg(long, default_value_t = 10_000)]
     pub subscribers: u32,
     /// Other servers that come back at once.

@@ -71,6 +71,7 @@ async fn whole(options: &RunOptions) -> Result<()> {
         Scenario::Console,
         Scenario::Restore,
         Scenario::Import,
+        Scenario::Pubsub,
     ];
     let on_postgres = options.engine.contains(&Engine::Postgres)
         && archives.iter().any(|archives| chosen.contains(archives))

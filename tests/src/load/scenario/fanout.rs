@@ -31,6 +31,17 @@ pub fn begin(
     connections: Vec<Connection>,
     talk: Talk,
 ) -> Result<()> {
+    begin_saying(workers, meter, connections, talk.says, talk.hears)
+}
+
+/// Like [`begin`], for stanzas that depend on more than the round.
+pub fn begin_saying(
+    workers: &mut Workers,
+    meter: &Arc<Meter>,
+    connections: Vec<Connection>,
+    says: impl Fn(u64) -> String + Send + 'static,
+    hears: fn(&[u8]) -> bool,
+) -> Result<()> {
     let group = Arc::new(Group::default());
     let mut connections = connections.into_iter();
     let speaker = connections.next().context("nobody speaks")?;
@@ -39,11 +50,11 @@ pub fn begin(
         speaker,
         group.clone(),
         others,
-        talk,
+        says,
         meter.recorder(),
     ));
     for listener in connections {
-        workers.spawn(listen(listener, group.clone(), talk, meter.recorder()));
+        workers.spawn(listen(listener, group.clone(), hears, meter.recorder()));
     }
     Ok(())
 }
@@ -58,14 +69,14 @@ async fn speak(
     mut speaker: Connection,
     group: Arc<Group>,
     others: u64,
-    talk: Talk,
+    says: impl Fn(u64) -> String,
     recorder: Recorder,
 ) -> Result<Infallible> {
     let mut round = 0;
     loop {
         recorder.turn().await;
         round += 1;
-        speaker.push_stanza(&(talk.says)(round));
+        speaker.push_stanza(&says(round));
         let begun = Instant::now();
         poll_fn(|context| {
             group.waker.register(context.waker());
@@ -94,12 +105,12 @@ async fn speak(
 async fn listen(
     mut listener: Connection,
     group: Arc<Group>,
-    talk: Talk,
+    hears: fn(&[u8]) -> bool,
     recorder: Recorder,
 ) -> Result<Infallible> {
     loop {
         let mut delivered = 0;
-        listener.drain(|stanza| delivered += u64::from((talk.hears)(stanza)))?;
+        listener.drain(|stanza| delivered += u64::from(hears(stanza)))?;
         if delivered > 0 {
             recorder.count(delivered);
             group.delivered.fetch_add(delivered, Ordering::AcqRel);

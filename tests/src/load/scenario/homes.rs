@@ -2,6 +2,7 @@
 //! its socket at its home: `hop` measures the rest.
 
 pub mod crowds;
+pub mod nodes;
 
 use std::sync::Arc;
 use std::time::Duration;

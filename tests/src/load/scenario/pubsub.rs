@@ -1,24 +1,28 @@
-//! A publish-subscribe service (XEP-0060): what a notice costs for each of many subscribers, and what memory the server takes
-//! while it tells ten times as many.
+//! A publish-subscribe service (XEP-0060): what a notice costs for each of many subscribers, and what time and memory the server
+//! takes while it tells ten times as many.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use anyhow::{Context, Result};
 use eider_storage::PubsubRelation;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::fanout::{self, Talk};
-use super::{Run, failed, room};
+use super::{Run, failed, homes, room, sizes};
+use crate::harness::require_root;
 use crate::load::client::{Clients, Wishes};
 use crate::load::connection::Connection;
 use crate::load::measure::{Meter, Subject, Workers, window};
 use crate::load::report::Row;
-use crate::load::server::{Archive, Kind, PUBSUB, Plan, Server};
+use crate::load::server::{Archive, Engine, HOST, Kind, PUBSUB, Plan, Server};
 use crate::load::stats::per_op_us;
 use crate::load::wire::contains;
 
 /// Subscribers at every server: more take rivals too long to make.
 const USUAL: u32 = 1_000;
+/// The most subscribers that are all connected.
+pub const CONNECTED_MAX: u32 = 10_000;
 /// How many times as many subscribers the memory of the server has to stand.
 pub const MANY: u32 = 10;
 /// Notices to all of them before that is looked at.
@@ -41,32 +45,48 @@ pub fn told(subscribers: u32) -> String {
 
 /// One item after the other, each in the place of the last.
 const TALK: Talk = Talk {
-    says: publish,
+    says: |round| publication(NODE, round),
     hears: is_notice,
 };
 
-fn publish(round: u64) -> String {
+/// The request that publishes the item of a round.
+pub fn publication(node: &str, round: u64) -> String {
     format!(
         "<iq type='set' to='{PUBSUB}' id='p{round}'><pubsub xmlns='http://jabber.org/protocol/pubsub'>\
-         <publish node='{NODE}'><item id='last'><entry xmlns='http://www.w3.org/2005/Atom'>\
+         <publish node='{node}'><item id='last'><entry xmlns='http://www.w3.org/2005/Atom'>\
          <title>The ferry leaves at seven, not at eight, for as long as the ice holds.</title>\
          </entry></item></publish></pubsub></iq>"
     )
 }
 
-fn is_notice(stanza: &[u8]) -> bool {
+/// The request that subscribes an address.
+pub fn subscription(node: &str, jid: &str) -> String {
+    format!(
+        "<iq type='set' to='{PUBSUB}' id='s'><pubsub xmlns='http://jabber.org/protocol/pubsub'>\
+         <subscribe node='{node}' jid='{jid}'/></pubsub></iq>"
+    )
+}
+
+/// Whether a stanza announces a published item.
+pub fn is_notice(stanza: &[u8]) -> bool {
     contains(stanza, "<title")
 }
 
 /// Every chosen server with as many subscribers as rivals take in time, Eider with more, and a room beside it to compare with.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
+    let many = run.options.subscribers;
+    if many > CONNECTED_MAX {
+        for engine in run.options.engine.clone() {
+            growth(run, engine, many).await?;
+        }
+        return Ok(());
+    }
     for kind in run.options.kinds() {
         match room::usual(run, kind).await {
             Ok(row) => run.report.add(row),
             Err(error) => failed("room", kind.name(), &error),
         }
     }
-    let many = run.options.subscribers;
     for (subscribers, owed) in [(USUAL, false), (USUAL, true), (many, false)] {
         for kind in run.options.kinds() {
             if is_rival(kind) && (subscribers, owed) != (USUAL, false) {
@@ -78,21 +98,37 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
             }
         }
     }
-    for subscribers in [many, many * MANY] {
-        for kind in run.options.kinds() {
-            if is_rival(kind) {
-                let name = kind.name();
-                eprintln!(
-                    "{}: {name}: it takes too long to subscribe so many",
-                    told(subscribers)
-                );
-                continue;
-            }
-            match memory(run, kind, subscribers).await {
-                Ok(row) => run.report.add(row),
-                Err(error) => failed("pubsub", kind.name(), &error),
-            }
+    if run.options.kinds().contains(&Kind::Eider) {
+        if let Err(error) = growth(run, Engine::Sqlite, many * MANY).await {
+            failed("pubsub", "eider", &error);
         }
+        let carried = match require_root("control groups") {
+            Ok(()) => homes::nodes::measure(run).await,
+            refused => refused,
+        };
+        if let Err(error) = carried {
+            failed("pubsub on limited members", "eider", &error);
+        }
+    }
+    Ok(())
+}
+
+/// Adds the rows of a node with a tenth of these subscribers and with all of them, and their ratio.
+async fn growth(run: &mut Run<'_>, engine: Engine, subscribers: u32) -> Result<()> {
+    let tenth = memory(run, engine, subscribers / MANY).await?;
+    let all = memory(run, engine, subscribers).await?;
+    let ratio = |of: fn(&Row) -> Option<f64>| of(&all).zip(of(&tenth)).map(|(a, b)| a / b);
+    let cpu = ratio(Row::cpu_us).context("no CPU time")?;
+    let resident = ratio(|row| row.value).context("no memory")?;
+    let name = format!(
+        "{subscribers} subscribers, {}: {}",
+        engine.name(),
+        sizes::RATIO
+    );
+    let compared = Row::new(name, "eider").value(cpu, "times");
+    let compared = compared.note(format!("{resident:.2}x the memory"));
+    for row in [tenth, all, compared] {
+        run.report.add(row);
     }
     Ok(())
 }
@@ -108,7 +144,7 @@ async fn notices(run: &Run<'_>, kind: Kind, subscribers: u32, owed: bool) -> Res
         ..Plan::accounts(subscribers + 1)
     };
     let (mut server, mut connections) = room::begin(run, kind, &plan).await?;
-    make(connections.first_mut().context("nobody")?, owed).await?;
+    make(connections.first_mut().context("nobody")?, NODE, owed).await?;
     let connections = subscribe(connections, &server.clients()).await?;
     let (meter, mut workers) = (Arc::<Meter>::default(), Workers::new());
     fanout::begin(&mut workers, &meter, connections, TALK)?;
@@ -118,12 +154,12 @@ async fn notices(run: &Run<'_>, kind: Kind, subscribers: u32, owed: bool) -> Res
     window(&mut subject, run.options.timing(), &meter, workers, row).await
 }
 
-/// Makes the pubsub node.
-async fn make(owner: &mut Connection, owed: bool) -> Result<()> {
+/// Makes a pubsub node.
+pub async fn make(owner: &mut Connection, node: &str, owed: bool) -> Result<()> {
     let kind = if owed { "normal" } else { "headline" };
     let make = format!(
         "<iq type='set' to='{PUBSUB}' id='make'><pubsub xmlns='http://jabber.org/protocol/pubsub'>\
-         <create node='{NODE}'/><configure><x xmlns='jabber:x:data' type='submit'>\
+         <create node='{node}'/><configure><x xmlns='jabber:x:data' type='submit'>\
          <field var='FORM_TYPE' type='hidden'><value>http://jabber.org/protocol/pubsub#node_config</value></field>\
          <field var='pubsub#notification_type'><value>{kind}</value></field></x></configure></pubsub></iq>"
     );
@@ -132,17 +168,15 @@ async fn make(owner: &mut Connection, owed: bool) -> Result<()> {
 
 /// All but the first, the owner, subscribe.
 async fn subscribe(connections: Vec<Connection>, clients: &Clients) -> Result<Vec<Connection>> {
-    let subscribing = (0..).zip(connections).map(|(index, mut connection)| async move {
-        if index > 0 {
-            let jid = clients.jid(index);
-            let subscribe = format!(
-                "<iq type='set' to='{PUBSUB}' id='s'><pubsub xmlns='http://jabber.org/protocol/pubsub'>\
-                 <subscribe node='{NODE}' jid='{jid}'/></pubsub></iq>"
-            );
-            connection.ask(&subscribe).await?;
-        }
-        Ok(connection)
-    });
+    let subscribing = (0..)
+        .zip(connections)
+        .map(|(index, mut connection)| async move {
+            if index > 0 {
+                let subscribe = subscription(NODE, &clients.jid(index));
+                connection.ask(&subscribe).await?;
+            }
+            Ok(connection)
+        });
     // Of thousands at once the service tells some to wait.
     stream::iter(subscribing)
         .buffered(AT_ONCE)
@@ -151,12 +185,15 @@ async fn subscribe(connections: Vec<Connection>, clients: &Clients) -> Result<Ve
 }
 
 /// All subscribers but the one who is told last are away.
-async fn memory(run: &Run<'_>, kind: Kind, subscribers: u32) -> Result<Row> {
-    let plan = Plan::accounts(2);
-    let mut server = Server::start(kind, run.site, &plan).await?;
+async fn memory(run: &Run<'_>, engine: Engine, subscribers: u32) -> Result<Row> {
+    let plan = Plan {
+        engine,
+        ..Plan::accounts(2)
+    };
+    let mut server = Server::start(Kind::Eider, run.site, &plan).await?;
     let clients = server.clients();
     let mut owner = clients.login(0, Wishes::ALL).await?;
-    make(&mut owner, false).await?;
+    make(&mut owner, NODE, false).await?;
     owner.close().await?;
     // So many logins would take long.
     server.kill();
@@ -168,31 +205,47 @@ async fn memory(run: &Run<'_>, kind: Kind, subscribers: u32) -> Result<Row> {
         .await?;
     let mut subscriber = connections.pop().context("nobody")?;
     let mut owner = connections.pop().context("nobody")?;
-    let cpu = server.cpu().0;
+    let (before, begun) = (server.cpu(), Instant::now());
     for round in 0..NOTICES {
-        owner.ask(&publish(round)).await?;
+        owner.ask(&publication(NODE, round)).await?;
         subscriber.wait_for(is_notice).await?;
     }
     server.check()?;
-    let took = server.cpu().0.saturating_sub(cpu);
+    let (after, seconds) = (server.cpu(), begun.elapsed().as_secs_f64() / NOTICES as f64);
     let mib = server.resident_kib() as f64 / 1024.0;
-    let row = Row::new(told(subscribers), kind.name()).value(mib, "MiB");
+    let notices = NOTICES * u64::from(subscribers);
+    let is_apart = engine == Engine::Postgres;
+    let name = told(subscribers) + if is_apart { ", postgres" } else { "" };
+    let note =
+        format!("{seconds:.2} s until the last has an item; all others are away; CPU for each");
     Ok(Row {
-        server_us: Some(per_op_us(took, NOTICES * u64::from(subscribers))),
-        ..row.note("all but one are away; CPU for each of them")
+        server_us: Some(per_op_us(after.0.saturating_sub(before.0), notices)),
+        database_us: is_apart.then(|| per_op_us(after.1.saturating_sub(before.1), notices)),
+        ..Row::new(name, "eider").value(mib, "MiB").note(note)
     })
 }
 
 /// Subscribes many who are away, and one who comes behind all of them in the order of JIDs, in which they are told.
 async fn fill(run: &Run<'_>, server: &Server, plan: &Plan, count: u32, last: &str) -> Result<()> {
+    if plan.engine == Engine::Postgres {
+        // One statement: single subscriptions would wait for each other at the node's lock.
+        let sql = format!(
+            "WITH made AS (INSERT INTO pubsub_subscription (node, jid, subid, state, options)
+                 SELECT n.id, CASE i WHEN 1 THEN '{last}' ELSE 'away' || i || '@{HOST}' END, '1', 'subscribed', ''::bytea
+                 FROM pubsub_node n, generate_series(1, {count}) i WHERE n.node = '{NODE}' RETURNING 1)
+             SELECT count(*) FROM made"
+        );
+        let postgres = run.site.postgres()?;
+        return postgres.ask_in(Kind::Eider.name(), &sql).await.map(drop);
+    }
     let storage = server.storage(run.site, plan).await?;
     let node = storage.pubsub_node(PUBSUB, NODE).await?;
     let node = node.context("no pubsub node")?.id;
-    let away = (1..count).map(|index| format!("away{index}@{}", crate::load::server::HOST));
+    let away = (1..count).map(|index| format!("away{index}@{HOST}"));
     let storage = &storage;
     stream::iter(away.chain([last.to_owned()]))
         .map(|jid| async move {
-            let subscription = PubsubRelation {
+            let relation = PubsubRelation {
                 node: NODE.to_owned(),
                 jid,
                 subid: "1".to_owned(),
@@ -200,7 +253,7 @@ async fn fill(run: &Run<'_>, server: &Server, plan: &Plan, count: u32, last: &st
                 options: bytes::Bytes::new(),
                 ends_at: None,
             };
-            let subscribed = storage.pubsub_subscribe(PUBSUB, node, &subscription, u32::MAX);
+            let subscribed = storage.pubsub_subscribe(PUBSUB, node, &relation, u32::MAX);
             subscribed.await
         })
         .buffer_unordered(AT_ONCE)
