@@ -6,6 +6,7 @@ mod bucket;
 mod cloud;
 mod cluster;
 mod environment;
+pub mod feed;
 mod front;
 pub mod network;
 mod oidc;

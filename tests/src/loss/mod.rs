@@ -19,6 +19,7 @@ mod delay;
 mod founders;
 mod hooks;
 mod members;
+mod nodes;
 mod occupant;
 mod outbox;
 mod outside;

@@ -9,6 +9,7 @@ use tokio::task::block_in_place;
 
 use super::crowd::Crowd;
 use super::members;
+use super::nodes::Nodes;
 use super::run::Options;
 use crate::harness::postgres::Postgres;
 use crate::harness::{self, Cluster};
@@ -97,13 +98,18 @@ pub async fn replace_all(cluster: &Cluster, crowd: &Crowd, options: &Options) ->
     stage(cluster, crowd, &binaries, 0, time)
         .await
         .context("before the upgrade")?;
+    let mut nodes = Nodes::create(&cluster.members[0]).await?;
     for member in 0..cluster.members.len() {
+        let other = &cluster.members[cluster.other_than(member)];
+        let traffic = nodes.begin(other).await?;
         crowd.meets(&format!("member {member} is upgraded"));
         block_in_place(|| members::restart(cluster, member))
             .with_context(|| format!("upgrading member {member}"))?;
         crowd.meets("all members run");
         let outcome = stage(cluster, crowd, &binaries, member + 1, time).await;
         outcome.with_context(|| format!("after upgrading member {member}"))?;
+        let outcome = nodes.end(traffic).await;
+        outcome.with_context(|| format!("pubsub while upgrading member {member}"))?;
     }
     Ok(options.members.into())
 }

@@ -7,6 +7,7 @@ mod domains;
 mod homes;
 mod partitions;
 mod presence;
+mod pubsub;
 mod push;
 
 use std::path::PathBuf;

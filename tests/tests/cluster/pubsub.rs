@@ -1,0 +1,188 @@
+//! Pubsub nodes have their homes on all members, and their subscribers miss nothing when a home moves or dies.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use anyhow::{Context, Result, ensure};
+use eider_tests::harness::feed::{self, SERVICE};
+use eider_tests::harness::{Cluster, Server};
+use eider_tests::scripts::client::Client;
+use eider_tests::scripts::run::PASSWORD;
+use tokio::task::block_in_place;
+
+use super::command;
+use super::homes::{at_home, id_of, pin};
+
+const NOTIFICATIONS: &str = "eider_pubsub_notifications_total";
+const BYTES: &str = "eider_between_homes_bytes_total";
+
+/// Three members. All sockets are on the first, which is also the publisher's home.
+struct Stage {
+    cluster: Cluster,
+    publisher: Client,
+    /// One account of each member, with its client.
+    subscribers: Vec<(String, Client)>,
+    /// The number of nodes that have been created.
+    nodes: usize,
+}
+
+impl Stage {
+    async fn start() -> Result<Stage> {
+        let cluster = Cluster::start(3, "")?;
+        block_in_place(|| cluster.stands_a_death().and_then(|()| cluster.spread()))?;
+        let mut users = at_home(&cluster, 0, 2).await?;
+        for member in [1, 2] {
+            users.extend(at_home(&cluster, member, 1).await?);
+        }
+        let first = &cluster.members[0];
+        first.add_accounts(&users, PASSWORD).await?;
+        let publisher = feed::log_in(first, &users[0]).await?;
+        let mut subscribers = Vec::new();
+        for user in &users[1..] {
+            subscribers.push((user.clone(), feed::log_in(first, user).await?));
+        }
+        Ok(Stage {
+            cluster,
+            publisher,
+            subscribers,
+            nodes: 0,
+        })
+    }
+
+    /// Creates a node whose home is this member, and subscribes everybody.
+    async fn node(&mut self, home: usize, kind: &str) -> Result<String> {
+        self.nodes += 1;
+        let names = (0..100).map(|number| format!("{SERVICE}/n{}-{number}", self.nodes));
+        let names: Vec<String> = names.collect();
+        let (id, homes) = (
+            id_of(&self.cluster, home).await?,
+            self.cluster.homes_of(&names).await?,
+        );
+        let at = homes.iter().position(|home| *home == id);
+        let node = names[at.context("no node has its home there")?][SERVICE.len() + 1..].to_owned();
+        feed::create(&mut self.publisher, &node, kind).await?;
+        for (user, client) in &mut self.subscribers {
+            feed::subscribe(client, &node, &format!("{user}@localhost")).await?;
+        }
+        Ok(node)
+    }
+
+    async fn all_get(&mut self, nodes: &[String], items: (u32, u32)) -> Result<()> {
+        for (user, client) in &mut self.subscribers {
+            let got = feed::expect(client, nodes, items).await;
+            got.with_context(|| user.clone())?;
+        }
+        Ok(())
+    }
+}
+
+async fn metric(member: &Server, name: &str) -> Result<f64> {
+    let metrics = member.metrics().await?;
+    let value = metrics.lines().find_map(|line| line.strip_prefix(name));
+    Ok(value
+        .with_context(|| format!("no {name}"))?
+        .trim()
+        .parse()?)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nodes_are_served_by_all_members() -> Result<()> {
+    let mut stage = Stage::start().await?;
+    for home in 0..3 {
+        let sent = a_page_is_sent_once_per_member(&mut stage, home).await;
+        sent.with_context(|| format!("a node on member {home}"))?;
+    }
+    moves_keep_the_order(&mut stage).await.context("moves")?;
+    a_failover_loses_nothing(stage).await.context("failover")
+}
+
+async fn a_page_is_sent_once_per_member(stage: &mut Stage, home: usize) -> Result<()> {
+    const RESOURCES: usize = 5;
+    let node = stage.node(home, "headline").await?;
+    for (user, client) in &mut stage.subscribers {
+        for resource in 0..RESOURCES {
+            feed::subscribe(client, &node, &format!("{user}@localhost/{resource}")).await?;
+        }
+    }
+    let text = "x".repeat(50_000);
+    let notified = metric(&stage.cluster.members[home], NOTIFICATIONS).await?;
+    let sent = metric(&stage.cluster.members[home], BYTES).await?;
+    feed::publish(&mut stage.publisher, &node, 1, &text).await?;
+    stage.all_get(std::slice::from_ref(&node), (1, 1)).await?;
+    let notified = metric(&stage.cluster.members[home], NOTIFICATIONS).await? - notified;
+    let wanted = 3 * (1 + RESOURCES);
+    ensure!(notified as usize == wanted, "it has notified {notified}");
+    let sent = metric(&stage.cluster.members[home], BYTES).await? - sent;
+    ensure!((sent as usize) < 3 * text.len(), "it has sent {sent} bytes");
+
+    let delete = format!("pubsub delete {SERVICE} {node}");
+    command(&stage.cluster.members[0], &delete, "").await?;
+    for (_, client) in &mut stage.subscribers {
+        let is_farewell = |text: String| text.contains("<delete") && text.contains(&node);
+        client.until(|one| is_farewell(one.to_string())).await?;
+    }
+    Ok(())
+}
+
+/// The nodes and a subscriber move from member to member while items are published.
+async fn moves_keep_the_order(stage: &mut Stage) -> Result<()> {
+    let nodes = [
+        stage.node(1, "headline").await?,
+        stage.node(1, "normal").await?,
+    ];
+    let mut names = vec![format!("{}@localhost", stage.subscribers[1].0)];
+    names.extend(nodes.iter().map(|node| format!("{SERVICE}/{node}")));
+    let has_moved = AtomicBool::new(false);
+    let moving = async {
+        for member in [2, 0, 1] {
+            for name in &names {
+                pin(&stage.cluster, name, member).await?;
+            }
+        }
+        has_moved.store(true, Ordering::Relaxed);
+        anyhow::Ok(())
+    };
+    let publishing = async {
+        let (mut number, mut is_last) = (0, false);
+        while !is_last {
+            is_last = has_moved.load(Ordering::Relaxed);
+            for item in number + 1..=number + 3 {
+                for node in &nodes {
+                    feed::publish(&mut stage.publisher, node, item, "").await?;
+                }
+            }
+            for (_, client) in &mut stage.subscribers {
+                feed::expect(client, &nodes, (number + 1, number + 3)).await?;
+            }
+            number += 3;
+        }
+        anyhow::Ok(())
+    };
+    tokio::try_join!(moving, publishing).map(drop)
+}
+
+/// One node has its home on the member that fails, and both have a subscriber there.
+async fn a_failover_loses_nothing(mut stage: Stage) -> Result<()> {
+    let nodes = [
+        stage.node(2, "normal").await?,
+        stage.node(1, "normal").await?,
+    ];
+    let (user, mut away) = stage.subscribers.pop().context("nobody")?;
+    away.close().await?;
+    stage.cluster.members[2].freeze(true)?;
+    for number in 1..=5 {
+        for node in &nodes {
+            feed::publish(&mut stage.publisher, node, number, "").await?;
+        }
+    }
+    stage.cluster.members[2].kill();
+    stage.all_get(&nodes, (1, 5)).await?;
+    let back = feed::log_in(&stage.cluster.members[0], &user).await?;
+    stage.subscribers.push((user.clone(), back));
+    let (_, back) = stage.subscribers.last_mut().context("nobody")?;
+    feed::expect(back, &nodes, (1, 5)).await.context(user)?;
+    // A duplicate would come before these.
+    for node in &nodes {
+        feed::publish(&mut stage.publisher, node, 6, "").await?;
+    }
+    stage.all_get(&nodes, (6, 6)).await
+}
