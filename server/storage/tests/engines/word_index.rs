@@ -1,13 +1,15 @@
-//! PostgreSQL's search index of compact rows, and what backups make of both.
+//! Compact rows on PostgreSQL: their search index, backups, and the conversion for a rollback.
 
 use eider_storage::{ArchiveFilter, Commit, Config, PostgresConfig, SqliteConfig};
 
 use crate::conformance::archive::{BOB, backward, forward};
 use crate::conformance::compact::{check_searches, delete_up_to, fill};
-use crate::conformance::{ARCHIVED, account, at, bury, message, row};
+use crate::conformance::{ARCHIVED, account, at, bury, message, row, single};
 use crate::server::Postgres;
 use crate::sqlite::Directory;
 use crate::waiting::until;
+
+const PHRASES: &str = include_str!("../../src/packing/phrases.txt");
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_index_forgets_deleted_words_and_survives_a_restore() {
@@ -85,5 +87,41 @@ async fn a_search_continues_through_more_blocks_than_one_statement_reads() {
         let page = s.archive_query(alice, &filter, &request).await.unwrap();
         assert!(page.rows.iter().map(|row| row.pos.0).eq(all));
     }
+    s.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_script_for_rollbacks_converts_all_compact_rows() {
+    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    let config = Config::Postgres(PostgresConfig::new(server.database("eider").unwrap()));
+    let s = eider_storage::open(&config).await.unwrap();
+    let (alice, bob) = (account(&s, "alice").await, account(&s, "bob").await);
+    fill(&s, alice).await;
+    let text = format!(
+        "<a b='anna@example.org' to=\"bert@example.org\" id='0f8fad5b-d9cb-469f-a165-70867728950e' \
+         c='7C9E6679-7425-40DE-944B-E07FC1F90AE7'>{}= \u{1} grüße{}",
+        "QU+D".repeat(300),
+        PHRASES
+    );
+    let commit = Commit {
+        is_compact: true,
+        ..single(&text, vec![row(bob, 0, BOB, ARCHIVED, at(0))])
+    };
+    s.archive_commit(commit).await.unwrap();
+
+    let directory = Directory::new();
+    let input = directory.file("input");
+    let phrases = PHRASES.trim_end().replace('\'', "''").replace('\n', "\\n");
+    let script = include_str!("../../unpack-archive.sql");
+    let script = format!("\\set phrases '{phrases}'\n{script}");
+    std::fs::write(&input, script).unwrap();
+    let input = std::fs::File::open(input).unwrap();
+    server.load("eider", input).expect("the script runs");
+    let compact = "SELECT count(*) FROM archive WHERE message IS NULL OR own_bytes IS NOT NULL";
+    assert_eq!(server.sql("eider", compact).unwrap(), "0");
+    check_searches(&s, alice, |_| true).await;
+    let (all, request) = (ArchiveFilter::default(), forward(None, 9));
+    let page = s.archive_query(bob, &all, &request).await.unwrap();
+    assert_eq!(page.rows[0].bytes, message(&text).bytes);
     s.close().await;
 }
