@@ -77,6 +77,11 @@ BEGIN
         END IF;
         COMMIT;
     END LOOP;
+    IF EXISTS (SELECT 1 FROM archive JOIN archive_owner USING (owner) WHERE unpacked_size IS NOT NULL) THEN
+        RAISE EXCEPTION 'a server still writes compact rows. Set archive.compact = false on all servers, and run this again';
+    END IF;
+    -- Lets 5b4d526 start (migration 32).
+    DELETE FROM meta WHERE key = 'compact_archive';
 END
 $$;
 

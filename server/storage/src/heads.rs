@@ -25,6 +25,8 @@ pub(crate) struct Heads {
     recent: HashMap<AccountId, Head>,
     older: HashMap<AccountId, Head>,
     set_back: Option<SetBack>,
+    /// PostgreSQL is known to have the record that there are compact rows.
+    pub is_compact_noted: bool,
 }
 
 /// The clock was set back: from the latest of some rows' times to the earliest that followed.
@@ -98,6 +100,7 @@ impl Heads {
         self.recent.clear();
         self.older.clear();
         self.set_back = None;
+        self.is_compact_noted = false;
     }
 }
 

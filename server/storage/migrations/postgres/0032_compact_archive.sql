@@ -13,3 +13,18 @@ CREATE TABLE archive_words (
 
 -- Hashes do not compress.
 ALTER TABLE archive_words ALTER COLUMN hashes SET STORAGE EXTERNAL;
+
+-- Version 5b4d526 would drop undelivered compact rows, and it does not check the schema version. It inserts stanza_id_key
+-- at each start, before it serves anyone, so that is where it is refused. Later versions set eider.reads_compact.
+CREATE FUNCTION refuse_older_version() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    IF current_setting('eider.reads_compact', true) IS DISTINCT FROM 'on'
+        AND EXISTS (SELECT 1 FROM meta WHERE key = 'compact_archive') THEN
+        RAISE EXCEPTION 'this version of Eider cannot read the compact messages that a newer version has stored. '
+            'Convert them with unpack-archive.sql, as docs/upgrading.md of the newer version describes';
+    END IF;
+    RETURN NEW;
+END $$;
+
+CREATE TRIGGER refuse_older_version BEFORE INSERT ON meta
+    FOR EACH ROW WHEN (NEW.key = 'stanza_id_key') EXECUTE FUNCTION refuse_older_version();

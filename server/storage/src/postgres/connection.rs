@@ -76,7 +76,7 @@ impl Setup {
         // A server whose client vanished must let go of its locks soon.
         let mut settings = format!(
             "SET statement_timeout = {}; SET tcp_keepalives_idle = 5; SET tcp_keepalives_interval = 2;
-             SET tcp_keepalives_count = 3; SET tcp_user_timeout = 10000; SET jit = off;
+             SET tcp_keepalives_count = 3; SET tcp_user_timeout = 10000; SET jit = off; SET eider.reads_compact = 'on';
              SET default_transaction_isolation = 'read committed'; {TIMEOUTS_OFF}",
             statement_timeout.as_millis()
         );

@@ -70,7 +70,11 @@ const LOCKS: &[(i64, &str)] = &[
     ),
     (28, "LOCK TABLE abuse_report IN ACCESS EXCLUSIVE MODE;"),
     (29, "LOCK TABLE account IN ACCESS EXCLUSIVE MODE;"),
-    (32, "LOCK TABLE archive IN ACCESS EXCLUSIVE MODE;"),
+    (
+        32,
+        "LOCK TABLE meta IN SHARE ROW EXCLUSIVE MODE;
+         LOCK TABLE archive IN ACCESS EXCLUSIVE MODE;",
+    ),
 ];
 
 /// The newest migration known.

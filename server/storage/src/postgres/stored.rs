@@ -32,6 +32,25 @@ pub(super) async fn note_step(connection: &mut PgConnection, step: SetBack) -> R
     Ok(())
 }
 
+/// Before compact rows are written, records that there are some, so that 5b4d526 refuses to start (migration 32). As in
+/// [`load_heads`], this need not wait for the disk.
+pub(super) async fn note_compact(
+    connection: &mut PgConnection,
+    heads: &mut Heads,
+    batch: &Commit,
+) -> Result<(), Error> {
+    // `unpack-archive.sql` deletes the record while compact rows are switched off.
+    heads.is_compact_noted &= batch.is_compact;
+    if batch.is_compact && !batch.rows.is_empty() && !heads.is_compact_noted {
+        let sql =
+            "INSERT INTO meta (key, value) VALUES ('compact_archive', '1') ON CONFLICT DO NOTHING
+             RETURNING set_config('synchronous_commit', 'off', true)";
+        sqlx::query(sql).execute(connection).await.map_err(error)?;
+        heads.is_compact_noted = true;
+    }
+    Ok(())
+}
+
 /// Positions of an owner go on at the time where that is further, if the database is `claimed`: it may have been set back
 /// since it was last read, as by a restore or by a failover that lost something, and what clients were given then must
 /// not be given again.

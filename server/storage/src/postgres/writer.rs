@@ -21,7 +21,7 @@ use super::hosts::Place;
 use super::lock;
 use super::outbox::Cleared;
 use super::statement::{self, Places};
-use super::stored::{Probe, load_heads, look_up, note_step};
+use super::stored::{Probe, load_heads, look_up, note_compact, note_step};
 use super::writer_lock::{Locked, Locker, Locking, TakenBy};
 use crate::heads::Heads;
 use crate::ledger::CommitLedger;
@@ -565,6 +565,7 @@ impl Task {
             unknown.dedup();
             load_heads(connection, &mut self.heads, unknown, self.claimed).await?;
         }
+        note_compact(connection, &mut self.heads, batch).await?;
         let needed = batch.messages.len() as i64;
         if self.next_message + needed > self.block_end {
             let row = sqlx::query("SELECT nextval('message_block')")

@@ -19,6 +19,7 @@ pub const VERSION_5: &str = "DROP TABLE upload, outbox, abuse_report, session_re
     DROP TABLE key_gap, erasure; DROP FUNCTION count_key_gap CASCADE; ALTER TABLE account DROP COLUMN missing_keys;
     DROP TABLE imported_owner, imported_id, imported_mark;
     DROP TABLE archive_words; ALTER TABLE archive DROP COLUMN unpacked_size, DROP COLUMN words;
+    DROP FUNCTION refuse_older_version CASCADE;
     DROP TABLE client, invitation;
     DROP TABLE api_token, console_logout, audit_entry;
     DROP TABLE stored_host, host_size; DROP FUNCTION host_size_more, host_size_less CASCADE;

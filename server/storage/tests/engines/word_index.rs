@@ -96,7 +96,15 @@ async fn the_script_for_rollbacks_converts_all_compact_rows() {
     let config = Config::Postgres(PostgresConfig::new(server.database("eider").unwrap()));
     let s = eider_storage::open(&config).await.unwrap();
     let (alice, bob) = (account(&s, "alice").await, account(&s, "bob").await);
+    // 5b4d526 runs this statement at each start.
+    let key =
+        "INSERT INTO meta (key, value) VALUES ('stanza_id_key', 'a') ON CONFLICT (key) DO NOTHING";
+    let start_older = || server.sql("eider", key);
+    start_older().expect("there are no compact rows yet");
     fill(&s, alice).await;
+    let refusal = start_older().unwrap_err().to_string();
+    assert!(refusal.contains("unpack-archive.sql"), "{refusal}");
+    assert_eq!(s.meta_init("stanza_id_key", b"b").await.unwrap(), b"a");
     let text = format!(
         "<a b='anna@example.org' to=\"bert@example.org\" id='0f8fad5b-d9cb-469f-a165-70867728950e' \
          c='7C9E6679-7425-40DE-944B-E07FC1F90AE7'>{}= \u{1} grüße{}",
@@ -117,6 +125,7 @@ async fn the_script_for_rollbacks_converts_all_compact_rows() {
     std::fs::write(&input, script).unwrap();
     let input = std::fs::File::open(input).unwrap();
     server.load("eider", input).expect("the script runs");
+    start_older().expect("the rows are converted");
     let compact = "SELECT count(*) FROM archive WHERE message IS NULL OR own_bytes IS NOT NULL";
     assert_eq!(server.sql("eider", compact).unwrap(), "0");
     check_searches(&s, alice, |_| true).await;
