@@ -122,8 +122,12 @@ impl Carrier for Page<'_> {
 
 impl PubsubServices {
     /// Delivers this member's part of a page. Copies for slots that have moved meanwhile are forwarded. Returns the indices of
-    /// the copies that cannot be accepted now.
-    pub async fn receive(&self, notices: messages::Notices) -> Vec<usize> {
+    /// the copies that cannot be accepted now, or `None` if this member is stopping.
+    pub async fn receive(&self, notices: messages::Notices) -> Option<Vec<usize>> {
+        // Sessions that are being saved would miss their copies. The sender's gates keep those for the next homes.
+        if self.0.closing.is_cancelled() {
+            return None;
+        }
         let addressee = |(jid, subids, collections)| Addressee {
             jid,
             subids,
@@ -132,6 +136,6 @@ impl PubsubServices {
         let to: Vec<Addressee> = notices.to.into_iter().map(addressee).collect();
         let batch = Batch::new(&self.0, &to, &notices.stanza, notices.only_online);
         let repeated = self.0.sessions.peers.inherited();
-        batch.deliver((0..to.len()).collect(), repeated).await
+        Some(batch.deliver((0..to.len()).collect(), repeated).await)
     }
 }

@@ -584,7 +584,7 @@ impl Handle<Dispatcher> for messages::ApplyGroups {
 impl Handle<Dispatcher> for messages::Notices {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let pubsub = home.parts.router.pubsub().clone();
-        spawn_handler(receipt, async move { Some(pubsub.receive(self).await) });
+        spawn_handler(receipt, async move { pubsub.receive(self).await });
     }
 }
 
