@@ -91,8 +91,8 @@ impl Shared {
 }
 
 impl Peers {
-    /// Counts a stanza that another run has pushed from one domain to a session in another. A room sends it once for all
-    /// occupants on a member, so the first of them stands for all.
+    /// Counts a stanza from one domain to another that crosses between members without passing a gate. A room or a pubsub node
+    /// sends it once for all recipients on a member, so the first of them stands for all.
     pub fn count_pushed(&self, from: &str, to: &str, bytes: usize) {
         if let Some(shared) = &self.0 {
             shared.talkers.lock().flows[1].count(from, to, bytes);

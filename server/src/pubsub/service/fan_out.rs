@@ -76,6 +76,10 @@ impl Carrier for Page<'_> {
         let (own, parts) = divide(&batch, batch.admit());
         let mut asked = Vec::new();
         for (run, part) in parts {
+            if let Some((service, (first, ..))) = message.from().zip(part.to.first()) {
+                let bytes = message.as_bytes().len() + part.bytes;
+                peers.count_pushed(service.domain(), first.domain(), bytes);
+            }
             let notices = messages::Notices {
                 stanza: message.clone(),
                 to: part.to,
