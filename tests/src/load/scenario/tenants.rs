@@ -92,7 +92,7 @@ async fn variant(run: &Run<'_>, is_together: bool) -> Result<Vec<Measured>> {
     }
     let _schedule = pacer.run();
 
-    let (port, (warm_up, time)) = (members.cluster_port()?, run.options.timing());
+    let (port, (warm_up, time)) = (members.cluster.port, run.options.timing());
     // Every user has sent and received a message before the first window.
     let mut warm_up = warm_up + Duration::from_secs_f64(users as f64 / f64::from(rate));
     let (mut subject, mut phases) = (Subject::Members(&members), Vec::new());

@@ -98,13 +98,6 @@ impl Members {
         Ok(members)
     }
 
-    /// The port of the connections between the members.
-    pub fn cluster_port(&self) -> Result<u16> {
-        let file = std::fs::read_to_string(self.cluster.members[0].config_file())?;
-        let port = file.parse::<toml::Table>()?["cluster"]["port"].as_integer();
-        Ok(port.context("no cluster.port")?.try_into()?)
-    }
-
     /// For each member, the numbers below `count` of the accounts whose home it is. The accounts need not exist.
     pub async fn accounts_by_home(&self, count: u32) -> Result<Vec<Vec<u32>>> {
         let names: Vec<_> = (0..count).map(|one| self.clients.jid(one)).collect();
