@@ -159,3 +159,30 @@ impl Sink for Collected {
         Ok(())
     }
 }
+
+/// Why a row did not become a record.
+pub(crate) enum Failure {
+    /// The row is left out for this reason.
+    Skipped(String),
+    Fatal(Error),
+}
+
+impl From<String> for Failure {
+    fn from(reason: String) -> Failure {
+        Failure::Skipped(reason)
+    }
+}
+
+impl From<&str> for Failure {
+    fn from(reason: &str) -> Failure {
+        Failure::Skipped(reason.to_owned())
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        Failure::Fatal(error)
+    }
+}
+
+pub(crate) type Outcome = Result<(), Failure>;

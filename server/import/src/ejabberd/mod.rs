@@ -21,7 +21,7 @@ use crate::dump::{Dump, Row};
 use crate::erlang::Term;
 use crate::held::{Held, HeldRow};
 use crate::record::{Kind, Owner, Record};
-use crate::sink::{Error, Place, Sink, Source};
+use crate::sink::{Error, Failure, Outcome, Place, Sink, Source};
 
 pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     let held = Held::new()?;
@@ -55,32 +55,6 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     reader.rooms()?;
     reader.uploads()
 }
-
-/// Why a row did not become a record.
-enum Failure {
-    Skipped(String),
-    Fatal(Error),
-}
-
-impl From<String> for Failure {
-    fn from(reason: String) -> Failure {
-        Failure::Skipped(reason)
-    }
-}
-
-impl From<&str> for Failure {
-    fn from(reason: &str) -> Failure {
-        Failure::Skipped(reason.to_owned())
-    }
-}
-
-impl From<Error> for Failure {
-    fn from(error: Error) -> Failure {
-        Failure::Fatal(error)
-    }
-}
-
-type Outcome = Result<(), Failure>;
 
 struct Reader<'a> {
     source: &'a Source,

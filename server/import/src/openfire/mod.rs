@@ -19,7 +19,7 @@ use eider_xmpp::Element;
 use crate::dump::{Dump, Row};
 use crate::held::Held;
 use crate::record::{Kind, Owner, Record};
-use crate::sink::{Error, Place, Sink, Source};
+use crate::sink::{Error, Failure, Outcome, Place, Sink, Source};
 
 /// Reads the dump at `source.path`.
 ///
@@ -74,32 +74,6 @@ struct Reader<'a> {
     passwords: passwords::Passwords,
 }
 
-enum Failure {
-    /// The reason why this row is left out.
-    Skip(String),
-    Fatal(Error),
-}
-
-impl From<String> for Failure {
-    fn from(reason: String) -> Self {
-        Self::Skip(reason)
-    }
-}
-
-impl From<&str> for Failure {
-    fn from(reason: &str) -> Self {
-        Self::Skip(reason.to_owned())
-    }
-}
-
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
-        Self::Fatal(error)
-    }
-}
-
-type Outcome = Result<(), Failure>;
-
 impl<'a> Reader<'a> {
     /// Returns the dump's tables. Each of the two passes is half of the progress.
     fn pass(
@@ -117,8 +91,8 @@ impl<'a> Reader<'a> {
             match visit(self, &row) {
                 Ok(()) => {}
                 // The second pass meets the same row, and knows the host.
-                Err(Failure::Skip(_)) if self.host.is_empty() => {}
-                Err(Failure::Skip(reason)) => {
+                Err(Failure::Skipped(_)) if self.host.is_empty() => {}
+                Err(Failure::Skipped(reason)) => {
                     let kind = tables::find(row.table()).map_or(Kind::Other, |table| table.kind);
                     // For nodes and items, `serviceID` is an account's address or the name of a service.
                     let column = match kind {
