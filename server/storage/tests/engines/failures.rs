@@ -98,6 +98,23 @@ pub async fn check(
     );
 }
 
+/// Closes the storage, and checks with new connections. The search indexer may have just used a pooled one, which is then lent
+/// again without a ping although the test has killed it.
+async fn check_reopened(
+    server: &Postgres,
+    s: &Arc<dyn Storage>,
+    bob: AccountId,
+    outcomes: &[(String, Option<Vec<Position>>)],
+) {
+    s.close().await;
+    let config = Config::Postgres(PostgresConfig::new(server.url("eider")));
+    let s = eider_storage::open(&config)
+        .await
+        .expect("PostgreSQL opens again");
+    check(&s, bob, outcomes).await;
+    s.close().await;
+}
+
 /// Commits until told to stop; answers each text's fate.
 pub fn writer(
     s: &Arc<dyn Storage>,
@@ -154,8 +171,7 @@ async fn crashes_during_commits() {
         outcomes.extend(writer.await.expect("a writer does not panic"));
     }
     assert!(outcomes.len() > 100, "{} commits", outcomes.len());
-    check(&s, bob, &outcomes).await;
-    s.close().await;
+    check_reopened(&server, &s, bob, &outcomes).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -178,8 +194,7 @@ async fn connections_lost_during_commits() {
     for writer in writers {
         outcomes.extend(writer.await.expect("a writer does not panic"));
     }
-    check(&s, bob, &outcomes).await;
-    s.close().await;
+    check_reopened(&server, &s, bob, &outcomes).await;
 }
 
 /// The default deadline of a call is four seconds.
