@@ -30,9 +30,9 @@ pub enum Part {
         port: u16,
         /// Directory with the run's certificate.
         directory: PathBuf,
-        /// Pass each client's bytes to another client instead.
+        /// Relay within groups of so many clients instead.
         #[arg(long)]
-        relay: bool,
+        relay: Option<usize>,
     },
     /// Archive rows put bare into PostgreSQL.
     #[command(hide = true)]
@@ -197,7 +197,7 @@ pub struct RunOptions {
     #[arg(long, value_parser = clap::value_parser!(u32).range(1000..))]
     pub size: Option<u32>,
     /// Seconds after which one size of those scenarios fails.
-    #[arg(long, default_value_t = 900)]
+    #[arg(long, default_value_t = 3_600)]
     pub size_seconds: u32,
     /// Hosts of 50 users in the scenario `tenants`.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1000))]

@@ -1,5 +1,5 @@
 //! A bare echo server on tokio-rustls in a process of its own: what a connection costs at least. As a relay, it passes
-//! each client's bytes to another client instead: the least that a message costs.
+//! each client's bytes to other clients instead: the least that a message costs.
 
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -29,8 +29,8 @@ use crate::load::transport::Way;
 /// As long as a chat message of this program with its tags.
 const MESSAGE_BYTES: usize = 150;
 
-/// The part: serves until it is ended.
-pub async fn serve(port: u16, directory: &Path, is_relay: bool) -> Result<Infallible> {
+/// The part: serves until it is ended. With a `group` size, it is a relay.
+pub async fn serve(port: u16, directory: &Path, group: Option<usize>) -> Result<Infallible> {
     let certificate = CertificateDer::from_pem_file(directory.join("cert.pem"))?;
     let key = PrivateKeyDer::from_pem_file(directory.join("key.pem"))?;
     let acceptor = TlsAcceptor::from(certs::server_config(certificate, key)?);
@@ -39,8 +39,8 @@ pub async fn serve(port: u16, directory: &Path, is_relay: bool) -> Result<Infall
     socket.set_reuseaddr(true)?;
     socket.bind(SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port))?;
     let listener: TcpListener = socket.listen(4096)?;
-    if is_relay {
-        return relay(listener, acceptor).await;
+    if let Some(group) = group {
+        return relay(listener, acceptor, group).await;
     }
     loop {
         let (tcp, _) = listener.accept().await?;
@@ -53,22 +53,35 @@ pub async fn serve(port: u16, directory: &Path, is_relay: bool) -> Result<Infall
     }
 }
 
-/// Joins the first client with the second, the third with the fourth, and so on.
-async fn relay(listener: TcpListener, acceptor: TlsAcceptor) -> Result<Infallible> {
-    let mut waiting = None;
+/// Forms groups of this size from the clients, in the order in which they connect.
+async fn relay(listener: TcpListener, acceptor: TlsAcceptor, size: usize) -> Result<Infallible> {
+    let mut group = Vec::new();
     loop {
         let (tcp, _) = listener.accept().await?;
         tcp.set_nodelay(true)?;
         // The connection that checks whether the port is open sends no handshake.
-        let Ok(mut stream) = acceptor.accept(tcp).await else {
-            continue;
-        };
-        let Some(mut first) = waiting.take() else {
-            waiting = Some(stream);
-            continue;
-        };
-        tokio::spawn(async move { tokio::io::copy_bidirectional(&mut first, &mut stream).await });
+        group.extend(acceptor.accept(tcp).await);
+        if group.len() == size {
+            tokio::spawn(pass_on(std::mem::take(&mut group)));
+        }
     }
+}
+
+/// Copies between the two clients of a pair, or from the first client of a larger group to all others.
+async fn pass_on(mut group: Vec<server::TlsStream<TcpStream>>) -> Result<()> {
+    let (first, others) = group.split_first_mut().context("the group is empty")?;
+    if let [second] = &mut *others {
+        tokio::io::copy_bidirectional(first, second).await?;
+        return Ok(());
+    }
+    let mut buffer = [0; 2048];
+    while let length @ 1.. = first.read(&mut buffer).await? {
+        for other in &mut *others {
+            other.write_all(&buffer[..length]).await?;
+            other.flush().await?;
+        }
+    }
+    Ok(())
 }
 
 async fn echo(mut stream: Box<server::TlsStream<TcpStream>>) -> Result<()> {
@@ -109,9 +122,9 @@ impl Echo {
         Self::start_with(site, &[]).await
     }
 
-    /// Starts it as a relay, and returns the endpoint for its clients too.
-    pub async fn start_relay(site: &Site) -> Result<(Self, Endpoint)> {
-        let relay = Self::start_with(site, &["--relay"]).await?;
+    /// Starts it as a relay within groups of this size, and returns the endpoint for its clients too.
+    pub async fn start_relay(site: &Site, group: u32) -> Result<(Self, Endpoint)> {
+        let relay = Self::start_with(site, &["--relay", &group.to_string()]).await?;
         let endpoint = Endpoint {
             address: relay.address,
             host: HOST.to_owned(),

@@ -37,7 +37,8 @@ pub async fn insert(url: &str, batch: u32, seconds: u32, rate: u32) -> Result<()
         messages += u64::from(batch);
         if rate > 0 {
             let due = Duration::from_secs_f64(messages as f64 / f64::from(rate));
-            tokio::time::sleep(due.saturating_sub(begun.elapsed())).await;
+            // The runtime's timer would add up to a millisecond to each wait. This process has no other task.
+            std::thread::sleep(due.saturating_sub(begun.elapsed()));
         }
     }
     let own_us = per_op_us(process::cpu(std::process::id()) - cpu, messages);

@@ -77,6 +77,14 @@ impl Load {
         }
     }
 
+    /// The deliveries of each message.
+    fn deliveries(self) -> u32 {
+        match self {
+            Self::Room => OCCUPANTS - 1,
+            _ => 1,
+        }
+    }
+
     fn name(self, management: StreamManagement) -> String {
         let what = match self {
             Self::Rate(rate) => format!("{rate} msg/s"),
@@ -107,9 +115,8 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
                     Err(error) => failed(&name, kind.name(), &error),
                 }
             }
-            if let (Some(pace), Some(batch), false) =
-                (load.pace(run), batch, options.without_baseline)
-                && let Err(error) = baseline(run, &name, pace, batch).await
+            if let Some(batch) = batch.filter(|_| !options.without_baseline)
+                && let Err(error) = baseline(run, &name, load, batch).await
             {
                 failed(&name, BASELINE, &error);
             }
@@ -131,8 +138,12 @@ impl Traffic {
         }
         let connections = clients.into_iter().map(|(_, one)| one).collect();
         let (inside, _) = room::enter(connections, 0, &room::ROLES, OCCUPANTS).await?;
+        Self::room(inside)
+    }
+
+    fn room(occupants: Vec<Connection>) -> Result<Self> {
         let (meter, mut workers) = (Arc::<Meter>::default(), Workers::new());
-        fanout::begin(&mut workers, &meter, inside, room::TALK)?;
+        fanout::begin(&mut workers, &meter, occupants, room::TALK)?;
         Ok(Self::Room(meter, workers))
     }
 
@@ -145,9 +156,9 @@ impl Traffic {
 }
 
 async fn one(run: &Run<'_>, kind: Kind, load: Load, management: StreamManagement) -> Result<Row> {
-    let (places, deliveries) = match load {
-        Load::Room => (deployment::occupants(OCCUPANTS), OCCUPANTS - 1),
-        _ => (deployment::pairs(run.options.pairs), 1),
+    let places = match load {
+        Load::Room => deployment::occupants(OCCUPANTS),
+        _ => deployment::pairs(run.options.pairs),
     };
     let (mut cluster, accounts) = Deployment::start(run.site, kind, &places).await?;
     let wishes = Wishes {
@@ -170,7 +181,7 @@ async fn one(run: &Run<'_>, kind: Kind, load: Load, management: StreamManagement
     let row = Row::new(load.name(management), kind.name());
     let row = traffic.stretch(cluster.subject(), time, row).await?;
     let after = cluster.counters(run.site).await?;
-    with_counters(row, &before, &after, deliveries)
+    with_counters(row, &before, &after, load.deliveries())
 }
 
 /// Adds the bytes per delivery, and the messages per commit. Each message has so many `deliveries`.
@@ -191,27 +202,43 @@ fn with_counters(row: Row, before: &Counters, after: &Counters, deliveries: u32)
     })
 }
 
-/// Adds the rows of the relay, of the inserts with `batch` messages per commit, and of both together.
-async fn baseline(run: &mut Run<'_>, name: &str, pace: Pace, batch: f64) -> Result<()> {
-    let (relay, endpoint) = Echo::start_relay(run.site).await?;
+/// The same clients and pace, through a relay that only copies bytes.
+async fn relayed(run: &Run<'_>, name: &str, pace: Option<Pace>) -> Result<Row> {
+    let (group, count) = match pace {
+        Some(_) => (2, 2 * run.options.pairs),
+        None => (OCCUPANTS, OCCUPANTS),
+    };
+    let (relay, endpoint) = Echo::start_relay(run.site, group).await?;
     let mut clients = Vec::new();
-    for index in 0..2 * run.options.pairs {
+    for index in 0..count {
         let jid = format!("u{index}@{}", endpoint.host);
         clients.push((jid, connect(&endpoint, index).await?));
     }
-    let row = Row::new(name, RELAY).note("one tokio-rustls process, no XML, no acknowledgements");
-    let chat = Chat::between(clients, pace)?;
-    let relayed = chat
-        .row(&mut Subject::Echo(&relay), run.options.timing(), row)
+    let mut traffic = match pace {
+        Some(pace) => Traffic::Chat(Chat::between(clients, pace)?),
+        None => Traffic::room(clients.into_iter().map(|(_, one)| one).collect())?,
+    };
+    let (warm_up, time) = run.options.timing();
+    traffic
+        .stretch(Subject::Echo(&relay), warm_up, Row::default())
         .await?;
-    let (seconds, rate) = (run.options.seconds, pace.rate().unwrap_or(0));
-    let inserted = insert::measure(run.site, name, batch, seconds, rate).await?;
+    let row = Row::new(name, RELAY).note("one tokio-rustls process, no XML, no acknowledgements");
+    traffic.stretch(Subject::Echo(&relay), time, row).await
+}
+
+/// Adds the rows of the relay, of the inserts with `batch` messages per commit, and of both together.
+async fn baseline(run: &mut Run<'_>, name: &str, load: Load, batch: f64) -> Result<()> {
+    let pace = load.pace(run);
+    let relayed = relayed(run, name, pace).await?;
+    let rate = pace.and_then(|pace| pace.rate()).unwrap_or(0);
+    let inserted = insert::measure(run.site, name, batch, run.options.seconds, rate).await?;
+    let per_delivery = |us: Option<f64>| us.map(|us| us / f64::from(load.deliveries()));
     let both = Row {
         server_us: relayed
             .server_us
-            .zip(inserted.server_us)
+            .zip(per_delivery(inserted.server_us))
             .map(|(a, b)| a + b),
-        database_us: inserted.database_us,
+        database_us: per_delivery(inserted.database_us),
         ..Row::new(name, BASELINE).note("the relay and the inserts together")
     };
     for row in [relayed, inserted, both] {
@@ -234,6 +261,16 @@ pub(in crate::load) fn goals(found: &mut Found<'_>) {
             if let Some((goal, minimum)) = bounds {
                 found.times("goal, CPU against", &row, "ejabberd", cpu, goal);
                 found.times("minimum, CPU against", &row, "ejabberd", cpu, minimum);
+                // No server with these batches can reach a minimum that the baseline misses.
+                let theirs = found.figure(&row, "ejabberd", cpu);
+                let both = theirs.zip(found.figure(&row, BASELINE, cpu));
+                let what = format!("{row}: the bare baseline's CPU against ejabberd, times less");
+                found.check(
+                    what,
+                    both.map(|(theirs, bare)| theirs / bare),
+                    minimum,
+                    true,
+                );
             }
             let (relay, other) = ((&*row, RELAY), (&*row, Kind::Other.name()));
             found.within(
