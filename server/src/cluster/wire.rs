@@ -207,11 +207,19 @@ impl WireEnd {
         self.0.return_credit(&mut state);
     }
 
-    /// Makes flushes complete at once, for streams whose data is acknowledged by other means, such as stream management.
+    /// Makes flushes complete at once, for data that needs no confirmation or is acknowledged by other means.
     pub fn relax(&self) {
         let mut state = self.0.state.lock();
         if !std::mem::replace(&mut state.relaxed, true) {
             self.0.outbox.send(Frame::Relax(self.0.name));
+        }
+    }
+
+    /// Undoes [`WireEnd::relax`]. The next flush also waits for the bytes that were written before.
+    pub fn hurry(&self) {
+        let mut state = self.0.state.lock();
+        if std::mem::take(&mut state.relaxed) {
+            self.0.outbox.send(Frame::Hurry(self.0.name));
         }
     }
 
@@ -323,10 +331,7 @@ impl AsyncWrite for WireEnd {
 
     /// Waits until the last bytes are passed on, even on a relaxed wire, so that dropping the end afterwards loses nothing.
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let relaxed = std::mem::take(&mut self.0.state.lock().relaxed);
-        if relaxed {
-            self.0.outbox.send(Frame::Hurry(self.0.name));
-        }
+        self.hurry();
         std::task::ready!(self.as_mut().poll_flush(cx))?;
         self.close();
         Poll::Ready(Ok(()))

@@ -31,8 +31,8 @@ impl<T: AsyncRead + AsyncWrite + std::fmt::Debug + Send + Sync + Unpin> Bytes fo
 
 /// Bytes of a client whose socket is elsewhere.
 pub trait Relayed: Bytes {
-    /// The client acknowledges what it takes: nobody waits for a flush any more.
-    fn relax(&self);
+    /// Sets whether a flush waits until the member that has the socket has written everything.
+    fn confirm_writes(&self, is_wanted: bool);
 
     /// What is written from now on is for the member that has the socket, which passes on nothing more.
     fn give_back(&self);
@@ -104,10 +104,10 @@ impl Transport {
         }))
     }
 
-    /// The client acknowledges what it takes: where its socket is elsewhere, a flush need not wait for that.
-    pub fn relax(&self) {
+    /// Calls [`Relayed::confirm_writes`] if the socket is on another member.
+    pub fn confirm_writes(&self, is_wanted: bool) {
         if let Way::OtherMember(bytes, _) = &self.0.way {
-            bytes.relax();
+            bytes.confirm_writes(is_wanted);
         }
     }
 

@@ -255,9 +255,10 @@ impl Wire {
         self.out.extend_from_slice(bytes);
     }
 
-    /// Notes that the client uses stream management, so a flush need not wait for the member that has the socket.
-    pub fn acknowledged(&self) {
-        self.transport.relax();
+    /// Sets whether a flush waits for the client's socket if that is on another member. The confirmation costs a frame and a
+    /// wake-up for each write.
+    pub fn confirm_writes(&self, is_wanted: bool) {
+        self.transport.confirm_writes(is_wanted);
     }
 
     /// The number of queued bytes that the transport has not accepted yet.

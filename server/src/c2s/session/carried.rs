@@ -118,7 +118,6 @@ impl Session {
         if how.is_managed {
             resend(&mut wire, &self.handle, sm.unacknowledged().range(had..));
             sm.new_stream();
-            wire.acknowledged();
         } else {
             unmanaged.extend(sm.take_queue().into_iter().filter_map(Sent::into_delivery));
         }

@@ -112,15 +112,22 @@ impl Session {
         if let Some(wire) = self.wire.as_mut() {
             write(wire, &self.handle, &delivery.stanza);
         }
-        match self.sm.as_mut() {
-            Some(sm) => sm.push(delivery),
-            None => {
-                let end = self.wire.as_ref().map_or(u64::MAX, |wire| wire.sent());
-                let owed = delivery.debt.map(|debt| (end, debt));
-                self.paid_when_written.extend(owed);
-            }
+        match (self.sm.as_mut(), delivery.debt) {
+            (Some(sm), _) => sm.push(delivery),
+            (None, Some(debt)) => self.pay_when_written(debt),
+            (None, None) => {}
         }
         self.note_progress();
+    }
+
+    /// Pays a debt as soon as the output that is queued now has reached the client's socket.
+    fn pay_when_written(&mut self, debt: i64) {
+        let mut end = u64::MAX;
+        if let Some(wire) = &self.wire {
+            wire.confirm_writes(true);
+            end = wire.sent();
+        }
+        self.paid_when_written.push_back((end, debt));
     }
 
     /// Requests an acknowledgement if one is due, or schedules the request.
@@ -201,6 +208,9 @@ impl Session {
         };
         if wire.is_flushed() {
             return Move::None;
+        }
+        if self.paid_when_written.is_empty() {
+            wire.confirm_writes(false);
         }
         let before = wire.taken();
         let outcome = wire.poll_write(cx);

@@ -320,9 +320,6 @@ impl Session {
             .store(id.is_some(), Ordering::Relaxed);
         self.sm = Some(Box::new(StreamManagement::new(id.clone(), resume)));
         self.begin_mirror();
-        if let Some(wire) = &self.wire {
-            wire.acknowledged();
-        }
         self.enabled(id.as_deref(), self.resume_time())
     }
 

@@ -103,7 +103,6 @@ impl Session {
                 None => wire.send(&sent.bytes),
             }
         }
-        wire.acknowledged();
         self.parts.metrics.resumptions.inc();
         self.pay(paid.into_iter());
         self.reattach(wire, &previd);

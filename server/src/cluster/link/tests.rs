@@ -148,6 +148,24 @@ async fn a_relaxed_wire_waits_for_a_flush_only_at_its_end() {
 }
 
 #[tokio::test]
+async fn a_wire_that_is_no_longer_relaxed_waits_for_a_flush_again() {
+    let mut pair = Pair::new();
+    let (mut client, mut home, _relaying) = pair.client(11).await;
+    home.relax();
+    home.write_all(b"<presence/>").await.unwrap();
+    pair.carry().await;
+    home.hurry();
+    home.write_all(b"<message/>").await.unwrap();
+    pair.carry().await;
+    let flushed = timeout(Duration::from_millis(20), home.flush()).await;
+    assert!(flushed.is_err(), "the client has only the presence");
+    client.read_exact(&mut [0; 21]).await.unwrap();
+    pair.carry().await;
+    let flushed = timeout(SOON, home.flush()).await;
+    flushed.expect("the client has all").unwrap();
+}
+
+#[tokio::test]
 async fn a_relaxed_wire_carries_any_amount_with_few_credits() {
     let mut pair = Pair::new();
     let (mut socket, mut home) = pair.wire().await;

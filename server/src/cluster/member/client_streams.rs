@@ -259,8 +259,11 @@ impl Onward for Member {
 }
 
 impl Relayed for WireEnd {
-    fn relax(&self) {
-        WireEnd::relax(self);
+    fn confirm_writes(&self, is_wanted: bool) {
+        match is_wanted {
+            true => self.hurry(),
+            false => self.relax(),
+        }
     }
 
     fn give_back(&self) {
