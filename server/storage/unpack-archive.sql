@@ -60,6 +60,8 @@ BEGIN
         done_pos := 0;
         WHILE done_pos IS NOT NULL LOOP
             first_id := nextval('message_block') * 65536;
+            -- A retraction that started meanwhile would not see the new message, and would leave its text behind.
+            LOCK TABLE ONLY archive IN SHARE ROW EXCLUSIVE MODE;
             WITH r AS (SELECT *, first_id + row_number() OVER () AS id FROM
                     (SELECT pos, month, own_bytes, words FROM archive
                     WHERE owner = the_owner AND pos > done_pos AND unpacked_size IS NOT NULL ORDER BY pos LIMIT 200 FOR UPDATE) l),

@@ -297,11 +297,11 @@ async fn retain(
     }
     let (gone, last) = delete_rows(lease, owner, &condition, end, &paid, i64::from(limit)).await?;
     if gone > 0 {
+        word_index::forget(lease, owner, last).await?;
         let sql = "UPDATE archive_owner SET pos_floor = greatest(pos_floor, $2) WHERE owner = $1";
         lease
             .execute(sqlx::query(sql).bind(owner.0).bind(last))
             .await?;
-        word_index::forget(lease, owner, last).await?;
     }
     Ok(Retained {
         rows_deleted: gone,

@@ -1,5 +1,7 @@
 //! Compact rows on PostgreSQL: their search index, backups, and the conversion for a rollback.
 
+use std::sync::Arc;
+
 use eider_storage::{ArchiveFilter, Commit, Config, PostgresConfig, SqliteConfig};
 
 use crate::conformance::archive::{BOB, backward, forward};
@@ -7,7 +9,7 @@ use crate::conformance::compact::{check_searches, delete_up_to, fill};
 use crate::conformance::{ARCHIVED, account, at, bury, message, row, single};
 use crate::server::Postgres;
 use crate::sqlite::Directory;
-use crate::waiting::until;
+use crate::waiting::{Other, until};
 
 const PHRASES: &str = include_str!("../../src/packing/phrases.txt");
 
@@ -90,6 +92,72 @@ async fn a_search_continues_through_more_blocks_than_one_statement_reads() {
     s.close().await;
 }
 
+fn unpack(server: &Postgres) {
+    let directory = Directory::new();
+    let input = directory.file("input");
+    let phrases = PHRASES.trim_end().replace('\'', "''").replace('\n', "\\n");
+    let script = include_str!("../../unpack-archive.sql");
+    let script = format!("\\set phrases '{phrases}'\n{script}");
+    std::fs::write(&input, script).unwrap();
+    let input = std::fs::File::open(input).unwrap();
+    server.load("eider", input).expect("the script runs");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_retraction_during_the_script_leaves_no_text_behind() {
+    let server = Arc::new(Postgres::start(&["fsync=off"]).expect("PostgreSQL starts"));
+    let config = Config::Postgres(PostgresConfig::new(server.database("eider").unwrap()));
+    let s = eider_storage::open(&config).await.unwrap();
+    let alice = account(&s, "alice").await;
+    let rows = vec![row(alice, 0, BOB, ARCHIVED, at(0)); 2];
+    let commit = Commit {
+        is_compact: true,
+        ..single("secret", rows)
+    };
+    s.archive_commit(commit).await.unwrap();
+
+    // The script stops with the first row locked.
+    let second = "SELECT 1 FROM archive WHERE pos = 2 FOR UPDATE";
+    let mut other = Other::holding(&server, "eider", second).await;
+    let shared = server.clone();
+    let script = tokio::task::spawn_blocking(move || unpack(&shared));
+    other.blocks(1).await;
+    let release = async {
+        let waiting = "SELECT count(*) FROM pg_locks WHERE NOT granted";
+        until("the retraction waits", async || {
+            other.count(waiting).await == 2
+        })
+        .await;
+        other.commit().await;
+    };
+    tokio::join!(bury(&s, alice, 1), release);
+    script.await.unwrap();
+    let kept = "SELECT count(*) FROM message WHERE owners > 0";
+    assert_eq!(server.sql("eider", kept).unwrap(), "1");
+    s.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_retraction_locks_nothing_while_it_waits_for_retention() {
+    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    let config = Config::Postgres(PostgresConfig::new(server.database("eider").unwrap()));
+    let s = eider_storage::open(&config).await.unwrap();
+    let alice = account(&s, "alice").await;
+    fill(&s, alice).await;
+    let blocks = || server.sql("eider", "SELECT count(*) FROM archive_words");
+    until("the rows are indexed", async || blocks().unwrap() == "5").await;
+    let mut other = Other::holding(&server, "eider", "DELETE FROM archive WHERE pos = 603").await;
+    let retention = async {
+        other.blocks(1).await;
+        other
+            .run("SELECT 1 FROM archive_words FOR UPDATE NOWAIT")
+            .await;
+        other.commit().await;
+    };
+    tokio::join!(bury(&s, alice, 603), retention);
+    s.close().await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_script_for_rollbacks_converts_all_compact_rows() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
@@ -117,14 +185,7 @@ async fn the_script_for_rollbacks_converts_all_compact_rows() {
     };
     s.archive_commit(commit).await.unwrap();
 
-    let directory = Directory::new();
-    let input = directory.file("input");
-    let phrases = PHRASES.trim_end().replace('\'', "''").replace('\n', "\\n");
-    let script = include_str!("../../unpack-archive.sql");
-    let script = format!("\\set phrases '{phrases}'\n{script}");
-    std::fs::write(&input, script).unwrap();
-    let input = std::fs::File::open(input).unwrap();
-    server.load("eider", input).expect("the script runs");
+    unpack(&server);
     start_older().expect("the rows are converted");
     let compact = "SELECT count(*) FROM archive WHERE message IS NULL OR own_bytes IS NOT NULL";
     assert_eq!(server.sql("eider", compact).unwrap(), "0");
