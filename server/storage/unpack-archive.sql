@@ -50,27 +50,48 @@ BEGIN
 END
 $$;
 
+-- Keeps the servers' commits out until this transaction ends. A retraction that started meanwhile would not see the new message,
+-- and would leave its text behind. Commits also queue behind the request for the lock, so each attempt is short.
+CREATE FUNCTION pg_temp.lock_archive() RETURNS void LANGUAGE plpgsql SET lock_timeout = '500ms' AS $$
+BEGIN
+    LOOP
+        BEGIN
+            LOCK TABLE ONLY archive IN SHARE ROW EXCLUSIVE MODE;
+            RETURN;
+        EXCEPTION WHEN lock_not_available THEN
+            PERFORM pg_sleep(1);
+        END;
+    END LOOP;
+END
+$$;
+
 CREATE PROCEDURE pg_temp.unpack_archive(phrases text[]) LANGUAGE plpgsql AS $$
 DECLARE
     the_owner bigint;
     done_pos bigint;
+    batch bigint[];
     first_id bigint;
 BEGIN
     FOR the_owner IN SELECT DISTINCT owner FROM archive_words LOOP
         done_pos := 0;
-        WHILE done_pos IS NOT NULL LOOP
+        LOOP
+            -- Commits wait for each batch, so it is small, and chosen before the lock is taken.
+            SELECT array_agg(pos), max(pos) INTO batch, done_pos FROM
+                (SELECT pos, sum(unpacked_size) OVER (ORDER BY pos) - unpacked_size AS bytes_before FROM
+                    (SELECT pos, unpacked_size FROM archive
+                    WHERE owner = the_owner AND pos > done_pos AND unpacked_size IS NOT NULL ORDER BY pos LIMIT 200) l) s
+                WHERE bytes_before < 65536;
+            EXIT WHEN batch IS NULL;
             first_id := nextval('message_block') * 65536;
-            -- A retraction that started meanwhile would not see the new message, and would leave its text behind.
-            LOCK TABLE ONLY archive IN SHARE ROW EXCLUSIVE MODE;
+            PERFORM pg_temp.lock_archive();
             WITH r AS (SELECT *, first_id + row_number() OVER () AS id FROM
                     (SELECT pos, month, own_bytes, words FROM archive
-                    WHERE owner = the_owner AND pos > done_pos AND unpacked_size IS NOT NULL ORDER BY pos LIMIT 200 FOR UPDATE) l),
+                    WHERE owner = the_owner AND pos = ANY (batch) AND unpacked_size IS NOT NULL ORDER BY pos FOR UPDATE) l),
                 m AS (INSERT INTO message (month, id, owners, bytes) SELECT month, id, 1, pg_temp.unpack(own_bytes, phrases) FROM r),
                 t AS (INSERT INTO message_text (message, content)
-                    SELECT id, ':' || the_owner || ' ' || words FROM r WHERE words IS NOT NULL),
-                a AS (UPDATE archive a SET message = r.id, own_bytes = NULL, unpacked_size = NULL, words = NULL
-                    FROM r WHERE a.owner = the_owner AND a.pos = r.pos AND a.month = r.month)
-            SELECT max(pos) INTO done_pos FROM r;
+                    SELECT id, ':' || the_owner || ' ' || words FROM r WHERE words IS NOT NULL)
+            UPDATE archive a SET message = r.id, own_bytes = NULL, unpacked_size = NULL, words = NULL
+                FROM r WHERE a.owner = the_owner AND a.pos = r.pos AND a.month = r.month;
             COMMIT;
         END LOOP;
         -- 5b4d526 would leave the hashes of deleted words behind.

@@ -303,7 +303,7 @@ fn add_resend_keys(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
 }
 
 /// The rows get bytes of their own, and each message has so many owners less. Their blocks in the search index lose
-/// their hashes, which reveal words. The rows are locked first, as by retention, so that the two cannot deadlock.
+/// their hashes, which reveal words. The rows are locked first, as by retention, to avoid deadlocks with it.
 fn add_tombstones(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
     if batch.tombstones.is_empty() {
         return Ok(());
@@ -315,7 +315,7 @@ fn add_tombstones(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
     let columns = [builder.add(owner)?, builder.add(pos)?, builder.add(bytes)?].join(", ");
     builder.parts.push(format!(
         "d AS (SELECT a.month, a.owner, a.pos, a.message, u.bytes FROM unnest({columns}) u (owner, pos, bytes)
-         JOIN archive a ON a.owner = u.owner AND a.pos = u.pos FOR UPDATE OF a),
+         JOIN archive a ON a.owner = u.owner AND a.pos = u.pos ORDER BY a.owner, a.pos FOR UPDATE OF a),
          da AS (UPDATE archive a SET own_bytes = d.bytes, message = NULL, unpacked_size = NULL, words = NULL
          FROM d WHERE a.owner = d.owner AND a.pos = d.pos AND a.month = d.month),
          dw AS (UPDATE archive_words w SET hashes = NULL FROM d WHERE w.owner = d.owner AND w.last_pos >= d.pos AND w.hashes <> ''
