@@ -276,6 +276,30 @@ async fn an_unconfirmed_message_is_returned_with_a_warning() -> Result<()> {
     Ok(())
 }
 
+/// Without stream management, only the member that has the socket knows whether a message has been written.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_message_stays_owed_if_the_member_with_the_socket_never_writes_it() -> Result<()> {
+    let cluster = Cluster::start(3, "")?;
+    block_in_place(|| cluster.stands_a_death())?;
+    let home = cluster.agreed()?;
+    let users = at_home(&cluster, home, 2).await?;
+    let (home, door) = (
+        &cluster.members[home],
+        &cluster.members[cluster.other_than(home)],
+    );
+    home.add_accounts(&users, PASSWORD).await?;
+    let mut sender = log_in(home, &users[0], PASSWORD).await?;
+    let mut forwarded = log_in(door, &users[1], PASSWORD).await?;
+    forwarded.send(b"<presence/>").await?;
+    forwarded.barrier().await?;
+    door.freeze(true)?;
+    write(&mut sender, &format!("{}@localhost", users[1]), 0..1, "hi").await?;
+    block_in_place(|| door.kill());
+    let mut back = log_in(home, &users[1], PASSWORD).await?;
+    back.send(b"<presence/>").await?;
+    reads(&mut back, 0..1).await
+}
+
 /// Gives a name to a member, and waits until that has it.
 pub async fn pin(cluster: &Cluster, jid: &str, member: usize) -> Result<()> {
     let id = id_of(cluster, member).await?;

@@ -176,6 +176,8 @@ impl Member {
             true => requests::purpose(CLIENT_SINCE, &since()),
             false => requests::purpose(CLIENT, &said),
         };
+        // If the socket is on a third member, the relay's credit must still mean that the bytes have reached it.
+        client.confirm_writes(true);
         Next::Relay(client, link.open(purpose))
     }
 
