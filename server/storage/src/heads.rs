@@ -1,6 +1,7 @@
 //! A cache of each owner's newest archive position and time. The single writer maintains it, so that a commit needs no read.
 
 use std::collections::HashMap;
+use std::time::Instant;
 
 use crate::{AccountId, Position, Timestamp};
 
@@ -25,8 +26,8 @@ pub(crate) struct Heads {
     recent: HashMap<AccountId, Head>,
     older: HashMap<AccountId, Head>,
     set_back: Option<SetBack>,
-    /// PostgreSQL is known to have the record that there are compact rows.
-    pub is_compact_noted: bool,
+    /// When PostgreSQL was last known to have the record that there are compact rows.
+    pub compact_noted_at: Option<Instant>,
 }
 
 /// The clock was set back: from the latest of some rows' times to the earliest that followed.
@@ -100,7 +101,7 @@ impl Heads {
         self.recent.clear();
         self.older.clear();
         self.set_back = None;
-        self.is_compact_noted = false;
+        self.compact_noted_at = None;
     }
 }
 

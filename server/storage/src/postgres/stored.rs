@@ -1,5 +1,7 @@
 //! The archive writer's queries about stored state: the newest rows, backward steps of the clock, and the outcome of a commit.
 
+use std::time::{Duration, Instant};
+
 use sqlx::postgres::PgConnection;
 use sqlx::{AssertSqlSafe, Row};
 
@@ -32,6 +34,9 @@ pub(super) async fn note_step(connection: &mut PgConnection, step: SetBack) -> R
     Ok(())
 }
 
+/// `unpack-archive.sql` deletes the record of [`note_compact`], and then watches for longer than this for new compact rows.
+const COMPACT_NOTE_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Before compact rows are written, records that there are some, so that 5b4d526 refuses to start (migration 32). As in
 /// [`load_heads`], this need not wait for the disk.
 pub(super) async fn note_compact(
@@ -39,14 +44,15 @@ pub(super) async fn note_compact(
     heads: &mut Heads,
     batch: &Commit,
 ) -> Result<(), Error> {
-    // `unpack-archive.sql` deletes the record while compact rows are switched off.
-    heads.is_compact_noted &= batch.is_compact;
-    if batch.is_compact && !batch.rows.is_empty() && !heads.is_compact_noted {
+    let is_recent = |at: Instant| at.elapsed() < COMPACT_NOTE_INTERVAL;
+    let is_noted = heads.compact_noted_at.is_some_and(is_recent);
+    if batch.is_compact && !batch.rows.is_empty() && !is_noted {
         let sql =
             "INSERT INTO meta (key, value) VALUES ('compact_archive', '1') ON CONFLICT DO NOTHING
              RETURNING set_config('synchronous_commit', 'off', true)";
+        let now = Instant::now();
         sqlx::query(sql).execute(connection).await.map_err(error)?;
-        heads.is_compact_noted = true;
+        heads.compact_noted_at = Some(now);
     }
     Ok(())
 }

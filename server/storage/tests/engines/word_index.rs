@@ -193,5 +193,12 @@ async fn the_script_for_rollbacks_converts_all_compact_rows() {
     let (all, request) = (ArchiveFilter::default(), forward(None, 9));
     let page = s.archive_query(bob, &all, &request).await.unwrap();
     assert_eq!(page.rows[0].bytes, message(&text).bytes);
+
+    let late = Commit {
+        is_compact: true,
+        ..single("late", vec![row(bob, 0, BOB, ARCHIVED, at(0))])
+    };
+    s.archive_commit(late).await.unwrap();
+    start_older().expect_err("a server that was not reloaded has written a compact row");
     s.close().await;
 }
