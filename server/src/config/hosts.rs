@@ -40,7 +40,7 @@ section! {
         /// Whether the host is cut off from this server's other hosts. No stanza passes between their accounts, rooms and pubsub
         /// services, in either direction. Remote servers and gateways stay reachable.
         pub isolated: bool = false,
-        /// Whether a cluster serves all the host's accounts, rooms and pubsub nodes on one member, which saves CPU time and
+        /// Whether a cluster serves all the host's accounts, rooms and pubsub nodes on one member, which saves
         /// traffic for a small host. Only `eider host add` can set this, for a new host, and it cannot be changed later.
         pub keep_together: bool = false,
         /// Addresses and domains outside the host with which its accounts and services cannot communicate. A domain includes its
