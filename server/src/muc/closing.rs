@@ -11,6 +11,7 @@ use eider_xmpp::jid::Jid;
 use super::change::Change;
 use super::read_position::{DeliveryState, ReadPosition};
 use super::room::Room;
+use super::stored_occupants::Storing;
 use super::task::{Known, Task};
 use crate::sessions::SessionHandle;
 
@@ -88,7 +89,7 @@ impl Task {
             let Some(job) = job else { break };
             self.work(job).await;
         }
-        let is_noted = self.note_visitors_at.is_some();
+        let is_noted = !std::mem::replace(&mut self.storing, Storing::Done).is_done();
         let inside = match self.known {
             Known::Room(room) => Some(Inside::of(&room, room.now())),
             Known::Unread(inside) => inside,
@@ -100,12 +101,13 @@ impl Task {
             return;
         };
         let storage = &self.shared.storage;
-        // Every room writes at once: there may be no place for it yet.
+        let mut turn = self.shared.turns.closing().await;
         for _ in 0..ATTEMPTS_MAX {
             match storage.room_occupants_set(room, &occupants).await {
                 Ok(()) => return,
                 Err(error) => {
                     tracing::warn!(room = %self.jid, %error, "cannot store the occupants of a closing room");
+                    drop(turn.take());
                     tokio::time::sleep(RETRY_INTERVAL).await;
                 }
             }

@@ -16,6 +16,7 @@ mod change;
 mod closing;
 mod config;
 mod creating;
+mod database_turns;
 mod delivery;
 mod duplicates;
 mod erasure;

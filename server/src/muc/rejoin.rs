@@ -30,6 +30,8 @@ const GRACE_PERIOD: Duration = Duration::from_secs(15);
 const TIMER_SLACK: Duration = Duration::from_secs(1);
 /// For this long after a room is loaded on a new home, a session that it does not know can rejoin. The report may be delayed.
 const REJOIN_WINDOW: Duration = Duration::from_secs(120);
+/// A room with this many reports is loaded without waiting for its turn.
+const REPORTS_MAX: usize = 1_024;
 
 impl Room {
     /// Readmits a session that reports this occupant address and archive position. With `may_be_unknown`, the report is accepted
@@ -104,6 +106,48 @@ impl Room {
 }
 
 impl Task {
+    /// Whether a job is a session's report to a room that is not loaded. After a failover, thousands of rooms get one at once.
+    pub(super) fn is_loaded_in_turn(&self, job: &Job) -> bool {
+        matches!((&job.what, &self.known), (What::Back(..), Known::Unread(_)))
+            && self.committing.is_empty()
+    }
+
+    /// Collects reports until it is this room's turn at the database, or until any other job arrives. Then loads the room, and
+    /// handles them all.
+    pub(super) async fn load_in_turn(&mut self, report: Job) {
+        let (mut jobs, mut next_turn) = (vec![report], Box::pin(self.shared.turns.loading.turn()));
+        let mut turn = None;
+        while jobs.len() < REPORTS_MAX && jobs.last().is_some_and(|job| self.is_loaded_in_turn(job))
+        {
+            let job = tokio::select! {
+                biased;
+                granted = &mut next_turn => {
+                    turn = granted;
+                    None
+                }
+                job = self.jobs.recv() => job,
+                () = self.shared.closing.cancelled() => None,
+            };
+            match job {
+                Some(job) if !matches!(job.what, What::Close) => jobs.push(job),
+                close => {
+                    self.held = close;
+                    break;
+                }
+            }
+        }
+        drop(next_turn);
+        let loaded = self.load(None).await;
+        drop(turn);
+        match loaded {
+            Ok(news) => self.carry_all(news, &mut None).await,
+            Err(error) => return self.refuse_waiting(jobs, &error).await,
+        }
+        for job in jobs {
+            self.work(job).await;
+        }
+    }
+
     /// Handles a session's report that it is in the room. The report is ignored if a newer home has already sent one.
     pub(super) fn come_back(
         &mut self,

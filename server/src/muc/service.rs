@@ -22,6 +22,7 @@ use tokio_util::task::TaskTracker;
 
 use super::absent_members::WhoWasAway;
 use super::config::RoomConfig;
+use super::database_turns::DatabaseTurns;
 use super::rate_limit::Pace;
 use super::recent_occupants::Recent;
 use super::room::{Ask, Bounds, Event, Ids};
@@ -106,6 +107,7 @@ pub struct Shared {
     /// Limits how fast each account creates rooms.
     pub(super) pace: Mutex<Pace>,
     pub(super) recent: Mutex<Recent>,
+    pub(super) turns: DatabaseTurns,
     pub(super) tasks: TaskTracker,
 }
 
@@ -164,6 +166,7 @@ impl Rooms {
             rooms: Mutex::default(),
             pace: Mutex::default(),
             recent: Mutex::default(),
+            turns: DatabaseTurns::default(),
             tasks: TaskTracker::new(),
         }))
     }

@@ -2,15 +2,17 @@
 //! users (called visitors here); in a cluster, all occupants. A federated client does not notice a crash of this server, so the
 //! room must tell it when it is no longer an occupant.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::{Kind, Stanza};
-use tokio::time::Instant;
+use tokio::time::sleep;
 
 use super::closing::Inside;
+use super::database_turns::Turn;
 use super::delivery;
 use super::read_position::DeliveryState;
 use super::room::{Effects, Event};
@@ -22,8 +24,33 @@ use crate::sessions::SessionHandle;
 const GATHER: Duration = Duration::from_secs(2);
 /// And this longer for each client: all are written, and the room waits for that.
 const GATHER_EACH: Duration = Duration::from_millis(4);
-/// The longest delay. The successor remembers the joins and leaves of one minute (`recent_occupants.rs`).
+/// The longest delay before the room asks for its turn. The successor remembers the joins and leaves of one minute (`recent_occupants.rs`).
 const GATHER_MAX: Duration = Duration::from_secs(30);
+
+/// When the occupant list is stored next.
+pub(super) enum Storing {
+    /// The stored list is up to date.
+    Done,
+    /// After a delay, when it is this room's turn.
+    Later(Pin<Box<dyn Future<Output = Turn> + Send + Sync>>),
+    /// Before the next job.
+    Now,
+}
+
+impl Storing {
+    /// Waits until the list must be stored. Dropping this future keeps the room's place in the queue.
+    pub(super) async fn due(&mut self) -> Turn {
+        match self {
+            Storing::Done => std::future::pending().await,
+            Storing::Later(turn) => turn.await,
+            Storing::Now => None,
+        }
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        matches!(self, Storing::Done)
+    }
+}
 
 /// Some clients of other servers or components.
 pub enum Visitors {
@@ -51,11 +78,18 @@ impl Task {
 
     /// One of them may have come or gone.
     pub(super) fn visitors_changed(&mut self) {
+        if !self.storing.is_done() {
+            return;
+        }
         let clients = self
             .room()
             .map_or(0, |room| room.occupants().clients_len() as u32);
-        self.note_visitors_at
-            .get_or_insert_with(|| Instant::now() + GATHER_MAX.min(GATHER + GATHER_EACH * clients));
+        let delay = sleep(GATHER_MAX.min(GATHER + GATHER_EACH * clients));
+        let turn = self.shared.turns.storing.turn();
+        self.storing = Storing::Later(Box::pin(async move {
+            delay.await;
+            turn.await
+        }));
     }
 
     /// Roles may have changed. `at_once`: somebody has asked for that, and is not just coming or going.
@@ -63,16 +97,16 @@ impl Task {
         if !matches!(&self.known, Known::Room(room) if room.granted() != self.noted_roles) {
             return;
         }
-        self.visitors_changed();
-        if at_once {
-            self.note_visitors_at = Some(Instant::now());
+        match at_once {
+            true => self.storing = Storing::Now,
+            false => self.visitors_changed(),
         }
     }
 
     /// Stores who they are. Visitors without what would let them in again: after a crash nobody knows what they have heard, and
     /// they are put outside once the room is loaded.
     pub(super) async fn note_visitors(&mut self) {
-        self.note_visitors_at = None;
+        self.storing = Storing::Done;
         let Known::Room(room) = &self.known else {
             return;
         };

@@ -17,11 +17,12 @@ use eider_xmpp::ns;
 use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 
 use super::bulk_retraction::Order;
 use super::catch_up::MissedPage;
 use super::closing::Inside;
+use super::database_turns::Turn;
 use super::delivery;
 use super::duplicates::{Earlier, Sayer, sayer};
 use super::moderation::Burial;
@@ -29,7 +30,7 @@ use super::notifications::Post;
 use super::read_position::ReadPosition;
 use super::room::{Ask, Effect, Effects, Event, Frame, Room};
 use super::service::Shared;
-use super::stored_occupants::Visitors;
+use super::stored_occupants::{Storing, Visitors};
 use crate::account::message::Message;
 use crate::account::writer::Stored;
 use crate::clock;
@@ -102,7 +103,7 @@ pub(super) enum Known {
 enum Next {
     Job(Job),
     Committed(Result<Stored, oneshot::error::RecvError>),
-    Visitors,
+    Visitors(Turn),
     Pause,
     Close,
 }
@@ -140,7 +141,7 @@ pub struct Task {
     /// Recent messages of clients that may resend them, for duplicate detection.
     pub(super) earlier: HashMap<Sayer, Vec<Earlier>>,
     /// When the occupant list must be stored next.
-    pub(super) note_visitors_at: Option<Instant>,
+    pub(super) storing: Storing,
     /// The granted roles that were last stored with the occupant list.
     pub(super) noted_roles: Vec<RoomOccupant>,
     /// The occupants' sessions, kept from when the room's state is discarded until it is reloaded.
@@ -171,7 +172,7 @@ impl Task {
             is_off: false,
             telling: None,
             earlier: HashMap::new(),
-            note_visitors_at: None,
+            storing: Storing::Done,
             noted_roles: Vec::new(),
             given_up: HashMap::new(),
             awaits_absent: None,
@@ -206,12 +207,15 @@ impl Task {
                 what: What::Close,
                 done,
             }) => return Step::Close(done),
+            Next::Job(job) if self.is_loaded_in_turn(&job) => {
+                Box::pin(self.load_in_turn(job)).await
+            }
             Next::Job(job) if self.committing.is_empty() || self.overlaps(&job.what) => {
                 self.work(job).await;
             }
             Next::Job(job) => self.held = Some(job),
             Next::Committed(answer) => self.committed(answer).await,
-            Next::Visitors => self.note_visitors().await,
+            Next::Visitors(_turn) => self.note_visitors().await,
             Next::Pause if self.pause().await => return Step::Unload,
             Next::Pause => {}
             Next::Close => return Step::Close(None),
@@ -251,10 +255,6 @@ impl Task {
         {
             return Next::Job(job);
         }
-        let visitors_at = self.note_visitors_at;
-        if visitors_at.is_some_and(|at| at <= Instant::now()) {
-            return Next::Visitors;
-        }
         let may_take = self.held.is_none() && self.committing.len() < COMMITTING_MAX;
         let is_waiting = !self.committing.is_empty();
         let pause = match self.known {
@@ -270,10 +270,10 @@ impl Task {
         };
         tokio::select! {
             biased;
+            turn = self.storing.due() => Next::Visitors(turn),
             answer = committed => Next::Committed(answer),
             job = self.jobs.recv(), if may_take => job.map_or(Next::Close, Next::Job),
             () = self.shared.closing.cancelled(), if !is_waiting => Next::Close,
-            () = sleep_until(visitors_at.unwrap_or(self.said_at)), if visitors_at.is_some() => Next::Visitors,
             () = tokio::time::sleep(pause), if !is_waiting => Next::Pause,
             Ok(()) = self.reloads.changed(), if !is_waiting => Next::Pause,
         }
@@ -312,7 +312,7 @@ impl Task {
             };
             match self.load(leaver).await {
                 Ok(news) => self.carry_all(news, &mut None).await,
-                Err(error) => return self.refuse_waiting(job, &error).await,
+                Err(error) => return self.refuse_waiting(vec![job], &error).await,
             }
         }
         let news = self.reconfigure();
@@ -379,10 +379,13 @@ impl Task {
         }
     }
 
-    /// Refuses all queued jobs after the room failed to load, so that each does not wait for its own failed attempt.
-    async fn refuse_waiting(&mut self, first: Job, error: &eider_storage::Error) {
+    /// Refuses these and all queued jobs after the room failed to load, so that each does not wait for its own failed attempt.
+    pub(super) async fn refuse_waiting(
+        &mut self,
+        mut jobs: Vec<Job>,
+        error: &eider_storage::Error,
+    ) {
         let error = storage_error(error);
-        let mut jobs = vec![first];
         for _ in 0..self.jobs.len() {
             jobs.extend(self.jobs.try_recv().ok());
         }
@@ -448,7 +451,11 @@ impl Task {
     }
 
     /// Carries out effects, and those that they produce. An effect that completes later takes `done` and notifies it then.
-    async fn carry_all(&mut self, out: Effects, done: &mut Option<oneshot::Sender<Stored>>) {
+    pub(super) async fn carry_all(
+        &mut self,
+        out: Effects,
+        done: &mut Option<oneshot::Sender<Stored>>,
+    ) {
         let mut queue = VecDeque::from(out.0);
         self.list_occupants();
         while let Some(effect) = queue.pop_front() {
@@ -554,7 +561,7 @@ impl Task {
         let is_idle = match &self.known {
             Known::Room(room) => {
                 let is_trimmed = room.config.archived || self.since_trim == 0;
-                room.is_idle() && is_trimmed
+                room.is_idle() && is_trimmed && self.storing.is_done()
             }
             Known::Unread(inside) => inside.is_none(),
             Known::Nothing(_) => true,
