@@ -5,6 +5,7 @@
 
 mod heartbeat;
 mod queue;
+mod spacing;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Weak};
@@ -140,6 +141,8 @@ pub struct WriterTask {
     ledger_period: Duration,
     /// Decides [`Commit::is_compact`] for each commit.
     pub is_compact: Box<dyn Fn() -> bool + Send + Sync>,
+    /// Whether other members write to the same database, so that commits are spaced out under load.
+    pub is_member: bool,
     pulse: Arc<Pulse>,
     queue: Arc<Queue>,
     metrics: Arc<Metrics>,
@@ -162,6 +165,7 @@ impl Writer {
             paid: Vec::new(),
             ledger_period: LEDGER_PERIOD,
             is_compact: Box::new(|| false),
+            is_member: false,
             pulse: pulse.clone(),
             queue: queue.clone(),
             metrics: metrics.clone(),
@@ -270,7 +274,8 @@ impl WriterTask {
                 continue;
             }
             let barriers = std::mem::take(&mut batch.barriers);
-            let is_urgent = batch.messages.iter().any(|one| !one.is_retried);
+            let urgent = batch.messages.iter().filter(|one| !one.is_retried).count();
+            let started = Instant::now();
             if !self.write(batch).await {
                 // Dropping the barriers makes `settled` return false.
                 tokio::time::sleep(RETRY_PAUSE).await;
@@ -279,8 +284,14 @@ impl WriterTask {
             for settled in barriers {
                 let _ = settled.send(());
             }
-            if is_urgent {
-                lingers_until = Instant::now() + LINGER;
+            let now = Instant::now();
+            if urgent > 0 {
+                lingers_until = now + LINGER;
+            }
+            if let Some(pause) =
+                spacing::pause_after(urgent, now - started).filter(|_| self.is_member)
+            {
+                tokio::time::sleep_until(now + pause).await;
             }
         }
         let mut paid = std::mem::take(&mut self.paid);

@@ -278,6 +278,7 @@ fn archive_writer(ground: &Ground, delivery: &Arc<LocalDelivery>) -> (Writer, Wr
         limits.archive_queue_bytes,
     );
     let (config, peers) = (ground.config.clone(), ground.peers.clone());
+    task.is_member = peers.is_member();
     task.is_compact = Box::new(move || peers.is_upgraded() && config.borrow().archive.compact);
     (writer, task)
 }
