@@ -104,8 +104,10 @@ pub struct Session {
     behind_owed: VecDeque<Queued>,
     /// Without stream management: debts that are paid once the stream is written up to a byte offset, as (offset, debt).
     paid_when_written: VecDeque<(u64, i64)>,
-    /// The `h` at which another `<a/>` is due, because an `<r/>` arrived while stanzas were pending.
+    /// The `h` at which an `<a/>` is due, because an `<r/>` arrived while stanzas were pending.
     acknowledge_at: Option<u32>,
+    /// While that `<r/>` is unanswered: when it gets the current count instead.
+    acknowledge_by: Option<Instant>,
     pending_resume: Option<Box<(Wire, Resume)>>,
     /// An `<a/>` is in the write buffer.
     acknowledging: bool,
@@ -247,6 +249,7 @@ impl Session {
             behind_owed: VecDeque::new(),
             paid_when_written: VecDeque::new(),
             acknowledge_at: None,
+            acknowledge_by: None,
             pending_resume: None,
             acknowledging: false,
             draining: false,

@@ -1,5 +1,6 @@
 //! Several members are one service, whichever of them clients connect to, and whichever ends.
 
+mod acknowledgements;
 mod commands;
 mod copies;
 mod degraded;

@@ -26,6 +26,8 @@ use crate::xep::stream_management::{HandledTooHigh, StreamManagement};
 
 /// One in so many stanzas of each kind is timed. Timing all of them would make each one more expensive.
 const TIMED_EVERY: u64 = 16;
+/// How long the answer to `<r/>` waits for the stanzas before it to be handled.
+const ACKNOWLEDGE_WITHIN: Duration = Duration::from_millis(250);
 
 impl Session {
     /// Handles frames already read, then reads once more.
@@ -247,14 +249,24 @@ impl Session {
         }
     }
 
-    /// XEP-0198 §4: answers `<r/>` at once with the current count. If stanzas are pending, another `<a/>` follows for them.
+    /// XEP-0198 §4: answers `<r/>`. Clients send it right behind a message, so the answer waits for the pending stanzas, until a
+    /// timeout or the next request. After a timeout, another `<a/>` follows for them.
     fn on_request(&mut self) -> Move {
         let Some(sm) = &self.sm else {
             return self.unsupported();
         };
         let pending = self.inbox.counted();
         self.acknowledge_at = (pending > 0).then(|| sm.handled.wrapping_add(pending));
-        self.send_acknowledgement();
+        if self.acknowledge_by.is_some() {
+            self.send_acknowledgement();
+        }
+        if pending == 0 {
+            self.send_acknowledgement();
+        } else {
+            let deadline = Instant::now() + ACKNOWLEDGE_WITHIN;
+            self.acknowledge_by = Some(deadline);
+            self.wake_at(deadline);
+        }
         Move::Some
     }
 
@@ -263,6 +275,7 @@ impl Session {
     }
 
     pub(super) fn send_acknowledgement(&mut self) {
+        self.acknowledge_by = None;
         if let (Some(sm), Some(wire)) = (&self.sm, self.wire.as_mut()) {
             wire.send(format!("<a xmlns='{}' h='{}'/>", ns::SM, sm.handled).as_bytes());
             self.acknowledging = true;

@@ -120,7 +120,7 @@ impl Session {
         }
         self.handle.set_weight(wire.weight());
         self.attach(wire);
-        self.acknowledge_at = None;
+        (self.acknowledge_at, self.acknowledge_by) = (None, None);
         self.parts.metrics.sessions_waiting.dec();
         self.waited = Duration::ZERO;
         self.set_waiting(0, 0);

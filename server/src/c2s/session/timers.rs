@@ -51,6 +51,9 @@ impl Session {
             }
             return Move::None;
         }
+        if self.acknowledge_by.is_some_and(|at| now >= at) {
+            self.send_acknowledgement();
+        }
         if self.request_at.is_some_and(|at| now >= at) {
             self.request_now();
         }
@@ -104,9 +107,14 @@ impl Session {
             return next.min(self.waiting_deadline(since));
         }
         let seconds = |seconds: u32| Duration::from_secs(seconds.into());
-        for at in [self.request_at, self.paused_until, self.owed_retry_at]
-            .into_iter()
-            .flatten()
+        for at in [
+            self.acknowledge_by,
+            self.request_at,
+            self.paused_until,
+            self.owed_retry_at,
+        ]
+        .into_iter()
+        .flatten()
         {
             next = next.min(at);
         }
