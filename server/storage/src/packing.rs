@@ -70,6 +70,15 @@ static BY_START: LazyLock<Vec<Vec<&'static Phrase>>> = LazyLock::new(|| {
     buckets
 });
 
+/// Whether a phrase begins with this byte. Few do, and this table takes far less of the CPU's cache than [`BY_START`].
+static BEGINS_PHRASE: LazyLock<[bool; 256]> = LazyLock::new(|| {
+    let mut begins = [false; 256];
+    for phrase in BY_NUMBER.iter() {
+        begins[usize::from(phrase.text[0])] = true;
+    }
+    begins
+});
+
 const BUCKETS: usize = 1024;
 
 /// A hash of the first three bytes.
@@ -82,7 +91,7 @@ fn bucket(text: &[u8]) -> usize {
 
 /// Compresses a stanza, in linear time.
 pub(crate) fn pack(stanza: &[u8]) -> Vec<u8> {
-    let by_start = &*BY_START;
+    let (by_start, begins_phrase) = (&*BY_START, &*BEGINS_PHRASE);
     let mut out = Vec::with_capacity(stanza.len());
     let (mut anchors, mut anchor_count) = ([0_u8; ANCHORS_MAX], 0_usize);
     let (mut at, mut before) = (0_usize, b' ');
@@ -100,7 +109,7 @@ pub(crate) fn pack(stanza: &[u8]) -> Vec<u8> {
                 anchor_count += 1;
             }
         }
-        if taken.is_none() {
+        if taken.is_none() && begins_phrase[usize::from(byte)] {
             let mut phrases = by_start[bucket(rest)].iter();
             if let Some(phrase) = phrases.find(|phrase| rest.starts_with(&phrase.text)) {
                 out.extend_from_slice(&phrase.code);

@@ -67,7 +67,7 @@ fn runs(text: &str, belongs: fn(char) -> bool) -> impl Iterator<Item = String> {
     runs.filter(|run| !run.is_empty()).map(run).take(WORDS_MAX)
 }
 
-fn each_once(mut words: Vec<String>) -> Vec<String> {
+fn each_once<T: Ord>(mut words: Vec<T>) -> Vec<T> {
     words.sort_unstable();
     words.dedup();
     words
@@ -90,6 +90,21 @@ pub(crate) fn words(text: &str) -> Vec<String> {
         bytes <= BYTES_MAX
     });
     each_once(words)
+}
+
+/// The [`words`] of a text, separated by spaces. For ASCII it allocates nothing per word.
+pub(crate) fn joined_words(text: &str) -> String {
+    if !text.is_ascii() {
+        return words(text).join(" ");
+    }
+    let text = text.to_ascii_lowercase();
+    let runs = text.split(|c: char| !c.is_ascii_alphanumeric());
+    let runs = runs.filter(|run| !run.is_empty()).take(WORDS_MAX);
+    each_once(
+        runs.map(|run| &run[..run.len().min(WORD_CHARS_MAX)])
+            .collect(),
+    )
+    .join(" ")
 }
 
 /// What a search asks for: all of it has to be there.
@@ -146,6 +161,16 @@ mod tests {
             is_unmarked: false,
         };
         assert_eq!(Wanted::new("手机 iPhone, 手机"), [wanted]);
+    }
+
+    #[test]
+    fn joined_words_are_the_same_words() {
+        let ascii: String = (0..128_u8).map(char::from).collect();
+        let many: String = (0..5000).map(|n| format!("W{n} ")).collect();
+        let long = "Ab".repeat(WORD_CHARS_MAX);
+        for text in ["", "?", "b a_B, 1", "Größe", &ascii, &many, &long] {
+            assert_eq!(joined_words(text), words(text).join(" "));
+        }
     }
 
     #[test]

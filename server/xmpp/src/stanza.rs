@@ -235,7 +235,26 @@ impl Child<'_> {
 
     /// The character data directly within, joined.
     pub fn text(&self) -> String {
-        self.element().text()
+        match self.literal_text() {
+            Some(text) => text.to_owned(),
+            None => self.element().text(),
+        }
+    }
+
+    /// The content if it needs no parsing, as in most message bodies.
+    fn literal_text(&self) -> Option<&str> {
+        let name = self.name.as_bytes();
+        let rest = self
+            .bytes
+            .strip_prefix(b"<")?
+            .strip_prefix(name)?
+            .strip_prefix(b">")?;
+        let text = rest
+            .strip_suffix(b">")?
+            .strip_suffix(name)?
+            .strip_suffix(b"</")?;
+        let is_literal = memchr::memchr3(b'<', b'&', b'\r', text).is_none();
+        std::str::from_utf8(text).ok().filter(|_| is_literal)
     }
 
     /// The child as a tree.

@@ -9,7 +9,7 @@ use sqlx::postgres::PgArguments;
 use super::outbox::{self, Cleared};
 use crate::codec::{encode_flags, encode_ranges, searchable};
 use crate::packing::pack;
-use crate::words::words;
+use crate::words::joined_words;
 use crate::{Commit, Error, Position, Timestamp};
 
 /// Where a batch's rows go.
@@ -108,7 +108,7 @@ fn pack_messages(batch: &Commit) -> Vec<Option<Packed>> {
     for row in batch.rows.iter().filter(|row| row.own_bytes.is_none()) {
         if let Some(place) = packed.get_mut(row.message).filter(|place| place.is_none()) {
             let message = &batch.messages[row.message];
-            let text = message.text.as_deref().map(|text| words(text).join(" "));
+            let text = message.text.as_deref().map(joined_words);
             *place = Some(Packed {
                 bytes: pack(&message.bytes),
                 unpacked_size: i32::try_from(message.bytes.len()).unwrap_or(i32::MAX),

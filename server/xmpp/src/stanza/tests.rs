@@ -65,6 +65,7 @@ fn check_index(stanza: &Stanza) {
         );
         assert_eq!((one.name, &*one.ns), (element.name(), element.ns()));
         assert_eq!(&other.element(), element, "a child reads alone");
+        assert_eq!(other.text(), element.text());
         assert_eq!(stanza.child_bytes(&other), other.bytes);
     }
 }
