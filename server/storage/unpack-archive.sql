@@ -101,10 +101,12 @@ BEGIN
         COMMIT;
     END LOOP;
     -- Lets 5b4d526 start (migration 32). A server that still writes compact rows notices that within a second.
-    DELETE FROM meta WHERE key = 'compact_archive';
+    DELETE FROM meta WHERE key = 'compact_archive'
+        AND NOT EXISTS (SELECT 1 FROM archive JOIN archive_owner USING (owner) WHERE unpacked_size IS NOT NULL);
     COMMIT;
     PERFORM pg_sleep(2);
-    IF EXISTS (SELECT 1 FROM archive JOIN archive_owner USING (owner) WHERE unpacked_size IS NOT NULL) THEN
+    IF EXISTS (SELECT 1 FROM meta WHERE key = 'compact_archive')
+        OR EXISTS (SELECT 1 FROM archive JOIN archive_owner USING (owner) WHERE unpacked_size IS NOT NULL) THEN
         INSERT INTO meta (key, value) VALUES ('compact_archive', '1') ON CONFLICT DO NOTHING;
         COMMIT;
         RAISE EXCEPTION 'a server still writes compact rows. Set archive.compact = false on all servers, and run this again';
