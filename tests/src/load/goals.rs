@@ -82,9 +82,21 @@ impl Found<'_> {
         of: Figure,
         bound: f64,
     ) {
+        self.times_of(goal, scenario, ("eider", rival), of, bound);
+    }
+
+    /// The same for another server than Eider.
+    pub(super) fn times_of(
+        &mut self,
+        goal: &str,
+        scenario: &str,
+        (server, rival): (&str, &str),
+        of: Figure,
+        bound: f64,
+    ) {
         let ratio = self
             .figure(scenario, rival, of)
-            .zip(self.figure(scenario, "eider", of));
+            .zip(self.figure(scenario, server, of));
         let goal = format!("{scenario}: {goal} {rival}, times less");
         self.check(goal, ratio.map(|(theirs, ours)| theirs / ours), bound, true);
     }

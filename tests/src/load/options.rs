@@ -202,7 +202,7 @@ pub struct RunOptions {
     /// Hosts of 50 users in the scenario `tenants`.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub tenants: u32,
-    /// In that scenario, clients connect to their home, as with `cluster.redirect`, instead of each member in turn.
+    /// In `tenants` and `cluster`, clients connect to their home, as with `cluster.redirect`, instead of each member in turn.
     #[arg(long)]
     pub at_home: bool,
     /// Contacts of the large roster.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use clap::{Args, ValueEnum};
 
-use self::deployment::{Counters, Deployment};
+use self::deployment::{Counters, Deployment, Place};
 use super::chat::{Chat, Pace};
 use super::{Run, failed, fanout, room};
 use crate::load::baseline::echo::Echo;
@@ -156,10 +156,13 @@ impl Traffic {
 }
 
 async fn one(run: &Run<'_>, kind: Kind, load: Load, management: StreamManagement) -> Result<Row> {
-    let places = match load {
+    let mut places = match load {
         Load::Room => deployment::occupants(OCCUPANTS),
         _ => deployment::pairs(run.options.pairs),
     };
+    if run.options.at_home {
+        places = places.into_iter().map(Place::at_home).collect();
+    }
     let (mut cluster, accounts) = Deployment::start(run.site, kind, &places).await?;
     let wishes = Wishes {
         management: management == StreamManagement::On,
@@ -262,15 +265,8 @@ pub(in crate::load) fn goals(found: &mut Found<'_>) {
                 found.times("goal, CPU against", &row, "ejabberd", cpu, goal);
                 found.times("minimum, CPU against", &row, "ejabberd", cpu, minimum);
                 // No server with these batches can reach a minimum that the baseline misses.
-                let theirs = found.figure(&row, "ejabberd", cpu);
-                let both = theirs.zip(found.figure(&row, BASELINE, cpu));
-                let what = format!("{row}: the bare baseline's CPU against ejabberd, times less");
-                found.check(
-                    what,
-                    both.map(|(theirs, bare)| theirs / bare),
-                    minimum,
-                    true,
-                );
+                let goal = "the bare baseline's CPU against";
+                found.times_of(goal, &row, (BASELINE, "ejabberd"), cpu, minimum);
             }
             let (relay, other) = ((&*row, RELAY), (&*row, Kind::Other.name()));
             found.within(

@@ -18,6 +18,16 @@ pub struct Place {
     home: usize,
 }
 
+impl Place {
+    /// The place of the same client after a redirect.
+    pub fn at_home(self) -> Place {
+        Place {
+            socket: self.home,
+            ..self
+        }
+    }
+}
+
 /// The places of senders and recipients, in turns.
 ///
 /// A load balancer and the hash of the name choose among 81 combinations for a pair. A random sample of 50 would change the
