@@ -21,6 +21,8 @@ use crate::xep::stream_management::Sent;
 
 /// The longest time that a moving session keeps its client waiting for the slot to reach its next home.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a session that its client has closed waits for its last output to be written.
+const LAST_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a moving session retries saving while the database is unavailable. Its slot cannot move meanwhile.
 const SAVE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -124,6 +126,9 @@ impl Session {
         if let Some(error) = &error {
             self.parts.metrics.stream_error(error);
         }
+        if matches!(end, SessionEnd::Closed) {
+            self.pay_last_written().await;
+        }
         let wire = self.wire.take();
         self.leave().await;
         self.handle.ended().cancel();
@@ -134,6 +139,17 @@ impl Session {
                 SessionEnd::Closed => bind::close_in_turn(*wire).await,
                 _ => bind::flush_and_close(*wire).await,
             }
+        }
+    }
+
+    /// Pays the debts for the last output. A forwarded client's closing tag can be read before the confirmation of that output.
+    async fn pay_last_written(&mut self) {
+        if !self.paid_when_written.is_empty()
+            && let Some(wire) = self.wire.as_mut()
+            && let flushed = std::future::poll_fn(|cx| wire.poll_write(cx))
+            && let Ok(Ok(())) = tokio::time::timeout(LAST_FLUSH_TIMEOUT, flushed).await
+        {
+            self.pay_all_written();
         }
     }
 
