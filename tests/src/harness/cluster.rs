@@ -295,6 +295,12 @@ impl Cluster {
         Ok(serde_json::from_str(&said)?)
     }
 
+    /// The ID of a member.
+    pub async fn id_of(&self, member: usize) -> Result<String> {
+        let status = self.status(member).await?;
+        Ok(status["member"].as_str().context("no id")?.to_owned())
+    }
+
     /// Some member that runs and is not the home.
     pub fn other_than(&self, home: usize) -> usize {
         let all = self.members.len();

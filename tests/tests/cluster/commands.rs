@@ -9,7 +9,7 @@ use eider_tests::harness::{Cluster, Server};
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
-use super::homes::{at_home, id_of};
+use super::homes::at_home;
 use crate::commands::{ad_hoc, log_in, logged, pages, refused, run, trace};
 
 const ROOM: &str = "team@conference.localhost";
@@ -21,7 +21,7 @@ async fn commands_reach_other_members_and_name_a_silent_one() -> Result<()> {
     block_in_place(|| cluster.stands_a_death().and_then(|()| cluster.spread()))?;
     let mut ids = Vec::new();
     for member in 0..3 {
-        ids.push(id_of(&cluster, member).await?);
+        ids.push(cluster.id_of(member).await?);
     }
     on_a_named_member(&cluster.members[0], &cluster.members[1], &ids[1]).await?;
     across_homes(&cluster, &ids).await?;
@@ -180,7 +180,7 @@ async fn all_members_restart_and_one_is_drained_by_name() -> Result<()> {
         logged(member, "ready_ms", 2).await?;
     }
     block_in_place(|| cluster.spread())?;
-    let id = id_of(&cluster, 1).await?;
+    let id = cluster.id_of(1).await?;
     run(here, &format!("cluster drain --member {id}"), "").await?;
     ensure!(block_in_place(|| there.ended())? == Some(0));
     ensure!(!here.has_ended()?);

@@ -40,7 +40,7 @@ pub async fn sessions_outlast_a_stop(cluster: &Cluster) -> Result<()> {
 async fn either_of_two_members_can_be_stopped() -> Result<()> {
     let cluster = Cluster::start(2, "")?;
     let leader = cluster.status(0).await?["leader"].clone();
-    let first = usize::from(leader != id_of(&cluster, 0).await?);
+    let first = usize::from(leader != cluster.id_of(0).await?);
     for stopped in [first, 1 - first] {
         let code = block_in_place(|| cluster.members[stopped].terminate())?;
         ensure!(code == Some(0), "exit code {code:?}");
@@ -51,12 +51,6 @@ async fn either_of_two_members_can_be_stopped() -> Result<()> {
     Ok(())
 }
 
-/// The id of a member.
-pub async fn id_of(cluster: &Cluster, member: usize) -> Result<String> {
-    let status = cluster.status(member).await?;
-    Ok(status["member"].as_str().context("no id")?.to_owned())
-}
-
 /// Names of so many accounts whose home this member is.
 pub async fn at_home(cluster: &Cluster, member: usize, count: usize) -> Result<Vec<String>> {
     let users: Vec<String> = (0..100).map(|number| format!("tybalt-{number}")).collect();
@@ -64,10 +58,7 @@ pub async fn at_home(cluster: &Cluster, member: usize, count: usize) -> Result<V
         .iter()
         .map(|user| format!("{user}@localhost"))
         .collect();
-    let (id, homes) = (
-        id_of(cluster, member).await?,
-        cluster.homes_of(&jids).await?,
-    );
+    let (id, homes) = (cluster.id_of(member).await?, cluster.homes_of(&jids).await?);
     let there = users.into_iter().zip(homes).filter(|(_, home)| *home == id);
     Ok(there.map(|(user, _)| user).take(count).collect())
 }
@@ -131,7 +122,7 @@ async fn a_session_outlives_its_homes() -> Result<()> {
         ensure!(h == handled, "round {round}: {h} are handled");
         block_in_place(|| cluster.run(&[0]).and_then(|()| cluster.spread()))?;
         // The slot goes back, and the stream follows it.
-        let (id, began) = (id_of(&cluster, 0).await?, Instant::now());
+        let (id, began) = (cluster.id_of(0).await?, Instant::now());
         while cluster.homes_of(std::slice::from_ref(&jid)).await?[0] != id {
             ensure!(began.elapsed() < PATIENCE, "the slot does not go back");
         }
@@ -169,7 +160,7 @@ async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Re
     cluster.members[2].kill();
     let moves = async {
         let jid = [format!("{}@localhost", users[0])];
-        let survivors = [id_of(&cluster, 0).await?, id_of(&cluster, 1).await?];
+        let survivors = [cluster.id_of(0).await?, cluster.id_of(1).await?];
         let successor = loop {
             let home = cluster.homes_of(&jid).await?.remove(0);
             if let Some(member) = survivors.iter().position(|id| *id == home) {
@@ -200,7 +191,7 @@ async fn clients_are_led_to_a_pinned_home() -> Result<()> {
         2,
         "[cluster]\nredirect = true\nclient_address = 'one.example:5222'",
     )?;
-    let (user, second) = (at_home(&cluster, 0, 1).await?, id_of(&cluster, 1).await?);
+    let (user, second) = (at_home(&cluster, 0, 1).await?, cluster.id_of(1).await?);
     let (here, jid) = (&cluster.members[0], [format!("{}@localhost", user[0])]);
     here.add_accounts(&user, PASSWORD).await?;
     refuses(
@@ -276,33 +267,9 @@ async fn an_unconfirmed_message_is_returned_with_a_warning() -> Result<()> {
     Ok(())
 }
 
-/// Without stream management, only the member that has the socket knows whether a message has been written.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_message_stays_owed_if_the_member_with_the_socket_never_writes_it() -> Result<()> {
-    let cluster = Cluster::start(3, "")?;
-    block_in_place(|| cluster.stands_a_death())?;
-    let home = cluster.agreed()?;
-    let users = at_home(&cluster, home, 2).await?;
-    let (home, door) = (
-        &cluster.members[home],
-        &cluster.members[cluster.other_than(home)],
-    );
-    home.add_accounts(&users, PASSWORD).await?;
-    let mut sender = log_in(home, &users[0], PASSWORD).await?;
-    let mut forwarded = log_in(door, &users[1], PASSWORD).await?;
-    forwarded.send(b"<presence/>").await?;
-    forwarded.barrier().await?;
-    door.freeze(true)?;
-    write(&mut sender, &format!("{}@localhost", users[1]), 0..1, "hi").await?;
-    block_in_place(|| door.kill());
-    let mut back = log_in(home, &users[1], PASSWORD).await?;
-    back.send(b"<presence/>").await?;
-    reads(&mut back, 0..1).await
-}
-
 /// Gives a name to a member, and waits until that has it.
 pub async fn pin(cluster: &Cluster, jid: &str, member: usize) -> Result<()> {
-    let id = id_of(cluster, member).await?;
+    let id = cluster.id_of(member).await?;
     command(&cluster.members[0], &format!("cluster pin {jid} {id}"), "").await?;
     let moved = async {
         while cluster.homes_of(&[jid.to_owned()]).await?[0] != id {}

@@ -5,6 +5,7 @@ mod commands;
 mod copies;
 mod degraded;
 mod domains;
+mod forwarded;
 mod homes;
 mod partitions;
 mod presence;

@@ -10,7 +10,7 @@ use eider_tests::scripts::run::PASSWORD;
 use tokio::task::block_in_place;
 
 use super::command;
-use super::homes::{at_home, id_of, pin};
+use super::homes::{at_home, pin};
 
 const NOTIFICATIONS: &str = "eider_pubsub_notifications_total";
 const BYTES: &str = "eider_between_homes_bytes_total";
@@ -54,7 +54,7 @@ impl Stage {
         let names = (0..100).map(|number| format!("{SERVICE}/n{}-{number}", self.nodes));
         let names: Vec<String> = names.collect();
         let (id, homes) = (
-            id_of(&self.cluster, home).await?,
+            self.cluster.id_of(home).await?,
             self.cluster.homes_of(&names).await?,
         );
         let at = homes.iter().position(|home| *home == id);
