@@ -173,10 +173,7 @@ async fn members_are_combined_after_one_has_left_and_without_the_database() -> R
     let cluster = Cluster::start(3, "")?;
     block_in_place(|| cluster.stands_a_death())?;
     let (asked, leaving) = (&cluster.members[0], &cluster.members[2]);
-    let id = cluster.status(2).await?["member"]
-        .as_str()
-        .context("no id")?
-        .to_owned();
+    let id = cluster.id_of(2).await?;
     let listed = |list: &str| list.lines().count() == 3 && list.contains(&id);
     until(asked, "--json metric list eider_sessions", listed).await?;
 
@@ -184,6 +181,10 @@ async fn members_are_combined_after_one_has_left_and_without_the_database() -> R
     let up = |history: &str| points(history).last().is_some_and(|point| point.1 == 3.0);
     let of_leaving = format!("--json metric history members --member {id}");
     until(asked, &of_leaving, up).await?;
+    // Members start sampling at different times, so the other's first sample does not imply that this one has any.
+    let own_id = cluster.id_of(0).await?;
+    let of_asked = format!("--json metric history members --member {own_id}");
+    until(asked, &of_asked, up).await?;
     until(asked, "--json metric history members", up).await?;
     let moved = eider(asked, "metric list eider_cluster_slot_moves_total").await?;
     ensure!(moved.contains("cause=takeover"), "{moved}");
