@@ -57,16 +57,12 @@ impl Session {
     /// Detaches a stream that can be carried, and prepares the session for saving.
     pub(super) async fn detach_for_move(&mut self) -> Option<DetachedStream> {
         let onward = self.onward()?;
-        let mut wire = self.wire.take()?;
-        let time_limit = match wire.goes_back() {
+        let time_limit = match self.wire.as_ref()?.goes_back() {
             true => FORWARDED_FLUSH_TIMEOUT,
             false => FLUSH_TIMEOUT,
         };
-        if !self.paid_when_written.is_empty()
-            && let Ok(Ok(())) = timeout(time_limit, poll_fn(|cx| wire.poll_write(cx))).await
-        {
-            self.pay_all_written();
-        }
+        self.flush_and_pay(time_limit).await;
+        let mut wire = self.wire.take()?;
         self.meter = Some(Box::new(wire.meter().clone()));
         let (is_managed, is_resumable) = (self.sm.is_some(), self.is_resumable());
         let sm = (self.sm)

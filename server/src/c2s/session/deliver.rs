@@ -1,12 +1,13 @@
 //! Output to the client: applies client state indication and stream management, and writes all pending stanzas at once.
 
+use std::future::poll_fn;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{Kind, Stanza};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::{Move, Session};
 use crate::fault::{self, Point};
@@ -234,8 +235,18 @@ impl Session {
         }
     }
 
+    /// If debts wait for the pending output, writes it and pays them. After `time_limit` they stay owed.
+    pub(super) async fn flush_and_pay(&mut self, time_limit: Duration) {
+        if !self.paid_when_written.is_empty()
+            && let Some(wire) = self.wire.as_mut()
+            && let Ok(Ok(())) = timeout(time_limit, poll_fn(|cx| wire.poll_write(cx))).await
+        {
+            self.pay_all_written();
+        }
+    }
+
     /// Pays all debts that waited for the pending output to be written.
-    pub(super) fn pay_all_written(&mut self) {
+    fn pay_all_written(&mut self) {
         let paid = std::mem::take(&mut self.paid_when_written);
         self.pay(paid.into_iter().map(|(_, debt)| debt));
     }

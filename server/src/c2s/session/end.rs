@@ -127,7 +127,8 @@ impl Session {
             self.parts.metrics.stream_error(error);
         }
         if matches!(end, SessionEnd::Closed) {
-            self.pay_last_written().await;
+            // A forwarded client's closing tag can be read before the confirmation of the last output.
+            self.flush_and_pay(LAST_FLUSH_TIMEOUT).await;
         }
         let wire = self.wire.take();
         self.leave().await;
@@ -139,17 +140,6 @@ impl Session {
                 SessionEnd::Closed => bind::close_in_turn(*wire).await,
                 _ => bind::flush_and_close(*wire).await,
             }
-        }
-    }
-
-    /// Pays the debts for the last output. A forwarded client's closing tag can be read before the confirmation of that output.
-    async fn pay_last_written(&mut self) {
-        if !self.paid_when_written.is_empty()
-            && let Some(wire) = self.wire.as_mut()
-            && let flushed = std::future::poll_fn(|cx| wire.poll_write(cx))
-            && let Ok(Ok(())) = tokio::time::timeout(LAST_FLUSH_TIMEOUT, flushed).await
-        {
-            self.pay_all_written();
         }
     }
 
