@@ -24,7 +24,8 @@ use crate::sessions::SessionHandle;
 const GATHER: Duration = Duration::from_secs(2);
 /// And this longer for each client: all are written, and the room waits for that.
 const GATHER_EACH: Duration = Duration::from_millis(4);
-/// The longest delay before the room asks for its turn. The successor remembers the joins and leaves of one minute (`recent_occupants.rs`).
+/// The longest delay before the room asks for its turn. It must stay below the minute for which the successor remembers joins and
+/// leaves (`recent_occupants.rs`).
 const GATHER_MAX: Duration = Duration::from_secs(30);
 
 /// When the occupant list is stored next.
