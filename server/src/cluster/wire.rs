@@ -247,6 +247,11 @@ impl WireEnd {
         Poll::Ready(Ok(state.credit))
     }
 
+    /// The sent bytes whose credit has not been returned.
+    pub fn unconfirmed_bytes(&self) -> usize {
+        WINDOW_BYTES - self.0.state.lock().credit
+    }
+
     /// Sends bytes. The caller must not exceed the credit.
     pub fn send(&self, bytes: &[u8]) {
         let mut state = self.0.state.lock();

@@ -24,6 +24,8 @@ pub type MaySpeak = Arc<dyn Fn() -> Option<bool> + Send + Sync>;
 
 /// How often a write that waits for [`MaySpeak`] asks again.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// An upper estimate of the bytes that TLS has accepted but not written to the socket: twice its buffer limit.
+const IN_TLS_BYTES: usize = 128 * 1024;
 
 /// Bytes both ways.
 pub trait Bytes: AsyncRead + AsyncWrite + std::fmt::Debug + Send + Sync + Unpin {}
@@ -33,6 +35,9 @@ impl<T: AsyncRead + AsyncWrite + std::fmt::Debug + Send + Sync + Unpin> Bytes fo
 pub trait Relayed: Bytes {
     /// Sets whether a flush waits until the member that has the socket has written everything.
     fn confirm_writes(&self, is_wanted: bool);
+
+    /// The written bytes that the member that has the socket has not confirmed.
+    fn unconfirmed_bytes(&self) -> usize;
 
     /// What is written from now on is for the member that has the socket, which passes on nothing more.
     fn give_back(&self);
@@ -108,6 +113,14 @@ impl Transport {
     pub fn confirm_writes(&self, is_wanted: bool) {
         if let Way::OtherMember(bytes, _) = &self.0.way {
             bytes.confirm_writes(is_wanted);
+        }
+    }
+
+    /// An upper limit of the written bytes that have not reached the client's socket.
+    pub fn unconfirmed_bytes(&self) -> usize {
+        match &self.0.way {
+            Way::Tls(_) | Way::Carried(_) => IN_TLS_BYTES,
+            Way::OtherMember(bytes, _) => bytes.unconfirmed_bytes(),
         }
     }
 

@@ -271,6 +271,11 @@ impl Wire {
         self.taken
     }
 
+    /// How many of the taken bytes are known to have reached the client's socket, even if no flush has completed.
+    pub fn confirmed(&self) -> u64 {
+        (self.taken).saturating_sub(self.transport.unconfirmed_bytes() as u64)
+    }
+
     /// The value that `taken` will have when all queued output is written.
     pub fn sent(&self) -> u64 {
         self.taken + self.unwritten() as u64

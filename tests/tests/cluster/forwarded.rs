@@ -32,21 +32,25 @@ async fn a_message_stays_owed_if_the_member_with_the_socket_never_writes_it() ->
     reads(&mut back, 0..1).await
 }
 
-/// The closing tag can reach the home together with the confirmation that the message was written.
+/// The end of the stream can reach the home together with the confirmation that the message was written.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_message_is_not_repeated_if_the_client_closes_right_after_it() -> Result<()> {
+async fn a_message_is_not_repeated_if_the_client_leaves_right_after_it() -> Result<()> {
     let cluster = Cluster::start(2, "")?;
     let (home, door) = (&cluster.members[0], &cluster.members[1]);
     let users = at_home(&cluster, 0, 2).await?;
     home.add_accounts(&users, PASSWORD).await?;
     let mut sender = log_in(home, &users[0], PASSWORD).await?;
     let recipient = format!("{}@localhost", users[1]);
-    for id in 0..20 {
-        write(&mut sender, &recipient, id..id + 1, "hi").await?;
+    for id in 0..30 {
+        // The new session replaces the last one, so the message cannot be written to a dead socket.
         let mut forwarded = log_in(door, &users[1], PASSWORD).await?;
+        write(&mut sender, &recipient, id..id + 1, "hi").await?;
         forwarded.send(b"<presence/>").await?;
         let message = forwarded.until(|node| node.name == "message").await?;
-        forwarded.close().await?;
+        match id % 2 {
+            0 => forwarded.close().await?,
+            _ => forwarded.cut(),
+        }
         let is_new = message.attr("id") == Some(&id.to_string());
         ensure!(is_new, "got {message} instead of message {id}");
     }

@@ -21,9 +21,6 @@ use crate::xep::error_codes;
 /// The delay before an acknowledgement is requested, if too few stanzas were sent to request one at once.
 const REQUEST_AFTER: Duration = Duration::from_secs(2);
 
-/// An upper estimate of the bytes that TLS has accepted but not written to the socket: twice its buffer limit.
-const IN_TLS_BYTES: u64 = 128 * 1024;
-
 impl Session {
     /// Whether so much output is pending that new stanzas must stay in their queues.
     pub(super) fn is_congested(&self) -> bool {
@@ -215,11 +212,10 @@ impl Session {
         }
         let before = wire.taken();
         let outcome = wire.poll_write(cx);
-        let taken = wire.taken();
-        self.parts.metrics.bytes_out.inc_by(taken - before);
+        self.parts.metrics.bytes_out.inc_by(wire.taken() - before);
         match outcome {
             Poll::Pending => {
-                self.pay_written(taken.saturating_sub(IN_TLS_BYTES));
+                self.pay_confirmed();
                 self.wake_at(Instant::now() + self.write_timeout());
                 Move::None
             }
@@ -251,8 +247,11 @@ impl Session {
         self.pay(paid.into_iter().map(|(_, debt)| debt));
     }
 
-    /// Pays the debts whose messages end at or before this byte of the stream.
-    fn pay_written(&mut self, byte: u64) {
+    /// Pays the debts whose messages are known to have reached the client's socket.
+    pub(super) fn pay_confirmed(&mut self) {
+        let Some(byte) = self.wire.as_ref().map(|wire| wire.confirmed()) else {
+            return;
+        };
         let owed = &mut self.paid_when_written;
         let paid = owed.partition_point(|(end, _)| *end <= byte);
         let paid: Vec<i64> = owed.drain(..paid).map(|(_, debt)| debt).collect();

@@ -127,9 +127,10 @@ impl Session {
             self.parts.metrics.stream_error(error);
         }
         if matches!(end, SessionEnd::Closed) {
-            // A forwarded client's closing tag can be read before the confirmation of the last output.
+            // A client that closes its stream still reads what was sent before.
             self.flush_and_pay(LAST_FLUSH_TIMEOUT).await;
         }
+        self.pay_confirmed();
         let wire = self.wire.take();
         self.leave().await;
         self.handle.ended().cancel();

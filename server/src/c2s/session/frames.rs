@@ -380,6 +380,8 @@ impl Session {
             self.parts.presence.asleep(&self.handle);
             return Move::Some;
         }
+        // A forwarded stream can end before the session has seen the confirmation of its last output.
+        self.pay_confirmed();
         self.wire = None;
         if self.inbox.is_empty() {
             return Move::End(SessionEnd::Lost(why));

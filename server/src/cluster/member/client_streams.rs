@@ -268,6 +268,10 @@ impl Relayed for WireEnd {
         }
     }
 
+    fn unconfirmed_bytes(&self) -> usize {
+        WireEnd::unconfirmed_bytes(self)
+    }
+
     fn give_back(&self) {
         WireEnd::give_back(self);
     }
