@@ -24,8 +24,8 @@ pub type MaySpeak = Arc<dyn Fn() -> Option<bool> + Send + Sync>;
 
 /// How often a write that waits for [`MaySpeak`] asks again.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// An upper estimate of the bytes that TLS has accepted but not written to the socket: twice its buffer limit.
-const IN_TLS_BYTES: usize = 128 * 1024;
+/// An upper estimate of the bytes that TLS, WebSocket or BOSH has accepted after a stanza that it has not sent yet.
+const BUFFERED_BYTES: usize = 128 * 1024;
 
 /// Bytes both ways.
 pub trait Bytes: AsyncRead + AsyncWrite + std::fmt::Debug + Send + Sync + Unpin {}
@@ -119,7 +119,7 @@ impl Transport {
     /// An upper limit of the written bytes that have not reached the client's socket.
     pub fn unconfirmed_bytes(&self) -> usize {
         match &self.0.way {
-            Way::Tls(_) | Way::Carried(_) => IN_TLS_BYTES,
+            Way::Tls(_) | Way::Carried(_) => BUFFERED_BYTES,
             Way::OtherMember(bytes, _) => bytes.unconfirmed_bytes(),
         }
     }

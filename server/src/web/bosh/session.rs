@@ -48,6 +48,8 @@ struct State {
     /// Elements for the client, of which so many bytes are whole ones.
     elements: Vec<u8>,
     whole: usize,
+    /// The bytes taken since the write that completed the oldest of these elements, including that write.
+    unfetched: usize,
     writer: Option<Waker>,
     /// The stream has ended, and how.
     end: Option<Termination>,
@@ -77,6 +79,7 @@ impl Session {
             header: StreamHeader::default(),
             elements: Vec::new(),
             whole: 0,
+            unfetched: 0,
             writer: None,
             end: None,
             next: first.number,
@@ -282,10 +285,16 @@ impl AsyncWrite for Stream {
         if state.end.is_some() {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
-        if state.whole >= WAITING_BYTES {
+        if state.whole == 0 {
+            state.unfetched = 0;
+        }
+        // A session counts a message as written once enough bytes have been taken after it (`Transport::unconfirmed_bytes`).
+        if state.unfetched >= WAITING_BYTES {
             state.writer = Some(cx.waker().clone());
             return Poll::Pending;
         }
+        let bytes = &bytes[..bytes.len().min(WAITING_BYTES)];
+        state.unfetched += bytes.len();
         let (elements, whole) = (&mut state.elements, &mut state.whole);
         let (header, end) = (&mut state.header, &mut state.end);
         state.outgoing.cut(bytes, |written| match written {
@@ -341,5 +350,58 @@ impl Drop for Stream {
         let mut state = self.0.0.lock();
         state.end.get_or_insert(Termination::StreamLost);
         state.settle();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+    use tokio::io::AsyncWriteExt as _;
+
+    use super::*;
+
+    fn request(number: u64) -> Request {
+        Request {
+            session: None,
+            number,
+            stream: Vec::new(),
+            pause: None,
+            wait: 60,
+            hold: 1,
+        }
+    }
+
+    #[tokio::test]
+    async fn little_is_taken_after_a_stanza_that_the_client_has_not_fetched() {
+        let created = Created {
+            session: "name".to_owned(),
+            wait: 60,
+            hold: 1,
+            requests: REQUESTS,
+            inactivity: 60,
+            pause: 120,
+        };
+        let session = Session::new(created, &request(1));
+        let mut stream = Stream(session.clone());
+        let text = "a".repeat(5 * WAITING_BYTES);
+        let output = format!("<message id='small'/><message><body>{text}</body></message>");
+        let mut left = output.as_bytes();
+        let mut write_until_pending = || {
+            while !left.is_empty()
+                && let Some(written) = stream.write(left).now_or_never()
+            {
+                left = &left[written.unwrap()..];
+            }
+            output.len() - left.len()
+        };
+
+        assert!(write_until_pending() <= 2 * WAITING_BYTES);
+        let first = session.ask(request(1)).await;
+        assert!(String::from_utf8_lossy(&first).contains("id='small'"));
+
+        // A stanza that is larger than the limit is still taken whole.
+        assert_eq!(write_until_pending(), output.len());
+        let second = session.ask(request(2)).await;
+        assert!(String::from_utf8_lossy(&second).contains(&text));
     }
 }
