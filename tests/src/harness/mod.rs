@@ -39,7 +39,7 @@ pub use webhook::{WEBHOOK_SECRET, Webhook, WebhookCall};
 
 use anyhow::{Context, Result, bail, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, future::ready};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use rustls::{ClientConfig, RootCertStore};
 use serde_json::Value;
@@ -395,7 +395,13 @@ impl Server {
         let mut process = self.process();
         let child = process.child.as_ref().context("no process")?;
         let signal = if frozen { Signal::STOP } else { Signal::CONT };
-        kill_process(Pid::from_child(child), signal)?;
+        let pid = Pid::from_child(child);
+        kill_process(pid, signal)?;
+        if frozen {
+            // The other threads keep running until one has handled the signal.
+            let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+            rustix::io::retry_on_intr(|| waitid(WaitId::Pid(pid), options))?;
+        }
         process.frozen = frozen;
         Ok(())
     }

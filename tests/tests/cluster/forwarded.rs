@@ -1,7 +1,11 @@
 //! A forwarded client without stream management gets each message once: its home learns from another member what was written.
 
+use std::time::{Duration, Instant};
+
 use anyhow::{Result, ensure};
-use eider_tests::harness::Cluster;
+use eider::metrics::Values;
+use eider_tests::harness::{Cluster, Server};
+use eider_tests::scripts::client::PATIENCE;
 use eider_tests::scripts::run::PASSWORD;
 use tokio::task::block_in_place;
 
@@ -32,6 +36,15 @@ async fn a_message_stays_owed_if_the_member_with_the_socket_never_writes_it() ->
     reads(&mut back, 0..1).await
 }
 
+async fn until_one_session(server: &Server) -> Result<()> {
+    let began = Instant::now();
+    while Values::parse(None, &server.metrics().await?).get("eider_sessions", &[]) != Some(1.0) {
+        ensure!(began.elapsed() < PATIENCE, "the session has not ended");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    Ok(())
+}
+
 /// The end of the stream can reach the home together with the confirmation that the message was written.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_message_is_not_repeated_if_the_client_leaves_right_after_it() -> Result<()> {
@@ -42,7 +55,7 @@ async fn a_message_is_not_repeated_if_the_client_leaves_right_after_it() -> Resu
     let mut sender = log_in(home, &users[0], PASSWORD).await?;
     let recipient = format!("{}@localhost", users[1]);
     for id in 0..30 {
-        // The new session replaces the last one, so the message cannot be written to a dead socket.
+        until_one_session(home).await?;
         let mut forwarded = log_in(door, &users[1], PASSWORD).await?;
         write(&mut sender, &recipient, id..id + 1, "hi").await?;
         forwarded.send(b"<presence/>").await?;
