@@ -21,8 +21,6 @@ use crate::xep::stream_management::Sent;
 
 /// The longest time that a moving session keeps its client waiting for the slot to reach its next home.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a session that its client has closed waits for its last output to be written.
-const LAST_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a moving session retries saving while the database is unavailable. Its slot cannot move meanwhile.
 const SAVE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -126,10 +124,7 @@ impl Session {
         if let Some(error) = &error {
             self.parts.metrics.stream_error(error);
         }
-        if matches!(end, SessionEnd::Closed) {
-            // A client that closes its stream still reads what was sent before.
-            self.flush_and_pay(LAST_FLUSH_TIMEOUT).await;
-        }
+        // A forwarded client's closing tag can arrive together with the confirmation of the last output.
         self.pay_confirmed();
         let wire = self.wire.take();
         self.leave().await;
