@@ -6,12 +6,12 @@ mod recheck;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
-use async_trait::async_trait;
 use eider_storage::{
     AccountOrigin, AccountSource, AccountStatus, DisabledBy, LoginRecord, StatusUpdate,
 };
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
+use futures_util::future::BoxFuture;
 
 use crate::account::cache::AccountCache;
 use crate::account::changes::{Account, AccountChanges, Change, Error, NewAccount};
@@ -213,23 +213,26 @@ impl SourcedAccounts {
     }
 }
 
-#[async_trait]
 impl SourceAccounts for SourcedAccounts {
     fn sources(&self) -> &AccountSources {
         &self.sources
     }
 
-    async fn vouched(
-        &self,
-        account: &BareJid,
-        person: &Person,
-        subject: Option<&str>,
-    ) -> Result<LoginRecord, NoAccount> {
-        let admitted = self.admit(account, person, subject).await;
-        admitted.map_err(|error| match error {
-            Error::HostFull => NoAccount::Forbidden(error.to_string()),
-            Error::Exists(_) => NoAccount::Forbidden("the account belongs to somebody else".into()),
-            _ => NoAccount::Unavailable(error.to_string()),
+    fn vouched<'a>(
+        &'a self,
+        account: &'a BareJid,
+        person: &'a Person,
+        subject: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<LoginRecord, NoAccount>> {
+        Box::pin(async move {
+            let admitted = self.admit(account, person, subject).await;
+            admitted.map_err(|error| match error {
+                Error::HostFull => NoAccount::Forbidden(error.to_string()),
+                Error::Exists(_) => {
+                    NoAccount::Forbidden("the account belongs to somebody else".into())
+                }
+                _ => NoAccount::Unavailable(error.to_string()),
+            })
         })
     }
 }

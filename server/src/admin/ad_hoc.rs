@@ -10,9 +10,9 @@ mod stop;
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+use futures_util::future::BoxFuture;
 
 pub use self::custom::custom_commands;
 
@@ -220,7 +220,6 @@ impl AdminCommand {
     }
 }
 
-#[async_trait]
 impl Command for AdminCommand {
     fn node(&self) -> &'static str {
         self.node
@@ -289,47 +288,51 @@ impl Command for AdminCommand {
         Some(fields.into_iter().fold(form, Form::with))
     }
 
-    async fn prefill(&self, request: &Request, mut form: Form) -> Form {
-        if !matches!(self.kind, Kind::EditMotd | Kind::SetWelcome | Kind::Edit(_)) {
-            return form;
-        }
-        // After a failure the form stays empty, and submitting it reports the cause.
-        let Ok(client) = self.client(request).await else {
-            return form;
-        };
-        let host = request.to.domain().to_owned();
-        if let Kind::Edit(list) = self.kind {
-            return list.prefill(&client, host, form).await;
-        }
-        let texts = client.ask(NoticeShow { host }).await.unwrap_or_default();
-        let text = match self.kind {
-            Kind::EditMotd => texts.motd,
-            _ => texts.welcome,
-        };
-        if let Some((field, text)) = form.fields.last_mut().zip(text) {
-            field.values = text.lines().map(str::to_owned).collect();
-        }
-        form
+    fn prefill<'a>(&'a self, request: &'a Request, mut form: Form) -> BoxFuture<'a, Form> {
+        Box::pin(async move {
+            if !matches!(self.kind, Kind::EditMotd | Kind::SetWelcome | Kind::Edit(_)) {
+                return form;
+            }
+            // After a failure the form stays empty, and submitting it reports the cause.
+            let Ok(client) = self.client(request).await else {
+                return form;
+            };
+            let host = request.to.domain().to_owned();
+            if let Kind::Edit(list) = self.kind {
+                return list.prefill(&client, host, form).await;
+            }
+            let texts = client.ask(NoticeShow { host }).await.unwrap_or_default();
+            let text = match self.kind {
+                Kind::EditMotd => texts.motd,
+                _ => texts.welcome,
+            };
+            if let Some((field, text)) = form.fields.last_mut().zip(text) {
+                field.values = text.lines().map(str::to_owned).collect();
+            }
+            form
+        })
     }
 
-    async fn run(&self, request: &Request, form: &Form) -> Outcome {
-        let client = match self.client(request).await {
-            Ok(client) => client,
-            Err(refused) => return refused,
-        };
-        let submission = Submission {
-            client,
-            request,
-            form,
-        };
-        let outcome = self
-            .submit(&submission)
-            .await
-            .unwrap_or_else(|refused| refused);
-        match (outcome, submission.client.warning()) {
-            (Outcome::Done(text), Some(warning)) => Outcome::Done(format!("{text} {warning}")),
-            (Outcome::Found(form), Some(warning)) => Outcome::Found(form.instructions(warning)),
-            (outcome, _) => outcome,
-        }
+    fn run<'a>(&'a self, request: &'a Request, form: &'a Form) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let client = match self.client(request).await {
+                Ok(client) => client,
+                Err(refused) => return refused,
+            };
+            let submission = Submission {
+                client,
+                request,
+                form,
+            };
+            let outcome = self
+                .submit(&submission)
+                .await
+                .unwrap_or_else(|refused| refused);
+            match (outcome, submission.client.warning()) {
+                (Outcome::Done(text), Some(warning)) => Outcome::Done(format!("{text} {warning}")),
+                (Outcome::Found(form), Some(warning)) => Outcome::Found(form.instructions(warning)),
+                (outcome, _) => outcome,
+            }
+        })
     }
 }

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
-use async_trait::async_trait;
 use eider_storage::Storage;
+use futures_util::future::BoxFuture;
 use serde_json::Value;
 use tokio::sync::mpsc;
 
@@ -98,16 +98,19 @@ pub struct Live {
 }
 
 /// What administrators want of a cluster, asked of one member.
-#[async_trait]
 pub trait ClusterCommands: Send + Sync {
     /// How it is. `seen_here`: without asking the leader for what that alone knows.
-    async fn status(&self, seen_here: bool) -> Result<ClusterStatus, Failure>;
+    fn status(&self, seen_here: bool) -> BoxFuture<'_, Result<ClusterStatus, Failure>>;
 
     /// Takes a member out for ever; `None`: this one.
-    async fn remove(&self, member: Option<&str>) -> Result<(), Failure>;
+    fn remove<'a>(&'a self, member: Option<&'a str>) -> BoxFuture<'a, Result<(), Failure>>;
 
     /// Has this member be the home of a name; `None`: whichever should be.
-    async fn pin(&self, name: &str, member: Option<&str>) -> Result<(), Failure>;
+    fn pin<'a>(
+        &'a self,
+        name: &'a str,
+        member: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<(), Failure>>;
 
     /// The members that are the homes of these names now.
     fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure>;
@@ -119,7 +122,7 @@ pub trait ClusterCommands: Send + Sync {
     fn busiest(&self, others: Vec<(String, f64)>) -> Result<Vec<Talker>, Failure>;
 
     /// Saves what the members agree on; the file.
-    async fn save(&self) -> Result<PathBuf, Failure>;
+    fn save(&self) -> BoxFuture<'_, Result<PathBuf, Failure>>;
 }
 
 /// Where a configuration is read from: fixed in a command, reloaded in a server.
@@ -183,10 +186,13 @@ impl Answers {
 }
 
 /// Begins a cluster in the place of a lost one.
-#[async_trait]
 pub trait Recovery: Send + Sync {
     /// Its UUID. `replaces`: only where the lost one is this.
-    async fn recover(&self, replaces: Option<&str>, replies: &Replies) -> Result<String, Failure>;
+    fn recover<'a>(
+        &'a self,
+        replaces: Option<&'a str>,
+        replies: &'a Replies,
+    ) -> BoxFuture<'a, Result<String, Failure>>;
 }
 
 /// Answers requests.
@@ -202,10 +208,9 @@ pub struct Commands {
 }
 
 /// Forwards a request to the member that its [`Placement`] names.
-#[async_trait]
 pub trait CommandForwarder: Send + Sync {
     /// Forwards the request and passes on all replies, including the last. Returns false if this member must handle it.
-    async fn ask(&self, request: &Request, replies: &Replies) -> bool;
+    fn ask<'a>(&'a self, request: &'a Request, replies: &'a Replies) -> BoxFuture<'a, bool>;
 }
 
 /// Where replies go. A send fails where the asker has gone away.

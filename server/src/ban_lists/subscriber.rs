@@ -5,11 +5,11 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use eider_storage::Storage;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::ns;
+use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -37,10 +37,9 @@ const STORE_PAUSE: Duration = Duration::from_secs(10);
 const NOTICES_MAX: usize = 256;
 
 /// Acts on new entries.
-#[async_trait]
 pub trait Bans: Send + Sync {
     /// From now on these are on the list.
-    async fn banned(&self, list: &Source, new: Hashes);
+    fn banned<'a>(&'a self, list: &'a Source, new: Hashes) -> BoxFuture<'a, ()>;
 }
 
 /// Runs one background task for each configured ban list, and applies the changes that it receives.

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use eider_storage::Run;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use raft_store::gate::Tasks;
 use raft_store::ids::{Incarnation, MemberId, Revision};
@@ -40,10 +40,9 @@ pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const RETRY: Duration = Duration::from_millis(200);
 
 /// The callbacks through which the election controls the member. `member/` implements them.
-#[async_trait]
 pub trait Home: Send + Sync {
     /// Starts to act as the keeper. The previous keeper is already fenced.
-    async fn begin(self: Arc<Self>);
+    fn begin(self: Arc<Self>) -> BoxFuture<'static, ()>;
 
     /// Exits the process at once, without writing to anyone.
     fn end(&self, why: &str) -> !;

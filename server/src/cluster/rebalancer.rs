@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use raft_store::ids::{Incarnation, MemberId, Revision};
 use raft_store::watch::Event;
@@ -31,7 +31,6 @@ const CLOSE_TIMEOUTS: [Duration; 2] = [Duration::from_millis(500), Duration::fro
 const HEIRS_TURNS: usize = 3;
 
 /// The callbacks through which the rebalancer opens and closes a member's slots. `member/` implements them.
-#[async_trait]
 pub trait Serving: Home {
     /// The standing that a member has published.
     fn standing(&self, member: MemberId) -> Standing;
@@ -41,14 +40,14 @@ pub trait Serving: Home {
 
     /// Prepares to serve these slots, whose previous homes can no longer write. `runs` are the live runs. Returns false if this
     /// member is shutting down instead.
-    async fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> bool;
+    fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> BoxFuture<'static, bool>;
 
     /// Switches to this view, and starts serving the slots that [`Serving::open`] has prepared.
-    async fn follow(self: Arc<Self>, view: View, opened: Slots);
+    fn follow(self: Arc<Self>, view: View, opened: Slots) -> BoxFuture<'static, ()>;
 
     /// Stops serving these slots, which are either all for names or all for domains. Returns those whose writes have all
     /// finished. The others did not become idle within `time_limit`, and are opened again later.
-    async fn close(self: Arc<Self>, slots: Slots, time_limit: Duration) -> Slots;
+    fn close(self: Arc<Self>, slots: Slots, time_limit: Duration) -> BoxFuture<'static, Slots>;
 }
 
 /// The slots and the view of this run. One lock protects them, so that opening and giving away do not interleave.

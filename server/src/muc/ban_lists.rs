@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::muc::Role;
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt};
 
 use super::change::{NewRole, Ranks};
@@ -73,17 +73,18 @@ impl Rooms {
 /// Puts those outside who are banned from now on.
 struct Enforcer(Arc<Shared>);
 
-#[async_trait]
 impl Bans for Enforcer {
-    async fn banned(&self, list: &Source, new: Hashes) {
-        let (new, name): (_, Arc<str>) = (Arc::new(new), list.name().into());
-        let rooms = self.0.loaded(|room| room.domain() == list.reader.as_str());
-        stream::iter(rooms)
-            .for_each_concurrent(ROOMS_AT_ONCE, |room| {
-                let what = What::Event(Event::Banned(new.clone(), name.clone()));
-                async move { self.0.tell(&room, Job { what, done: None }).await }
-            })
-            .await;
+    fn banned<'a>(&'a self, list: &'a Source, new: Hashes) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let (new, name): (_, Arc<str>) = (Arc::new(new), list.name().into());
+            let rooms = self.0.loaded(|room| room.domain() == list.reader.as_str());
+            stream::iter(rooms)
+                .for_each_concurrent(ROOMS_AT_ONCE, |room| {
+                    let what = What::Event(Event::Banned(new.clone(), name.clone()));
+                    async move { self.0.tell(&room, Job { what, done: None }).await }
+                })
+                .await;
+        })
     }
 }
 

@@ -3,7 +3,6 @@
 //! A node's events are sent in order, one page of subscribers at a time, so a crash at worst repeats one page. Access is checked
 //! again for each subscriber, and a subscription that is no longer allowed is removed.
 
-use async_trait::async_trait;
 use eider_storage::{PubsubEvent, PubsubRelation, PubsubUntold, Timestamp};
 use eider_xmpp::datetime;
 use eider_xmpp::element::Element;
@@ -26,14 +25,18 @@ const AT_ONCE: usize = 256;
 const TRIES: usize = 600;
 
 /// Brings messages to subscribers.
-#[async_trait]
 pub trait Carrier: Send + Sync {
     /// Delivers a message without `to` to subscribers, with `only_there` only to those who are online. Completes when each copy
     /// is stored, delivered or given up. Returns the indices of those whose copy cannot be accepted now, but may be later.
-    async fn carry(&self, to: &[Addressee], message: &Stanza, only_there: bool) -> Vec<usize>;
+    fn carry<'a>(
+        &'a self,
+        to: &'a [Addressee],
+        message: &'a Stanza,
+        only_there: bool,
+    ) -> BoxFuture<'a, Vec<usize>>;
 
     /// Waits before another try; false where there is none, because the server stops or the node moves.
-    async fn pause(&self) -> bool;
+    fn pause(&self) -> BoxFuture<'_, bool>;
 
     /// Who may do all that owners may, at this service.
     fn admins(&self, service: &str) -> Vec<BareJid>;

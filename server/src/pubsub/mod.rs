@@ -29,10 +29,10 @@ mod subscriptions;
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use eider_storage::{Storage, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
+use futures_util::future::BoxFuture;
 use prometheus_client::metrics::counter::Counter;
 
 pub use authority::Authority;
@@ -71,21 +71,27 @@ impl Contact {
 }
 
 /// Who is there to be notified: rosters, presence, capabilities.
-#[async_trait]
 pub trait Audience: Send + Sync {
     /// What `other` is to the account; one that is not in the roster has no groups
     /// and sees nothing.
-    async fn contact(
-        &self,
-        account: &BareJid,
-        other: &BareJid,
-    ) -> Result<Contact, eider_storage::Error>;
+    fn contact<'a>(
+        &'a self,
+        account: &'a BareJid,
+        other: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Contact, eider_storage::Error>>;
 
     /// All contacts who see the account's presence and are not blocked.
-    async fn contacts(&self, account: &BareJid) -> Result<Vec<Contact>, eider_storage::Error>;
+    fn contacts<'a>(
+        &'a self,
+        account: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Vec<Contact>, eider_storage::Error>>;
 
     /// Available resources of `entity`, each with whether its capabilities name the node with `+notify`.
-    async fn resources(&self, entity: &BareJid, node: &str) -> Vec<(Jid, bool)>;
+    fn resources<'a>(
+        &'a self,
+        entity: &'a BareJid,
+        node: &'a str,
+    ) -> BoxFuture<'a, Vec<(Jid, bool)>>;
 }
 
 /// One request to a service.

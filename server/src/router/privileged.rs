@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -276,49 +275,57 @@ impl Router {
     }
 }
 
-#[async_trait]
 impl Actor for Router {
-    async fn act(&self, sender: &BareJid, stanza: &Stanza) -> Result<(), StanzaError> {
-        if stanza.kind() == Kind::Message && stanza.message_type() == MessageType::Groupchat {
+    fn act<'a>(
+        &'a self,
+        sender: &'a BareJid,
+        stanza: &'a Stanza,
+    ) -> BoxFuture<'a, Result<(), StanzaError>> {
+        Box::pin(async move {
+            if stanza.kind() == Kind::Message && stanza.message_type() == MessageType::Groupchat {
+                let heard = Arc::<CapturedReply>::default();
+                let acting = self.acting(sender, &heard).await?;
+                self.rooms.post(&acting, stanza.clone()).await?;
+                let refusal = heard.0.lock().take();
+                let error = refusal.and_then(|refusal| refusal.child("error", ns::CLIENT));
+                return error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)));
+            }
+            if sender.localpart().is_none() {
+                return self
+                    .post
+                    .send(stanza, stanza.to().ok_or_else(forbidden)?)
+                    .await;
+            }
+            let busy = |text: &str| {
+                let error = StanzaError::new(StanzaCondition::ResourceConstraint);
+                error.kind(ErrorType::Wait).text(text)
+            };
+            let stay = self.sessions.peers.enter(&sender.to_jid());
+            let stay = stay.map_err(|_| busy("the account is moving to another member"))?;
             let heard = Arc::<CapturedReply>::default();
             let acting = self.acting(sender, &heard).await?;
-            self.rooms.post(&acting, stanza.clone()).await?;
-            let refusal = heard.0.lock().take();
-            let error = refusal.and_then(|refusal| refusal.child("error", ns::CLIENT));
-            return error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)));
-        }
-        if sender.localpart().is_none() {
-            return self
-                .post
-                .send(stanza, stanza.to().ok_or_else(forbidden)?)
-                .await;
-        }
-        let busy = |text: &str| {
-            let error = StanzaError::new(StanzaCondition::ResourceConstraint);
-            error.kind(ErrorType::Wait).text(text)
-        };
-        let stay = self.sessions.peers.enter(&sender.to_jid());
-        let stay = stay.map_err(|_| busy("the account is moving to another member"))?;
-        let heard = Arc::<CapturedReply>::default();
-        let acting = self.acting(sender, &heard).await?;
-        let answered = if stanza.kind() == Kind::Iq {
-            let expected = self.asks.expect(sender);
-            let (id, answered) = expected.ok_or_else(|| busy("too many requests are waiting"))?;
-            let request = stanza.rewrite().id(&id).build();
-            self.take(&acting, &request, Turn::Now).await;
-            Some(answered)
-        } else {
-            self.take(&acting, stanza, Turn::Now).await;
-            None
-        };
-        drop(stay);
-        let at_once = heard.0.lock().take();
-        let reply = match (at_once, answered) {
-            (None, Some(answered)) => Some(within_time(answered).await.ok_or_else(unconfirmed)?),
-            (reply, _) => reply,
-        };
-        let error = reply.and_then(|reply| reply.child("error", ns::CLIENT));
-        error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)))
+            let answered = if stanza.kind() == Kind::Iq {
+                let expected = self.asks.expect(sender);
+                let (id, answered) =
+                    expected.ok_or_else(|| busy("too many requests are waiting"))?;
+                let request = stanza.rewrite().id(&id).build();
+                self.take(&acting, &request, Turn::Now).await;
+                Some(answered)
+            } else {
+                self.take(&acting, stanza, Turn::Now).await;
+                None
+            };
+            drop(stay);
+            let at_once = heard.0.lock().take();
+            let reply = match (at_once, answered) {
+                (None, Some(answered)) => {
+                    Some(within_time(answered).await.ok_or_else(unconfirmed)?)
+                }
+                (reply, _) => reply,
+            };
+            let error = reply.and_then(|reply| reply.child("error", ns::CLIENT));
+            error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)))
+        })
     }
 }
 

@@ -1,12 +1,11 @@
 //! The interface through which administrative operations send stanzas in the name of an account or a host.
 
-use async_trait::async_trait;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
 
 /// Routes a stanza like one from a client, so that limits, archives and notifications apply as usual.
-#[async_trait]
 pub trait Actor: Send + Sync {
     /// Sends a message or an IQ request from an account whose home is this member, or a message from a host. Returns when the
     /// message is stored or the request is answered.
@@ -15,5 +14,9 @@ pub trait Actor: Send + Sync {
     ///
     /// # Errors
     /// The error that the sender would get.
-    async fn act(&self, sender: &BareJid, stanza: &Stanza) -> Result<(), StanzaError>;
+    fn act<'a>(
+        &'a self,
+        sender: &'a BareJid,
+        stanza: &'a Stanza,
+    ) -> BoxFuture<'a, Result<(), StanzaError>>;
 }

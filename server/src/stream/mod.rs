@@ -34,7 +34,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
-use async_trait::async_trait;
 use aws_lc_rs::rand::SecureRandom;
 use bytes::BytesMut;
 use eider_storage::{LoginRecord, Storage};
@@ -45,6 +44,7 @@ use eider_xmpp::limits::Limits;
 use eider_xmpp::sasl::{ChannelBindings, Mechanism};
 use eider_xmpp::stanza::Stanza;
 use eider_xmpp::stream::StreamContext;
+use futures_util::future::BoxFuture;
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 
@@ -150,13 +150,17 @@ pub struct Accepted {
 pub const CAPTCHA_TIME: std::time::Duration = std::time::Duration::from_secs(5 * 60);
 
 /// Handles in-band registration without an invitation (XEP-0077).
-#[async_trait]
 pub trait BeforeLogin: Send + Sync {
     /// Whether this host offers registration to this client. If so, the stream features advertise it.
     fn is_offered(&self, host: &str, peer: SocketAddr) -> bool;
 
     /// Answers a request. `None` closes the stream with `not-authorized`.
-    async fn answer(&self, host: &str, peer: SocketAddr, request: &Stanza) -> Option<Stanza>;
+    fn answer<'a>(
+        &'a self,
+        host: &'a str,
+        peer: SocketAddr,
+        request: &'a Stanza,
+    ) -> BoxFuture<'a, Option<Stanza>>;
 }
 
 /// In-band registration with or without an invitation (XEP-0445).
@@ -169,10 +173,9 @@ pub trait RegistrationService: Send + Sync {
 }
 
 /// Handles the registration requests of one stream.
-#[async_trait]
 pub trait Registrar: Send + Sync {
     /// Answers a request. `None` closes the stream with `not-authorized`.
-    async fn answer(&mut self, request: &Stanza) -> Option<Stanza>;
+    fn answer<'a>(&'a mut self, request: &'a Stanza) -> BoxFuture<'a, Option<Stanza>>;
 }
 
 /// The parts of the server that negotiation uses.

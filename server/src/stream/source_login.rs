@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use eider_storage::LoginRecord;
 use eider_xmpp::error::StreamCondition;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::{Failure, Mechanism, ScramHash, ScramKeys};
+use futures_util::future::BoxFuture;
 
 use super::check::LoginCheck;
 use super::connection::{NegotiationEnd, stream_error};
@@ -18,19 +18,18 @@ use crate::metrics::LoginOutcome;
 use crate::sources::{AccountSources, Checked, Fault, Found, HostSource, Person, Steps};
 
 /// Keeps the accounts of people whom a source knows.
-#[async_trait]
 pub trait SourceAccounts: Send + Sync {
     /// The sources of all hosts.
     fn sources(&self) -> &AccountSources;
 
     /// Returns the account of somebody who has just proved to be this person. It is created, or enabled if its source had
     /// disabled it. `subject` is the person's permanent id in the source, if there is one.
-    async fn vouched(
-        &self,
-        account: &BareJid,
-        person: &Person,
-        subject: Option<&str>,
-    ) -> Result<LoginRecord, NoAccount>;
+    fn vouched<'a>(
+        &'a self,
+        account: &'a BareJid,
+        person: &'a Person,
+        subject: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<LoginRecord, NoAccount>>;
 }
 
 /// Why somebody whom the source knows gets no account.

@@ -6,7 +6,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use axum::body::{Body, to_bytes};
 use axum::extract::State;
 use axum::http::{StatusCode, header};
@@ -17,6 +16,7 @@ use bytes::Bytes;
 use eider_xmpp::limits::Limits;
 use eider_xmpp::payload::bosh::{Created, Request, Termination, answer};
 use eider_xmpp::sasl::ChannelBindings;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
@@ -45,10 +45,9 @@ const WAIT_SECONDS: u64 = 50;
 pub type Begin = Arc<dyn Fn(Accepted) + Send + Sync>;
 
 /// Where sessions are that are not here: at the other members of a cluster.
-#[async_trait]
 pub trait BoshForwarder: Send + Sync {
     /// The answer to a request, which [`Bosh::ask`] gives there; `None` where nobody has its session.
-    async fn ask(&self, request: &Bytes) -> Option<Bytes>;
+    fn ask<'a>(&'a self, request: &'a Bytes) -> BoxFuture<'a, Option<Bytes>>;
 }
 
 /// All sessions of this process.

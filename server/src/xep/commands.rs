@@ -8,7 +8,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::{BareJid, Jid};
@@ -16,6 +15,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::commands::{Action, Error, NoteKind, Reply, Request as Asked};
 use eider_xmpp::payload::data_forms::{Form, FormKind};
 use eider_xmpp::payload::disco::{Identity, Info, Item};
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
 pub use administration::SPEC as ADMINISTRATION_SPEC;
@@ -56,7 +56,6 @@ pub enum Outcome {
 }
 
 /// One command of a host.
-#[async_trait]
 pub trait Command: Send + Sync {
     /// Its node.
     fn node(&self) -> &str;
@@ -71,12 +70,12 @@ pub trait Command: Send + Sync {
     fn form(&self) -> Option<Form>;
 
     /// Puts the current values into the form.
-    async fn prefill(&self, _request: &Request, form: Form) -> Form {
-        form
+    fn prefill<'a>(&'a self, _request: &'a Request, form: Form) -> BoxFuture<'a, Form> {
+        Box::pin(async move { form })
     }
 
     /// Does it. The form is the submitted one, or empty.
-    async fn run(&self, request: &Request, form: &Form) -> Outcome;
+    fn run<'a>(&'a self, request: &'a Request, form: &'a Form) -> BoxFuture<'a, Outcome>;
 }
 
 /// Builds the commands that the configuration defines for the host of a request.

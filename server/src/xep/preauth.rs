@@ -5,13 +5,13 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::register::{self, Request};
 use eider_xmpp::stanza::{Stanza, error_reply, iq_result};
+use futures_util::future::BoxFuture;
 
 use crate::account::invitations::{Error, Invitation, Invitations};
 use crate::config::{ConfigWatch, Feature, Inviters};
@@ -104,40 +104,41 @@ impl RegistrationService for TokenRegistration {
     }
 }
 
-#[async_trait]
 impl Registrar for Stream {
-    async fn answer(&mut self, request: &Stanza) -> Option<Stanza> {
-        let is_set = request_kind(request)?;
-        let preauth = request.child("preauth", ns::PREAUTH).filter(|_| is_set);
-        let query = request.child("query", ns::REGISTER);
-        let answer = match (preauth, query, &self.invitation) {
-            (Some(preauth), ..) => {
-                self.present(preauth.attr("token").unwrap_or_default())
-                    .await
+    fn answer<'a>(&'a mut self, request: &'a Stanza) -> BoxFuture<'a, Option<Stanza>> {
+        Box::pin(async move {
+            let is_set = request_kind(request)?;
+            let preauth = request.child("preauth", ns::PREAUTH).filter(|_| is_set);
+            let query = request.child("query", ns::REGISTER);
+            let answer = match (preauth, query, &self.invitation) {
+                (Some(preauth), ..) => {
+                    self.present(preauth.attr("token").unwrap_or_default())
+                        .await
+                }
+                (None, Some(query), Some(invitation)) if is_set => {
+                    self.register(invitation, &query).await
+                }
+                (None, Some(_), Some(_)) => {
+                    let config = self.shared.config.borrow();
+                    Ok(Some(register::form(&config.registration.instructions)))
+                }
+                _ => {
+                    return self
+                        .shared
+                        .open
+                        .answer(&self.host, self.peer, request)
+                        .await;
+                }
+            };
+            match answer {
+                Ok(payload) => Some(iq_result(request, payload)),
+                Err(error) => {
+                    self.shared.metrics.stanza_error(&error);
+                    self.failures += 1;
+                    error_reply(request, &error).filter(|_| self.failures <= FAILURES_MAX)
+                }
             }
-            (None, Some(query), Some(invitation)) if is_set => {
-                self.register(invitation, &query).await
-            }
-            (None, Some(_), Some(_)) => {
-                let config = self.shared.config.borrow();
-                Ok(Some(register::form(&config.registration.instructions)))
-            }
-            _ => {
-                return self
-                    .shared
-                    .open
-                    .answer(&self.host, self.peer, request)
-                    .await;
-            }
-        };
-        match answer {
-            Ok(payload) => Some(iq_result(request, payload)),
-            Err(error) => {
-                self.shared.metrics.stanza_error(&error);
-                self.failures += 1;
-                error_reply(request, &error).filter(|_| self.failures <= FAILURES_MAX)
-            }
-        }
+        })
     }
 }
 

@@ -7,7 +7,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
 use eider_storage::{Storage, Trust};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
@@ -15,6 +14,7 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::register::{self, Request as Wanted};
 use eider_xmpp::stanza::{Fragment, Stanza, error_reply, iq_result};
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
 use crate::access::{Policy, Subject, counted_address};
@@ -361,39 +361,45 @@ pub fn is_offered(config: &Config, policy: &Policy, host: &str, peer: SocketAddr
     allowed && policy.allows(Action::Register, &subject)
 }
 
-#[async_trait]
 impl BeforeLogin for Registration {
     fn is_offered(&self, host: &str, peer: SocketAddr) -> bool {
         is_offered(&self.parts.config.borrow(), &self.parts.policy, host, peer)
     }
 
-    async fn answer(&self, host: &str, peer: SocketAddr, request: &Stanza) -> Option<Stanza> {
-        request_kind(request)?;
-        if !request.has("query", ns::REGISTER) {
-            return None;
-        }
-        let config = self.parts.config.borrow().clone();
-        let open = config.host(host).filter(|_| self.is_offered(host, peer));
-        let answer = match open {
-            Some(host) => self.register(&config, host, peer, request).await,
-            None => Err(refuse(StanzaCondition::ServiceUnavailable)
-                .text("this host has no open registration")),
-        };
-        let error = match answer {
-            Ok(payload) => return Some(iq_result(request, payload)),
-            Err(error) => error,
-        };
-        self.parts.metrics.stanza_error(&error);
-        let reply = error_reply(request, &error)?;
-        // Gajim lets its user try again if the error comes with a new form.
-        if let Some(host) =
-            open.filter(|host| host.registration_captcha && error.kind != ErrorType::Wait)
-            && let Ok(form) = self.form(&config, host, peer, request).await
-        {
-            let form = Fragment::new(&form);
-            return Some(reply.rewrite().append(&form).build());
-        }
-        Some(reply)
+    fn answer<'a>(
+        &'a self,
+        host: &'a str,
+        peer: SocketAddr,
+        request: &'a Stanza,
+    ) -> BoxFuture<'a, Option<Stanza>> {
+        Box::pin(async move {
+            request_kind(request)?;
+            if !request.has("query", ns::REGISTER) {
+                return None;
+            }
+            let config = self.parts.config.borrow().clone();
+            let open = config.host(host).filter(|_| self.is_offered(host, peer));
+            let answer = match open {
+                Some(host) => self.register(&config, host, peer, request).await,
+                None => Err(refuse(StanzaCondition::ServiceUnavailable)
+                    .text("this host has no open registration")),
+            };
+            let error = match answer {
+                Ok(payload) => return Some(iq_result(request, payload)),
+                Err(error) => error,
+            };
+            self.parts.metrics.stanza_error(&error);
+            let reply = error_reply(request, &error)?;
+            // Gajim lets its user try again if the error comes with a new form.
+            if let Some(host) =
+                open.filter(|host| host.registration_captcha && error.kind != ErrorType::Wait)
+                && let Ok(form) = self.form(&config, host, peer, request).await
+            {
+                let form = Fragment::new(&form);
+                return Some(reply.rewrite().append(&form).build());
+            }
+            Some(reply)
+        })
     }
 }
 

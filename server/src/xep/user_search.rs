@@ -4,13 +4,13 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use eider_storage::{AccountId, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+use futures_util::future::BoxFuture;
 
 use crate::account::cache::AccountCache;
 use crate::account::user_search::{FIELDS, index, terms};
@@ -184,7 +184,6 @@ fn table(found: Vec<Found>) -> Form {
     form
 }
 
-#[async_trait]
 impl Command for UserSearch {
     fn node(&self) -> &'static str {
         "user-search"
@@ -204,34 +203,40 @@ impl Command for UserSearch {
         Some(Form::new(FormKind::Form).title(self.name()).with(listed))
     }
 
-    async fn prefill(&self, request: &Request, mut form: Form) -> Form {
-        if let Some(account) = user(request)
-            && let Ok(is_listed) = self.storage.search_is_listed(account).await
-            && let Some(field) = form.fields.first_mut()
-        {
-            field.values = vec![u8::from(is_listed == Some(true)).to_string()];
-        }
-        form
+    fn prefill<'a>(&'a self, request: &'a Request, mut form: Form) -> BoxFuture<'a, Form> {
+        Box::pin(async move {
+            if let Some(account) = user(request)
+                && let Ok(is_listed) = self.storage.search_is_listed(account).await
+                && let Some(field) = form.fields.first_mut()
+            {
+                field.values = vec![u8::from(is_listed == Some(true)).to_string()];
+            }
+            form
+        })
     }
 
-    async fn run(&self, request: &Request, form: &Form) -> Outcome {
-        let Some(account) = user(request).filter(|_| form.kind != FormKind::Cancel) else {
-            return Outcome::Done("Nothing was changed.".to_owned());
-        };
-        let is_listed = form.boolean(LISTED) == Some(true);
-        match index(
-            &*self.storage,
-            &request.from.bare(),
-            account,
-            Some(is_listed),
-        )
-        .await
-        {
-            Ok(()) if is_listed => {
-                Outcome::Done("All users of this domain can find you.".to_owned())
+    fn run<'a>(&'a self, request: &'a Request, form: &'a Form) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let Some(account) = user(request).filter(|_| form.kind != FormKind::Cancel) else {
+                return Outcome::Done("Nothing was changed.".to_owned());
+            };
+            let is_listed = form.boolean(LISTED) == Some(true);
+            match index(
+                &*self.storage,
+                &request.from.bare(),
+                account,
+                Some(is_listed),
+            )
+            .await
+            {
+                Ok(()) if is_listed => {
+                    Outcome::Done("All users of this domain can find you.".to_owned())
+                }
+                Ok(()) => {
+                    Outcome::Done("Only members of your shared groups can find you.".to_owned())
+                }
+                Err(error) => Outcome::Refused(storage_error(&error)),
             }
-            Ok(()) => Outcome::Done("Only members of your shared groups can find you.".to_owned()),
-            Err(error) => Outcome::Refused(storage_error(&error)),
-        }
+        })
     }
 }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+use futures_util::future::BoxFuture;
 
 use super::client::Client;
 use crate::access::Policy;
@@ -55,7 +55,6 @@ impl Custom {
     }
 }
 
-#[async_trait]
 impl Command for Custom {
     fn node(&self) -> &str {
         &self.node
@@ -86,28 +85,30 @@ impl Command for Custom {
         (!form.fields.is_empty()).then_some(form)
     }
 
-    async fn run(&self, request: &Request, form: &Form) -> Outcome {
-        let Some(caller) = self.caller(request) else {
-            return Outcome::Failed("you are not logged in".to_owned());
-        };
-        let client = match Client::connect(self.answers.clone(), caller).await {
-            Ok(client) => client,
-            Err(refused) => return refused,
-        };
-        let mut operation = CommandRun {
-            name: self.command.name.clone(),
-            host: Some(request.to.domain().to_owned()),
-            arguments: Default::default(),
-        };
-        for argument in &self.command.arguments {
-            let value = form.value(&argument.name).unwrap_or_default();
-            operation
-                .arguments
-                .insert(argument.name.clone(), value.to_owned());
-        }
-        match client.ask(operation).await {
-            Ok(done) => Outcome::Done(done.output.trim_end().to_owned()),
-            Err(failure) => failure.into(),
-        }
+    fn run<'a>(&'a self, request: &'a Request, form: &'a Form) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let Some(caller) = self.caller(request) else {
+                return Outcome::Failed("you are not logged in".to_owned());
+            };
+            let client = match Client::connect(self.answers.clone(), caller).await {
+                Ok(client) => client,
+                Err(refused) => return refused,
+            };
+            let mut operation = CommandRun {
+                name: self.command.name.clone(),
+                host: Some(request.to.domain().to_owned()),
+                arguments: Default::default(),
+            };
+            for argument in &self.command.arguments {
+                let value = form.value(&argument.name).unwrap_or_default();
+                operation
+                    .arguments
+                    .insert(argument.name.clone(), value.to_owned());
+            }
+            match client.ask(operation).await {
+                Ok(done) => Outcome::Done(done.output.trim_end().to_owned()),
+                Err(failure) => failure.into(),
+            }
+        })
     }
 }

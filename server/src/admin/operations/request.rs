@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -15,7 +15,6 @@ use crate::config::Config;
 
 /// An [`Operation`] without its types. Dispatch uses nothing else, so an operation that is only known at run time can implement
 /// this directly.
-#[async_trait]
 pub trait Invocation: Send + Sync {
     /// The operation's declaration.
     fn declaration(&self) -> Declaration;
@@ -41,10 +40,9 @@ pub trait Invocation: Send + Sync {
     ///
     /// # Errors
     /// Why it was not done.
-    async fn invoke(self: Box<Self>, context: &Context) -> Result<Value, Failure>;
+    fn invoke(self: Box<Self>, context: &Context) -> BoxFuture<'_, Result<Value, Failure>>;
 }
 
-#[async_trait]
 impl<O: Operation> Invocation for O {
     fn declaration(&self) -> Declaration {
         O::DECLARATION
@@ -66,8 +64,8 @@ impl<O: Operation> Invocation for O {
         serde_json::to_value(self)
     }
 
-    async fn invoke(self: Box<Self>, context: &Context) -> Result<Value, Failure> {
-        json(O::run(*self, context).await?)
+    fn invoke(self: Box<Self>, context: &Context) -> BoxFuture<'_, Result<Value, Failure>> {
+        Box::pin(async move { json(O::run(*self, context).await?) })
     }
 }
 

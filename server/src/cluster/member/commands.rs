@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use eider_xmpp::jid::BareJid;
+use futures_util::future::BoxFuture;
 use raft_store::ids::MemberId;
 use raft_store::{MemberStatus, Role, Status, Store};
 use tokio::sync::{OnceCell, mpsc};
@@ -263,84 +263,96 @@ pub(super) async fn ask<O: Operation>(link: &Link, operation: O) -> Option<O::Ou
     }
 }
 
-#[async_trait]
 impl ClusterCommands for MemberCommands {
-    async fn status(&self, seen_here: bool) -> Result<ClusterStatus, Failure> {
-        let status = self.store.status().map_err(failure)?;
-        let mut seen = self.seen(&status);
-        if !seen_here
-            && let Some(link) = self.leader(&status)
-            && let Some(leader) = ask(&link, SEEN_HERE).await
-        {
-            seen.next = leader.next;
-            for member in &mut seen.members {
-                let same = leader
-                    .members
+    fn status(&self, seen_here: bool) -> BoxFuture<'_, Result<ClusterStatus, Failure>> {
+        Box::pin(async move {
+            let status = self.store.status().map_err(failure)?;
+            let mut seen = self.seen(&status);
+            if !seen_here
+                && let Some(link) = self.leader(&status)
+                && let Some(leader) = ask(&link, SEEN_HERE).await
+            {
+                seen.next = leader.next;
+                for member in &mut seen.members {
+                    let same = leader
+                        .members
+                        .iter()
+                        .find(|one| one.member == member.member);
+                    member.behind = same.and_then(|one| one.behind);
+                }
+            }
+            Ok(seen)
+        })
+    }
+
+    fn remove<'a>(&'a self, member: Option<&'a str>) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            let Some(member) = member else {
+                let own = self.store.status().map_err(failure)?.member;
+                return self.take_out(own).await;
+            };
+            self.take_out(member_id(member)?).await
+        })
+    }
+
+    fn pin<'a>(
+        &'a self,
+        typed: &'a str,
+        member: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            // A pinned host may have been erased, and added again without `keep_together`.
+            let stale = || {
+                let mut pins = self.sight()?.table.pins.into_iter();
+                let (slot, (_, name)) = pins.find(|(_, pin)| member.is_none() && pin.1 == typed)?;
+                Some((name, slot))
+            };
+            let (name, slot) = self.named(typed).or_else(|error| stale().ok_or(error))?;
+            let member = member.map(member_id).transpose()?;
+            let (spread, sight) = self
+                .spread
+                .get()
+                .zip(self.sight())
+                .ok_or_else(|| failure(STARTS))?;
+            if let Some(member) = member {
+                if slot == Slot::KEEPER {
+                    let what = format!(
+                        "{name} belongs to a component or a service, which cannot be pinned"
+                    );
+                    return Err(Failure::new(FailureKind::Usage, what));
+                }
+                if !sight.choice().spreads(slot) {
+                    let what = "one member has all slots: cluster.spread is off, or a member's version does not support it";
+                    return Err(failure(what));
+                }
+                if sight.living.values().all(|one| one.member != member.0) {
+                    let what = format!("member {member} is down or does not exist");
+                    return Err(
+                        Failure::new(FailureKind::NotFound, what).hint("eider cluster status")
+                    );
+                }
+                if sight.table.pins.len() >= PINS_MAX {
+                    return Err(failure(format!(
+                        "the limit of {PINS_MAX} pinned names is reached; unpin one first"
+                    )));
+                }
+            }
+            // Its host may be served no more, and its slot be another one by that.
+            let bare = BareJid::parse(typed).map(|bare| bare.to_string()).ok();
+            let changed = spread.change(BARRIER, |table| {
+                let same = table
+                    .pins
                     .iter()
-                    .find(|one| one.member == member.member);
-                member.behind = same.and_then(|one| one.behind);
-            }
-        }
-        Ok(seen)
-    }
-
-    async fn remove(&self, member: Option<&str>) -> Result<(), Failure> {
-        let Some(member) = member else {
-            let own = self.store.status().map_err(failure)?.member;
-            return self.take_out(own).await;
-        };
-        self.take_out(member_id(member)?).await
-    }
-
-    async fn pin(&self, typed: &str, member: Option<&str>) -> Result<(), Failure> {
-        // A pinned host may have been erased, and added again without `keep_together`.
-        let stale = || {
-            let mut pins = self.sight()?.table.pins.into_iter();
-            let (slot, (_, name)) = pins.find(|(_, pin)| member.is_none() && pin.1 == typed)?;
-            Some((name, slot))
-        };
-        let (name, slot) = self.named(typed).or_else(|error| stale().ok_or(error))?;
-        let member = member.map(member_id).transpose()?;
-        let (spread, sight) = self
-            .spread
-            .get()
-            .zip(self.sight())
-            .ok_or_else(|| failure(STARTS))?;
-        if let Some(member) = member {
-            if slot == Slot::KEEPER {
-                let what =
-                    format!("{name} belongs to a component or a service, which cannot be pinned");
-                return Err(Failure::new(FailureKind::Usage, what));
-            }
-            if !sight.choice().spreads(slot) {
-                let what = "one member has all slots: cluster.spread is off, or a member's version does not support it";
-                return Err(failure(what));
-            }
-            if sight.living.values().all(|one| one.member != member.0) {
-                let what = format!("member {member} is down or does not exist");
-                return Err(Failure::new(FailureKind::NotFound, what).hint("eider cluster status"));
-            }
-            if sight.table.pins.len() >= PINS_MAX {
-                return Err(failure(format!(
-                    "the limit of {PINS_MAX} pinned names is reached; unpin one first"
-                )));
-            }
-        }
-        // Its host may be served no more, and its slot be another one by that.
-        let bare = BareJid::parse(typed).map(|bare| bare.to_string()).ok();
-        let changed = spread.change(BARRIER, |table| {
-            let same = table
-                .pins
-                .iter()
-                .find(|(_, pin)| Some(&pin.1) == bare.as_ref());
-            let pinned = same.map_or(slot, |(pinned, _)| *pinned);
-            table.pins.remove(&pinned);
-            table
-                .pins
-                .extend(member.map(|member| (slot, (member.0, name.clone()))));
-        });
-        let failed = || failure("timed out waiting for the members to confirm the change");
-        changed.await.then_some(()).ok_or_else(failed)
+                    .find(|(_, pin)| Some(&pin.1) == bare.as_ref());
+                let pinned = same.map_or(slot, |(pinned, _)| *pinned);
+                table.pins.remove(&pinned);
+                table
+                    .pins
+                    .extend(member.map(|member| (slot, (member.0, name.clone()))));
+            });
+            let failed = || failure("timed out waiting for the members to confirm the change");
+            changed.await.then_some(()).ok_or_else(failed)
+        })
     }
 
     fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure> {
@@ -382,12 +394,14 @@ impl ClusterCommands for MemberCommands {
             .collect())
     }
 
-    async fn save(&self) -> Result<PathBuf, Failure> {
-        let deadline = Instant::now() + BARRIER;
-        self.store.read_barrier(deadline).await.map_err(failure)?;
-        let seconds = clock::timestamp().0 / 1_000_000;
-        let name = PathBuf::from(format!("saved-{seconds}"));
-        self.store.save_snapshot(&name).await.map_err(failure)?;
-        Ok(cluster::directory(&self.data_directory).join(name))
+    fn save(&self) -> BoxFuture<'_, Result<PathBuf, Failure>> {
+        Box::pin(async move {
+            let deadline = Instant::now() + BARRIER;
+            self.store.read_barrier(deadline).await.map_err(failure)?;
+            let seconds = clock::timestamp().0 / 1_000_000;
+            let name = PathBuf::from(format!("saved-{seconds}"));
+            self.store.save_snapshot(&name).await.map_err(failure)?;
+            Ok(cluster::directory(&self.data_directory).join(name))
+        })
     }
 }

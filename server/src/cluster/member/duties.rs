@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::{Buf, Bytes};
 use eider_storage::Timestamp;
+use futures_util::future::BoxFuture;
 use raft_store::Expect;
 use raft_store::ids::MemberId;
 use tokio::sync::OnceCell;
@@ -233,7 +233,6 @@ impl Member {
     }
 }
 
-#[async_trait]
 impl cluster::Home for Member {
     fn version(&self, member: MemberId) -> Version {
         let about = record::of(&self.store, member).unwrap_or_default();
@@ -245,10 +244,12 @@ impl cluster::Home for Member {
         std::process::exit(EXIT_FENCED);
     }
 
-    async fn begin(self: Arc<Self>) {
-        let this = self.clone();
-        self.with_clients(async move { this.become_keeper().await })
-            .await;
+    fn begin(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let this = self.clone();
+            self.with_clients(async move { this.become_keeper().await })
+                .await;
+        })
     }
 
     fn runtime(&self) -> tokio::runtime::Handle {
@@ -275,7 +276,6 @@ impl cluster::Home for Member {
     }
 }
 
-#[async_trait]
 impl Serving for Member {
     fn standing(&self, member: MemberId) -> Standing {
         let Some(about) = record::of(&self.store, member) else {
@@ -298,15 +298,18 @@ impl Serving for Member {
         part.is_some_and(|part| part.domains)
     }
 
-    async fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> bool {
-        let this = self.clone();
-        let taken = async move { this.take_slots(&slots, &runs).await };
-        self.with_clients(taken).await.is_some()
+    fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> BoxFuture<'static, bool> {
+        Box::pin(async move {
+            let this = self.clone();
+            let taken = async move { this.take_slots(&slots, &runs).await };
+            self.with_clients(taken).await.is_some()
+        })
     }
 
-    async fn follow(self: Arc<Self>, view: View, opened: Slots) {
-        let (peers, storage) = (self.peers.clone(), self.storage.clone());
-        self.with_clients(async move {
+    fn follow(self: Arc<Self>, view: View, opened: Slots) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let (peers, storage) = (self.peers.clone(), self.storage.clone());
+            self.with_clients(async move {
             let serves = |view: &View| view.homes.iter().any(|home| peers.is_own(*home));
             let had_slots = peers.views().is_some_and(|before| serves(&before.borrow()));
             let is_idle = had_slots && !serves(&view);
@@ -317,27 +320,32 @@ impl Serving for Member {
             }
         })
         .await;
+        })
     }
 
-    async fn close(self: Arc<Self>, slots: Slots, time_limit: Duration) -> Slots {
-        let Some(core) = self.core() else {
-            return Slots::new();
-        };
-        let onward = self.clone();
-        let giving = async move {
-            match slots.iter().all(|slot| slot.is_of_domains()) {
-                true => {
-                    session_transfer::give_domains(
-                        &core.parts,
-                        &core.dispatcher.servers,
-                        slots,
-                        time_limit,
-                    )
-                    .await
+    fn close(self: Arc<Self>, slots: Slots, time_limit: Duration) -> BoxFuture<'static, Slots> {
+        Box::pin(async move {
+            let Some(core) = self.core() else {
+                return Slots::new();
+            };
+            let onward = self.clone();
+            let giving = async move {
+                match slots.iter().all(|slot| slot.is_of_domains()) {
+                    true => {
+                        session_transfer::give_domains(
+                            &core.parts,
+                            &core.dispatcher.servers,
+                            slots,
+                            time_limit,
+                        )
+                        .await
+                    }
+                    false => {
+                        session_transfer::give_away(&core.parts, slots, time_limit, onward).await
+                    }
                 }
-                false => session_transfer::give_away(&core.parts, slots, time_limit, onward).await,
-            }
-        };
-        self.with_clients(giving).await
+            };
+            self.with_clients(giving).await
+        })
     }
 }

@@ -7,8 +7,8 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use eider_storage::{Error, Members, Timestamp};
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use raft_store::Store;
 use raft_store::ids::{ClusterId, MemberId};
@@ -168,47 +168,52 @@ impl LostCluster {
     }
 }
 
-#[async_trait]
 impl Recovery for LostCluster {
-    async fn recover(&self, replaces: Option<&str>, replies: &Replies) -> Result<String, Failure> {
-        loop {
-            if !self.waits() {
-                return Err(running("a new cluster"));
-            }
-            let watched = self.watched.lock().clone();
-            let rest = watched.as_ref().map(|seen| seen.rest(Instant::now()));
-            if let Some(seen) = watched {
-                let cluster = seen.cluster();
-                if replaces.is_some_and(|replaces| replaces != cluster.to_string()) {
-                    let what = format!("the database belongs to another cluster, {cluster}");
-                    return Err(Failure::new(FailureKind::Failed, what));
+    fn recover<'a>(
+        &'a self,
+        replaces: Option<&'a str>,
+        replies: &'a Replies,
+    ) -> BoxFuture<'a, Result<String, Failure>> {
+        Box::pin(async move {
+            loop {
+                if !self.waits() {
+                    return Err(running("a new cluster"));
                 }
-                if rest.is_some_and(|rest| rest.is_zero()) {
-                    return self.replace(cluster).await.map(|new| new.to_string());
+                let watched = self.watched.lock().clone();
+                let rest = watched.as_ref().map(|seen| seen.rest(Instant::now()));
+                if let Some(seen) = watched {
+                    let cluster = seen.cluster();
+                    if replaces.is_some_and(|replaces| replaces != cluster.to_string()) {
+                        let what = format!("the database belongs to another cluster, {cluster}");
+                        return Err(Failure::new(FailureKind::Failed, what));
+                    }
+                    if rest.is_some_and(|rest| rest.is_zero()) {
+                        return self.replace(cluster).await.map(|new| new.to_string());
+                    }
+                    if !seen.heard.is_empty() {
+                        return Err(lives(&seen.heard));
+                    }
                 }
-                if !seen.heard.is_empty() {
-                    return Err(lives(&seen.heard));
+                let seconds = rest.unwrap_or(SILENCE).as_secs();
+                let what = match rest {
+                    Some(_) => "seconds until it is certain that no member is running",
+                    None => "seconds to wait once the database answers",
+                };
+                let what = what.to_owned();
+                let told = replies.send(Reply::Progress {
+                    silent: Vec::new(),
+                    what,
+                    done: seconds,
+                });
+                if told.await.is_err() {
+                    return Err(Failure::new(
+                        FailureKind::Failed,
+                        "the command was cancelled",
+                    ));
                 }
+                sleep(PROGRESS).await;
             }
-            let seconds = rest.unwrap_or(SILENCE).as_secs();
-            let what = match rest {
-                Some(_) => "seconds until it is certain that no member is running",
-                None => "seconds to wait once the database answers",
-            };
-            let what = what.to_owned();
-            let told = replies.send(Reply::Progress {
-                silent: Vec::new(),
-                what,
-                done: seconds,
-            });
-            if told.await.is_err() {
-                return Err(Failure::new(
-                    FailureKind::Failed,
-                    "the command was cancelled",
-                ));
-            }
-            sleep(PROGRESS).await;
-        }
+        })
     }
 }
 

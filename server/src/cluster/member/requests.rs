@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::{BufMut, Bytes, BytesMut};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::{Stanza, error_reply};
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -81,37 +81,43 @@ pub struct Registrations {
     pub local: Arc<dyn Fn() -> Option<Arc<dyn BeforeLogin>> + Send + Sync>,
 }
 
-#[async_trait]
 impl BeforeLogin for Registrations {
     fn is_offered(&self, host: &str, peer: SocketAddr) -> bool {
         register::is_offered(&self.config.borrow(), &self.policy, host, peer)
     }
 
-    async fn answer(&self, host: &str, peer: SocketAddr, request: &Stanza) -> Option<Stanza> {
-        if let Some(local) = (self.local)() {
-            return local.answer(host, peer, request).await;
-        }
-        let asker = RegistrationRequest {
-            host: host.to_owned(),
-            peer,
-            stanza: String::from_utf8_lossy(request.as_bytes()).into_owned(),
-        };
-        let asker = serde_json::to_vec(&asker).expect("texts");
-        let (mut answer, mut is_whole) = (Vec::new(), false);
-        if let Some(home) = wire(&self.election, REGISTRATION, &asker).await {
-            let mut home = home.take(ANSWER_BYTES);
-            let reading = home.read_to_end(&mut answer);
-            is_whole = matches!(timeout(REQUEST_TIMEOUT, reading).await, Ok(Ok(_)));
-        }
-        if !is_whole {
-            // An answer that breaks off is none.
-            answer.clear();
-        } else if answer.is_empty() {
-            return None;
-        }
-        Stanza::parse_stored(answer.into())
-            .ok()
-            .or_else(|| error_reply(request, &unconfirmed()))
+    fn answer<'a>(
+        &'a self,
+        host: &'a str,
+        peer: SocketAddr,
+        request: &'a Stanza,
+    ) -> BoxFuture<'a, Option<Stanza>> {
+        Box::pin(async move {
+            if let Some(local) = (self.local)() {
+                return local.answer(host, peer, request).await;
+            }
+            let asker = RegistrationRequest {
+                host: host.to_owned(),
+                peer,
+                stanza: String::from_utf8_lossy(request.as_bytes()).into_owned(),
+            };
+            let asker = serde_json::to_vec(&asker).expect("texts");
+            let (mut answer, mut is_whole) = (Vec::new(), false);
+            if let Some(home) = wire(&self.election, REGISTRATION, &asker).await {
+                let mut home = home.take(ANSWER_BYTES);
+                let reading = home.read_to_end(&mut answer);
+                is_whole = matches!(timeout(REQUEST_TIMEOUT, reading).await, Ok(Ok(_)));
+            }
+            if !is_whole {
+                // An answer that breaks off is none.
+                answer.clear();
+            } else if answer.is_empty() {
+                return None;
+            }
+            Stanza::parse_stored(answer.into())
+                .ok()
+                .or_else(|| error_reply(request, &unconfirmed()))
+        })
     }
 }
 
@@ -154,44 +160,45 @@ impl AtHome {
     }
 }
 
-#[async_trait]
 impl CommandForwarder for AtHome {
-    async fn ask(&self, request: &Request, replies: &Replies) -> bool {
-        let config = self.config.borrow().clone();
-        let place = request.0.destination(&config);
-        let way = match request.declaration().placement {
-            Placement::Home => place.and_then(|name| self.to_home(name)),
-            Placement::Member => match place.map_or(Ok(None), |id| self.members.link_to(id)) {
-                Ok(link) => link.map(|link| Some(link.open(purpose(COMMAND, &[])))),
-                Err(failure) => {
-                    // The asker may be gone.
-                    let _ = replies.send(Reply::Failed { failure }).await;
-                    return true;
+    fn ask<'a>(&'a self, request: &'a Request, replies: &'a Replies) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let config = self.config.borrow().clone();
+            let place = request.0.destination(&config);
+            let way = match request.declaration().placement {
+                Placement::Home => place.and_then(|name| self.to_home(name)),
+                Placement::Member => match place.map_or(Ok(None), |id| self.members.link_to(id)) {
+                    Ok(link) => link.map(|link| Some(link.open(purpose(COMMAND, &[])))),
+                    Err(failure) => {
+                        // The asker may be gone.
+                        let _ = replies.send(Reply::Failed { failure }).await;
+                        return true;
+                    }
+                },
+                Placement::Keeper | Placement::SessionOrKeeper if !self.keeps => {
+                    Some(wire(&self.election, COMMAND, &[]).await)
                 }
-            },
-            Placement::Keeper | Placement::SessionOrKeeper if !self.keeps => {
-                Some(wire(&self.election, COMMAND, &[]).await)
-            }
-            Placement::Here | Placement::Keeper | Placement::SessionOrKeeper => None,
-        };
-        let Some(way) = way else { return false };
-        let (kind, what) = match way {
-            None => (
-                FailureKind::Failed,
-                "the member that handles this command cannot be reached",
-            ),
-            Some(home) => {
-                if command(home, request, replies).await {
-                    return true;
+                Placement::Here | Placement::Keeper | Placement::SessionOrKeeper => None,
+            };
+            let Some(way) = way else { return false };
+            let (kind, what) = match way {
+                None => (
+                    FailureKind::Failed,
+                    "the member that handles this command cannot be reached",
+                ),
+                Some(home) => {
+                    if command(home, request, replies).await {
+                        return true;
+                    }
+                    let what = "lost the connection to the member that handles this command; it may or may not have taken effect";
+                    (FailureKind::OutcomeUnknown, what)
                 }
-                let what = "lost the connection to the member that handles this command; it may or may not have taken effect";
-                (FailureKind::OutcomeUnknown, what)
-            }
-        };
-        let failure = Failure::new(kind, what).hint("eider cluster status");
-        // The asker may be gone.
-        let _ = replies.send(Reply::Failed { failure }).await;
-        true
+            };
+            let failure = Failure::new(kind, what).hint("eider cluster status");
+            // The asker may be gone.
+            let _ = replies.send(Reply::Failed { failure }).await;
+            true
+        })
     }
 }
 
@@ -242,26 +249,27 @@ fn explain_older(reply: Reply) -> Reply {
 /// The members among which a request's session may be: a balancer knows nothing of sessions.
 pub struct OtherMembers(pub Arc<KeeperElection>);
 
-#[async_trait]
 impl BoshForwarder for OtherMembers {
-    async fn ask(&self, request: &Bytes) -> Option<Bytes> {
-        let links = self.0.links();
-        let answers = links.iter().map(|link| {
-            let mut member = link.open(purpose(BOSH, request));
-            Box::pin(async move {
-                let mut answer = Vec::new();
-                // An answer that breaks off is none.
-                member.read_to_end(&mut answer).await.ok()?;
-                (!answer.is_empty()).then_some(answer)
-            })
-        });
-        let mut answers: FuturesUnordered<_> = answers.collect();
-        while let Some(answer) = answers.next().await {
-            if let Some(answer) = answer {
-                return Some(answer.into());
+    fn ask<'a>(&'a self, request: &'a Bytes) -> BoxFuture<'a, Option<Bytes>> {
+        Box::pin(async move {
+            let links = self.0.links();
+            let answers = links.iter().map(|link| {
+                let mut member = link.open(purpose(BOSH, request));
+                Box::pin(async move {
+                    let mut answer = Vec::new();
+                    // An answer that breaks off is none.
+                    member.read_to_end(&mut answer).await.ok()?;
+                    (!answer.is_empty()).then_some(answer)
+                })
+            });
+            let mut answers: FuturesUnordered<_> = answers.collect();
+            while let Some(answer) = answers.next().await {
+                if let Some(answer) = answer {
+                    return Some(answer.into());
+                }
             }
-        }
-        None
+            None
+        })
     }
 }
 

@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use eider_storage::{Error, Run};
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use raft_store::gate::Tasks;
 use raft_store::ids::MemberId;
@@ -226,24 +227,25 @@ impl Process {
     }
 }
 
-#[async_trait]
 impl Home for Process {
-    async fn begin(self: Arc<Self>) {
-        let _begins = self.begins.lock().await;
-        if self.world.has_bug.swap(false, Ordering::SeqCst) {
-            // As a panic, which would be found.
-            std::panic::resume_unwind(Box::new("a bug"));
-        }
-        while !self.stop.is_cancelled() {
-            match self.world.database.claim(self.number, self.run).await {
-                Ok(()) => {
-                    self.world.begins(self.number, self.run);
-                    return self.serves.store(true, Ordering::SeqCst);
-                }
-                Err(Error::Fenced) => self.end("the database says that it is dead"),
-                Err(_) => sleep(RETRY).await,
+    fn begin(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let _begins = self.begins.lock().await;
+            if self.world.has_bug.swap(false, Ordering::SeqCst) {
+                // As a panic, which would be found.
+                std::panic::resume_unwind(Box::new("a bug"));
             }
-        }
+            while !self.stop.is_cancelled() {
+                match self.world.database.claim(self.number, self.run).await {
+                    Ok(()) => {
+                        self.world.begins(self.number, self.run);
+                        return self.serves.store(true, Ordering::SeqCst);
+                    }
+                    Err(Error::Fenced) => self.end("the database says that it is dead"),
+                    Err(_) => sleep(RETRY).await,
+                }
+            }
+        })
     }
 
     fn runtime(&self) -> tokio::runtime::Handle {
@@ -267,7 +269,6 @@ fn key(member: MemberId) -> Vec<u8> {
     format!("m/{member}").into_bytes()
 }
 
-#[async_trait]
 impl Serving for Process {
     fn standing(&self, member: MemberId) -> Standing {
         let found = self.store.get(&key(member)).ok().and_then(|got| got.0);
@@ -281,42 +282,48 @@ impl Serving for Process {
         self.standing(member) != Standing::Unknown
     }
 
-    async fn open(self: Arc<Self>, slots: Slots, _: BTreeSet<u64>) -> bool {
-        let _begins = self.begins.lock().await;
-        let (world, number) = (&self.world, self.number);
-        while !self.drained.load(Ordering::SeqCst) {
-            match world.database.open(number, self.run, &slots).await {
-                Ok(()) => {
-                    let count = slots.len();
-                    world
-                        .trace
-                        .note(format_args!("{number} opens {count} slots"));
-                    return true;
+    fn open(self: Arc<Self>, slots: Slots, _: BTreeSet<u64>) -> BoxFuture<'static, bool> {
+        Box::pin(async move {
+            let _begins = self.begins.lock().await;
+            let (world, number) = (&self.world, self.number);
+            while !self.drained.load(Ordering::SeqCst) {
+                match world.database.open(number, self.run, &slots).await {
+                    Ok(()) => {
+                        let count = slots.len();
+                        world
+                            .trace
+                            .note(format_args!("{number} opens {count} slots"));
+                        return true;
+                    }
+                    Err(Error::Fenced) => self.end("the database says that it is dead"),
+                    Err(_) if self.stop.is_cancelled() => break,
+                    Err(_) => sleep(RETRY).await,
                 }
-                Err(Error::Fenced) => self.end("the database says that it is dead"),
-                Err(_) if self.stop.is_cancelled() => break,
-                Err(_) => sleep(RETRY).await,
             }
-        }
-        false
+            false
+        })
     }
 
-    async fn follow(self: Arc<Self>, view: View, _: Slots) {
-        *self.view.lock() = view;
+    fn follow(self: Arc<Self>, view: View, _: Slots) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            *self.view.lock() = view;
+        })
     }
 
-    async fn close(self: Arc<Self>, mut slots: Slots, _: Duration) -> Slots {
-        let (world, number) = (&self.world, self.number);
-        sleep(Duration::from_millis(world.random.below(REST_MS))).await;
-        if world.random.below(BUSY) == 0 {
-            slots.retain(|slot| slot.index() % 3 != 0);
-        }
-        world.database.close(self.run, &slots);
-        let count = slots.len();
-        world
-            .trace
-            .note(format_args!("{number} closes {count} slots"));
-        slots
+    fn close(self: Arc<Self>, mut slots: Slots, _: Duration) -> BoxFuture<'static, Slots> {
+        Box::pin(async move {
+            let (world, number) = (&self.world, self.number);
+            sleep(Duration::from_millis(world.random.below(REST_MS))).await;
+            if world.random.below(BUSY) == 0 {
+                slots.retain(|slot| slot.index() % 3 != 0);
+            }
+            world.database.close(self.run, &slots);
+            let count = slots.len();
+            world
+                .trace
+                .note(format_args!("{number} closes {count} slots"));
+            slots
+        })
     }
 }
 

@@ -5,9 +5,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
 
 use super::delivery::Batch;
 use super::homes::Page;
@@ -68,53 +68,61 @@ fn divide(batch: &Batch<'_>, indices: Vec<usize>) -> (Vec<usize>, Vec<(Run, Part
     (own, parts)
 }
 
-#[async_trait]
 impl Carrier for Page<'_> {
-    async fn carry(&self, to: &[Addressee], message: &Stanza, only_there: bool) -> Vec<usize> {
-        let peers = &self.shared.sessions.peers;
-        let batch = Batch::new(self.shared, to, message, only_there);
-        let (own, parts) = divide(&batch, batch.admit());
-        let mut asked = Vec::new();
-        for (run, part) in parts {
-            if let Some((service, (first, ..))) = message.from().zip(part.to.first()) {
-                let bytes = message.as_bytes().len() + part.bytes;
-                peers.count_pushed(service.domain(), first.domain(), bytes);
+    fn carry<'a>(
+        &'a self,
+        to: &'a [Addressee],
+        message: &'a Stanza,
+        only_there: bool,
+    ) -> BoxFuture<'a, Vec<usize>> {
+        Box::pin(async move {
+            let peers = &self.shared.sessions.peers;
+            let batch = Batch::new(self.shared, to, message, only_there);
+            let (own, parts) = divide(&batch, batch.admit());
+            let mut asked = Vec::new();
+            for (run, part) in parts {
+                if let Some((service, (first, ..))) = message.from().zip(part.to.first()) {
+                    let bytes = message.as_bytes().len() + part.bytes;
+                    peers.count_pushed(service.domain(), first.domain(), bytes);
+                }
+                let notices = messages::Notices {
+                    stanza: message.clone(),
+                    to: part.to,
+                    only_online: only_there,
+                };
+                asked.push((part.indices, peers.ask_directly(run, &notices)));
             }
-            let notices = messages::Notices {
-                stanza: message.clone(),
-                to: part.to,
-                only_online: only_there,
-            };
-            asked.push((part.indices, peers.ask_directly(run, &notices)));
-        }
-        let mut failed = batch.deliver(own, peers.inherited()).await;
-        for (indices, answer) in asked {
-            match answer.get().await {
-                Some(refused) => {
-                    for at in refused {
-                        failed.extend(indices.get(at).copied());
+            let mut failed = batch.deliver(own, peers.inherited()).await;
+            for (indices, answer) in asked {
+                match answer.get().await {
+                    Some(refused) => {
+                        for at in refused {
+                            failed.extend(indices.get(at).copied());
+                        }
+                    }
+                    // The gates hold these copies until their slots have new homes.
+                    None => {
+                        let since = crate::clock::timestamp().minus_seconds(REPEATED_SECONDS);
+                        let refused = batch.deliver(indices, Some(since)).await;
+                        failed.extend(refused);
                     }
                 }
-                // The gates hold these copies until their slots have new homes.
-                None => {
-                    let since = crate::clock::timestamp().minus_seconds(REPEATED_SECONDS);
-                    let refused = batch.deliver(indices, Some(since)).await;
-                    failed.extend(refused);
-                }
             }
-        }
-        failed
+            failed
+        })
     }
 
-    async fn pause(&self) -> bool {
-        let step: Duration = RETRY_PAUSE / CHECKS_PER_PAUSE;
-        for _ in 0..CHECKS_PER_PAUSE {
-            tokio::time::sleep(step).await;
-            if self.must_end() {
-                return false;
+    fn pause(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            let step: Duration = RETRY_PAUSE / CHECKS_PER_PAUSE;
+            for _ in 0..CHECKS_PER_PAUSE {
+                tokio::time::sleep(step).await;
+                if self.must_end() {
+                    return false;
+                }
             }
-        }
-        true
+            true
+        })
     }
 
     fn admins(&self, service: &str) -> Vec<BareJid> {

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use eider_storage::PubsubRelation;
 use eider_xmpp::stanza::Stanza;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use futures_util::future::{join_all, ready};
 use parking_lot::Mutex;
 
@@ -30,28 +31,34 @@ impl Heard {
     }
 }
 
-#[async_trait]
 impl Carrier for Heard {
-    async fn carry(&self, to: &[Addressee], message: &Stanza, _: bool) -> Vec<usize> {
-        let (mut busy, mut failed) = (self.busy.lock(), Vec::new());
-        for (index, one) in to.iter().enumerate() {
-            if let Some(at) = busy.iter().position(|jid| jid == one.jid.as_str()) {
-                busy.swap_remove(at);
-                failed.push(index);
-                continue;
+    fn carry<'a>(
+        &'a self,
+        to: &'a [Addressee],
+        message: &'a Stanza,
+        _: bool,
+    ) -> BoxFuture<'a, Vec<usize>> {
+        Box::pin(async move {
+            let (mut busy, mut failed) = (self.busy.lock(), Vec::new());
+            for (index, one) in to.iter().enumerate() {
+                if let Some(at) = busy.iter().position(|jid| jid == one.jid.as_str()) {
+                    busy.swap_remove(at);
+                    failed.push(index);
+                    continue;
+                }
+                let message = one.copy_of(message);
+                let event = message.child("event", ns::PUBSUB_EVENT).expect("an event");
+                let headers = message.child("headers", "http://jabber.org/protocol/shim");
+                let headers = headers.map(|headers| headers.to_xml()).unwrap_or_default();
+                let told = (one.jid.as_str().to_owned(), event.to_xml() + &headers);
+                self.told.lock().push(told);
             }
-            let message = one.copy_of(message);
-            let event = message.child("event", ns::PUBSUB_EVENT).expect("an event");
-            let headers = message.child("headers", "http://jabber.org/protocol/shim");
-            let headers = headers.map(|headers| headers.to_xml()).unwrap_or_default();
-            let told = (one.jid.as_str().to_owned(), event.to_xml() + &headers);
-            self.told.lock().push(told);
-        }
-        failed
+            failed
+        })
     }
 
-    async fn pause(&self) -> bool {
-        !self.stops
+    fn pause(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async move { !self.stops })
     }
 
     fn admins(&self, _: &str) -> Vec<BareJid> {

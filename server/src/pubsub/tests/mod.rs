@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use eider_storage::SqliteConfig;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::ns;
+use futures_util::future::BoxFuture;
 
 use eider_xmpp::jid::FullJid;
 
@@ -82,34 +83,50 @@ impl World {
     }
 }
 
-#[async_trait]
 impl Audience for World {
-    async fn contact(&self, _: &BareJid, other: &BareJid) -> Result<Contact, eider_storage::Error> {
-        let known = self
-            .contacts
-            .iter()
-            .find(|contact| contact.jid == *other)
-            .cloned();
-        Ok(known.unwrap_or_else(|| Contact {
-            jid: other.clone(),
-            sees_presence: false,
-            groups: Vec::new(),
-            blocked: false,
-        }))
+    fn contact<'a>(
+        &'a self,
+        _: &'a BareJid,
+        other: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Contact, eider_storage::Error>> {
+        Box::pin(async move {
+            let known = self
+                .contacts
+                .iter()
+                .find(|contact| contact.jid == *other)
+                .cloned();
+            Ok(known.unwrap_or_else(|| Contact {
+                jid: other.clone(),
+                sees_presence: false,
+                groups: Vec::new(),
+                blocked: false,
+            }))
+        })
     }
 
-    async fn contacts(&self, _: &BareJid) -> Result<Vec<Contact>, eider_storage::Error> {
-        let seeing = self
-            .contacts
-            .iter()
-            .filter(|c| c.sees_presence && !c.blocked);
-        Ok(seeing.cloned().collect())
+    fn contacts<'a>(
+        &'a self,
+        _: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Vec<Contact>, eider_storage::Error>> {
+        Box::pin(async move {
+            let seeing = self
+                .contacts
+                .iter()
+                .filter(|c| c.sees_presence && !c.blocked);
+            Ok(seeing.cloned().collect())
+        })
     }
 
-    async fn resources(&self, entity: &BareJid, node: &str) -> Vec<(Jid, bool)> {
-        let interested = self.resources(entity, Some(node));
-        let told = |full: FullJid| (full.to_jid(), interested.contains(&full));
-        self.resources(entity, None).into_iter().map(told).collect()
+    fn resources<'a>(
+        &'a self,
+        entity: &'a BareJid,
+        node: &'a str,
+    ) -> BoxFuture<'a, Vec<(Jid, bool)>> {
+        Box::pin(async move {
+            let interested = self.resources(entity, Some(node));
+            let told = |full: FullJid| (full.to_jid(), interested.contains(&full));
+            self.resources(entity, None).into_iter().map(told).collect()
+        })
     }
 }
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use eider_xmpp::datetime;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+use futures_util::future::BoxFuture;
 
 use super::{Command, Outcome};
 use crate::account::invitations::{Error, Invitation, Invitations, Kind, NewInvitation};
@@ -66,7 +66,6 @@ fn outcome(created: Result<Invitation, Error>) -> Outcome {
 /// §5.1: invites someone to become a contact, with a new account if needed.
 struct Invite(Arc<Invitations>);
 
-#[async_trait]
 impl Command for Invite {
     fn node(&self) -> &'static str {
         "urn:xmpp:invite#invite"
@@ -85,16 +84,17 @@ impl Command for Invite {
         None
     }
 
-    async fn run(&self, request: &Request, _: &Form) -> Outcome {
-        let address = user(request).and_then(SessionHandle::peer);
-        outcome(self.0.invite(&request.from.bare(), address).await)
+    fn run<'a>(&'a self, request: &'a Request, _: &'a Form) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let address = user(request).and_then(SessionHandle::peer);
+            outcome(self.0.invite(&request.from.bare(), address).await)
+        })
     }
 }
 
 /// §5.4: invites someone to create an account.
 struct CreateAccount(Arc<Invitations>);
 
-#[async_trait]
 impl Command for CreateAccount {
     fn node(&self) -> &'static str {
         "urn:xmpp:invite#create-account"
@@ -119,18 +119,20 @@ impl Command for CreateAccount {
         Some(form)
     }
 
-    async fn run(&self, request: &Request, form: &Form) -> Outcome {
-        if form.kind == FormKind::Cancel {
-            return Outcome::Done("No invitation was created.".to_owned());
-        }
-        let (inviter, name) = (request.from.bare(), form.value(USERNAME).map(str::trim));
-        let new = NewInvitation {
-            kind: Kind::Account,
-            host: request.to.domain(),
-            name: name.filter(|name| !name.is_empty()),
-            inviter: (form.boolean(SUBSCRIPTION) == Some(true)).then_some(&inviter),
-            valid_for: None,
-        };
-        outcome(self.0.create(new).await)
+    fn run<'a>(&'a self, request: &'a Request, form: &'a Form) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            if form.kind == FormKind::Cancel {
+                return Outcome::Done("No invitation was created.".to_owned());
+            }
+            let (inviter, name) = (request.from.bare(), form.value(USERNAME).map(str::trim));
+            let new = NewInvitation {
+                kind: Kind::Account,
+                host: request.to.domain(),
+                name: name.filter(|name| !name.is_empty()),
+                inviter: (form.boolean(SUBSCRIPTION) == Some(true)).then_some(&inviter),
+                valid_for: None,
+            };
+            outcome(self.0.create(new).await)
+        })
     }
 }

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use eider_storage::AccountId;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::privacy::Traffic;
+use futures_util::future::BoxFuture;
 
 use crate::account::cache::{AccountCache, CachedAccount};
 use crate::account::contacts::{self, Contacts};
@@ -80,53 +80,65 @@ fn contact(found: &contacts::Contact, facts: &CachedAccount) -> Contact {
     }
 }
 
-#[async_trait]
 impl Audience for Accounts {
-    async fn contact(
-        &self,
-        account: &BareJid,
-        other: &BareJid,
-    ) -> Result<Contact, eider_storage::Error> {
-        let stranger = Contact {
-            jid: other.clone(),
-            sees_presence: false,
-            groups: Vec::new(),
-            blocked: false,
-        };
-        let Some(facts) = self.facts(account).await? else {
-            return Ok(stranger);
-        };
-        let blocked = is_blocked(&facts, other);
-        let roster = self.roster(facts.id).await?;
-        let found = roster.find(other.as_str());
-        Ok(found.map_or(
-            Contact {
-                blocked,
-                ..stranger
-            },
-            |found| contact(found, &facts),
-        ))
+    fn contact<'a>(
+        &'a self,
+        account: &'a BareJid,
+        other: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Contact, eider_storage::Error>> {
+        Box::pin(async move {
+            let stranger = Contact {
+                jid: other.clone(),
+                sees_presence: false,
+                groups: Vec::new(),
+                blocked: false,
+            };
+            let Some(facts) = self.facts(account).await? else {
+                return Ok(stranger);
+            };
+            let blocked = is_blocked(&facts, other);
+            let roster = self.roster(facts.id).await?;
+            let found = roster.find(other.as_str());
+            Ok(found.map_or(
+                Contact {
+                    blocked,
+                    ..stranger
+                },
+                |found| contact(found, &facts),
+            ))
+        })
     }
 
-    async fn contacts(&self, account: &BareJid) -> Result<Vec<Contact>, eider_storage::Error> {
-        let Some(facts) = self.facts(account).await? else {
-            return Ok(Vec::new());
-        };
-        let roster = self.roster(facts.id).await?;
-        let seeing = roster.iter().filter(|contact| contact.state.from());
-        Ok(seeing
-            .map(|found| contact(found, &facts))
-            .filter(|c| !c.blocked)
-            .collect())
+    fn contacts<'a>(
+        &'a self,
+        account: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Vec<Contact>, eider_storage::Error>> {
+        Box::pin(async move {
+            let Some(facts) = self.facts(account).await? else {
+                return Ok(Vec::new());
+            };
+            let roster = self.roster(facts.id).await?;
+            let seeing = roster.iter().filter(|contact| contact.state.from());
+            Ok(seeing
+                .map(|found| contact(found, &facts))
+                .filter(|c| !c.blocked)
+                .collect())
+        })
     }
 
-    async fn resources(&self, entity: &BareJid, node: &str) -> Vec<(Jid, bool)> {
-        let peers = &self.sessions.peers;
-        let Some(slot) = peers.remote_slot(&entity.to_jid()) else {
-            return local_resources(&self.sessions, &self.remote_domains, entity, node);
-        };
-        let (account, node) = (entity.clone(), node.to_owned());
-        let asked = peers.ask(slot, &messages::Resources { account, node });
-        asked.get().await.unwrap_or_default()
+    fn resources<'a>(
+        &'a self,
+        entity: &'a BareJid,
+        node: &'a str,
+    ) -> BoxFuture<'a, Vec<(Jid, bool)>> {
+        Box::pin(async move {
+            let peers = &self.sessions.peers;
+            let Some(slot) = peers.remote_slot(&entity.to_jid()) else {
+                return local_resources(&self.sessions, &self.remote_domains, entity, node);
+            };
+            let (account, node) = (entity.clone(), node.to_owned());
+            let asked = peers.ask(slot, &messages::Resources { account, node });
+            asked.get().await.unwrap_or_default()
+        })
     }
 }
