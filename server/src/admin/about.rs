@@ -60,6 +60,9 @@ pub struct Part {
     /// Whether it can take over the vote of a lone voter that stops.
     #[serde(default)]
     pub takes_vote: bool,
+    /// The feature level of its version. Members of version 0.1 publish none.
+    #[serde(default)]
+    pub level: Option<u32>,
     /// Where clients reach it; `None` also while it is degraded or stopping.
     #[serde(default)]
     pub client_address: Option<String>,

@@ -191,7 +191,7 @@ async fn compose(
     let election = Arc::new(OnceCell::new());
     let peers = duties::peers(&begun, joined.run, &election);
     peers.set_version_check(record::older_member_check(joined.store.clone()));
-    peers.set_upgrade_check(record::upgrade_check(joined.store.clone()));
+    peers.set_common_level(record::common_level(joined.store.clone()));
     let files = open_files(&begun, &storage).await;
     let (shown, ended, uploads) = ((&tls, &policy), revocations.clone(), files.as_ref());
     let built = server::build(&begun, &storage, uploads, shown, ended, peers.clone());

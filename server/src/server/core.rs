@@ -279,7 +279,8 @@ fn archive_writer(ground: &Ground, delivery: &Arc<LocalDelivery>) -> (Writer, Wr
     );
     let (config, peers) = (ground.config.clone(), ground.peers.clone());
     task.is_member = peers.is_member();
-    task.is_compact = Box::new(move || peers.is_upgraded() && config.borrow().archive.compact);
+    task.is_compact =
+        Box::new(move || peers.all_support(FeatureLevel::V0_1) && config.borrow().archive.compact);
     (writer, task)
 }
 

@@ -20,6 +20,7 @@ use crate::admin::accounts::date;
 use crate::calls::Calls;
 use crate::clock;
 use crate::cluster::KeeperElection;
+use crate::cluster::peers::FeatureLevel;
 use crate::config::{Config, ConfigWatch};
 use crate::lifecycle::Readiness;
 use crate::stream::StreamParts;
@@ -97,7 +98,7 @@ pub fn all_avoid_gaps(store: &Store) -> bool {
     all(store).all(|about| about.part.is_some_and(|part| part.avoids_gaps))
 }
 
-/// Whether a member has published a record without [`Part::sasl2`], the newest flag.
+/// Whether a member has published a record without [`Part::sasl2`].
 pub fn any_is_older(store: &Store) -> bool {
     !all(store).all(|about| about.part.is_some_and(|part| part.sasl2))
 }
@@ -115,23 +116,29 @@ pub fn older_member_check(store: Store) -> impl Fn() -> bool + Send + Sync + 'st
     }
 }
 
-/// Returns the function behind `Peers::is_upgraded`. A member without a record may be an older one that is restarting, so the
-/// answer becomes "yes" only when all members have one. It then stays until an older member appears.
-pub fn upgrade_check(store: Store) -> impl Fn() -> bool + Send + Sync + 'static {
-    let known = parking_lot::Mutex::new((None::<Instant>, false));
+/// Returns the function behind `Peers::all_support`.
+pub fn common_level(store: Store) -> impl Fn() -> FeatureLevel + Send + Sync + 'static {
+    let known = parking_lot::Mutex::new((None::<Instant>, FeatureLevel::default()));
     move || {
-        let (checked_at, is_upgraded) = &mut *known.lock();
+        let (checked_at, common) = &mut *known.lock();
         if checked_at.is_none_or(|at| at.elapsed() >= LINK_POLL_INTERVAL) {
             *checked_at = Some(Instant::now());
             let members = store.status().into_iter().flat_map(|status| status.members);
-            let is_new = |about: About| about.part.is_some_and(|part| part.sasl2);
-            let versions: Vec<_> = members
-                .map(|one| of(&store, one.member).map(is_new))
-                .collect();
-            let are_known = !versions.is_empty() && !versions.contains(&None);
-            *is_upgraded = (*is_upgraded || are_known) && !versions.contains(&Some(false));
+            // A member without a record may be an older one that is restarting, so it keeps the level from rising.
+            let levels = members.map(|one| of(&store, one.member).map_or(*common, level_of));
+            *common = levels.min().unwrap_or(*common);
         }
-        *is_upgraded
+        *common
+    }
+}
+
+fn level_of(about: About) -> FeatureLevel {
+    match about.part.unwrap_or_default() {
+        Part {
+            level: Some(level), ..
+        } => FeatureLevel(level),
+        Part { sasl2: true, .. } => FeatureLevel::V0_1,
+        _ => FeatureLevel::default(),
     }
 }
 
@@ -231,6 +238,7 @@ impl OwnRecord {
                 sasl2: true,
                 takes_vote: true,
                 avoids_gaps: true,
+                level: Some(FeatureLevel::CURRENT.0),
                 client_address: config
                     .cluster
                     .client_address

@@ -50,6 +50,7 @@ pub use receiving::{Arrival, Push, Receipt, Source, Taker};
 pub use repeats::Repeats;
 pub use reply::{ReplyKind, Verdict};
 pub use successors::{Haste, Heir};
+pub use versions::FeatureLevel;
 
 use crate::cluster::slots::{Run, Slot, View};
 use crate::config::ConfigWatch;
@@ -110,8 +111,8 @@ struct Shared {
     taker: OnceLock<Weak<dyn Taker>>,
     /// See [`Peers::has_older_member`].
     version_check: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
-    /// See [`Peers::is_upgraded`].
-    upgrade_check: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
+    /// See [`Peers::all_support`].
+    common_level: OnceLock<Box<dyn Fn() -> FeatureLevel + Send + Sync>>,
     /// See [`Source::repeated`].
     repeated: AtomicI64,
     /// See [`Peers::inherited`].
@@ -241,7 +242,7 @@ impl Peers {
             rejections: Mutex::default(),
             taker: OnceLock::new(),
             version_check: OnceLock::new(),
-            upgrade_check: OnceLock::new(),
+            common_level: OnceLock::new(),
             repeated: AtomicI64::new(0),
             inherited: Mutex::default(),
             ending: CancellationToken::new(),
