@@ -29,7 +29,7 @@ use crate::c2s::session::SessionParts;
 use crate::calls::Calls;
 use crate::cluster::member::dispatch::Dispatcher;
 use crate::cluster::member::server_streams::Hosts;
-use crate::cluster::peers::{Peers, Taker};
+use crate::cluster::peers::{FeatureLevel, Peers, Taker};
 use crate::cluster::slots::{Slot, Slots};
 use crate::config::ConfigWatch;
 use crate::gateways::{self, Components, ComponentsParts, OutboundRouter};
