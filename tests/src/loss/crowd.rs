@@ -152,7 +152,11 @@ impl Crowd {
             silent.or_else(|| self.rooms.as_ref()?.silent(now))
         };
         while let Some(sender) = silent() {
-            ensure!(now.elapsed() < TALKS, "sender {sender} gets no answers");
+            ensure!(
+                now.elapsed() < TALKS,
+                "sender {sender} gets no answers to new messages: {}",
+                self.record.backlog(sender)
+            );
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         Ok(())

@@ -9,8 +9,9 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 
 use super::channel::{self, Doors, Manner};
+use super::record::is_outcome_unknown;
 use crate::load::connection::Connection;
-use crate::load::wire::{attribute, contains, text_after};
+use crate::load::wire::{attribute, text_after};
 
 /// What somebody becomes in turn.
 const AFFILIATIONS: [&str; 3] = ["member", "admin", "none"];
@@ -18,8 +19,6 @@ const AFFILIATIONS: [&str; 3] = ["member", "admin", "none"];
 const PAUSE: Duration = Duration::from_millis(50);
 /// A stream that answers nothing for so long is given up.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
-/// How an error says that the change may have been made.
-const NOT_KNOWN: &str = "not known";
 /// The id of the next request.
 static NEXT_ID: AtomicU64 = AtomicU64::new(0);
 
@@ -142,7 +141,7 @@ impl Owner {
                 return Ok(());
             }
             Ok(error) => {
-                may_be.pop_if(|_| !contains(error, NOT_KNOWN));
+                may_be.pop_if(|_| !is_outcome_unknown(error));
                 String::from_utf8_lossy(error).into_owned()
             }
             Err(error) => error.to_string(),

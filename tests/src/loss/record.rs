@@ -94,6 +94,11 @@ struct Event {
     what: String,
 }
 
+/// Whether an error says that the request may have taken effect: another member or the database did not confirm it.
+pub fn is_outcome_unknown(error: &[u8]) -> bool {
+    contains(error, "it may have arrived") || contains(error, "it is not known whether")
+}
+
 /// Shared by all actors.
 #[derive(Debug, Default, Clone)]
 pub struct Record(Arc<Mutex<Inner>>);
@@ -110,6 +115,8 @@ struct Inner {
     events: Vec<Event>,
     /// When each sender sent what was answered last.
     answered: HashMap<u32, Instant>,
+    /// When each sender last got an answer.
+    answered_at: HashMap<u32, Instant>,
     /// Per receiving account: messages in the order any of its resources first got them.
     received: HashMap<u32, Vec<Message>>,
     orders: Order,
@@ -152,6 +159,7 @@ impl Record {
                 *longest = wait;
             }
             inner.answered.insert(message.sender, since);
+            inner.answered_at.insert(message.sender, Instant::now());
         }
     }
 
@@ -163,9 +171,10 @@ impl Record {
         let Some(message) = attribute(stanza, "id").and_then(Message::parse) else {
             return;
         };
-        match contains(stanza, "it may have arrived") {
-            true => self.fate(message, Fate::Unconfirmed),
-            false => self.fate(message, Fate::Refused),
+        if is_outcome_unknown(stanza) {
+            self.fate(message, Fate::Unconfirmed);
+        } else {
+            self.fate(message, Fate::Refused);
         }
         let error = String::from_utf8_lossy(stanza).into_owned();
         self.0.lock().errors.insert(message, error);
@@ -301,6 +310,23 @@ impl Record {
     pub fn talks_since(&self, sender: u32, time: Instant) -> bool {
         let answered = self.0.lock().answered.get(&sender).copied();
         answered.is_some_and(|sent| sent > time)
+    }
+
+    /// Describes a sender's unanswered messages. A recent answer means that the server is too slow for the rate, not stuck.
+    pub fn backlog(&self, sender: u32) -> String {
+        let inner = self.0.lock();
+        let waiting = inner
+            .waiting
+            .keys()
+            .filter(|one| one.sender == sender)
+            .count();
+        match inner.answered_at.get(&sender) {
+            Some(at) => format!(
+                "{waiting} messages wait, and the last answer came {:.1?} ago",
+                at.elapsed()
+            ),
+            None => format!("{waiting} messages wait, and none was ever answered"),
+        }
     }
 
     /// The acknowledged messages by recipient.
