@@ -150,6 +150,7 @@ impl Push {
             is_group: false,
             text: Some("Test notification".to_owned()),
             proposal: None,
+            silent: None,
         };
         let (devices, summary) = (self.devices(account).await?, &summary);
         let tests = devices.iter().map(|device| async move {

@@ -25,6 +25,23 @@ pub struct Device {
     pub(super) refusals: AtomicU32,
 }
 
+impl Device {
+    /// Whether every notification alerts the user. That is so in the apps that use Tigase's extensions, and in browsers, which
+    /// are recognised by a Web Push subscription (RFC 8291) in their publish options.
+    pub(super) fn always_alerts(&self) -> bool {
+        let settings = &self.settings;
+        let is_web_push = |field: &Element| {
+            matches!(field.attr("var"), Some("endpoint" | "p256dh"))
+                || field.child_text("value", ns::DATA_FORMS).as_deref() == Some("webpush")
+        };
+        let mut fields = settings.options.iter().flat_map(Element::children);
+        settings.encryption.is_some()
+            || settings.wants_priority
+            || settings.rings
+            || fields.any(is_web_push)
+    }
+}
+
 /// The devices of an account that has at least one.
 #[derive(Debug)]
 pub struct Devices {

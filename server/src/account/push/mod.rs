@@ -14,6 +14,7 @@ mod registrations;
 mod remote_rooms;
 mod select;
 mod sender;
+mod silent;
 mod summary;
 mod visible;
 

@@ -43,14 +43,17 @@ pub(super) fn build(settings: &Enable, summary: &Summary, now: Timestamp) -> Ele
     });
     let priority = Element::new("priority", ns::TIGASE_PRIORITY).with_text("high");
     Element::new("notification", ns::PUSH)
-        .with_child(encrypted.unwrap_or_else(form))
+        .with_child(encrypted.unwrap_or_else(|| form(summary)))
         .with_children(settings.wants_priority.then_some(priority))
 }
 
-fn form() -> Element {
+fn form(summary: &Summary) -> Element {
     let field = |var, value| Field::new(var, FieldKind::TextSingle).value(value);
-    Form::typed(FormKind::Submit, ns::PUSH_SUMMARY)
-        .with(field("message-count", "1"))
+    let form = Form::typed(FormKind::Submit, ns::PUSH_SUMMARY);
+    if summary.silent.is_some() {
+        return form.to_element();
+    }
+    form.with(field("message-count", "1"))
         .with(field("last-message-body", PLACEHOLDER))
         .to_element()
 }
@@ -142,6 +145,7 @@ mod tests {
             is_group: false,
             text: None,
             proposal: None,
+            silent: None,
         }
     }
 

@@ -105,6 +105,8 @@ impl Queue {
         }
         waiting.events.send_modify(|events| match due.summary.kind {
             Visible::Call => events.call = Some(due),
+            // The waiting event wakes the device too.
+            _ if due.summary.silent.is_some() && events.other.is_some() => {}
             _ => events.other = Some(due),
         });
         match is_first {
@@ -213,6 +215,7 @@ mod tests {
             is_group: false,
             text: Some("secret".to_owned()),
             proposal: None,
+            silent: None,
         };
         Due {
             summary: Arc::new(summary),

@@ -215,6 +215,7 @@ fn select(
         proposal: (kind == Visible::Call)
             .then(|| proposal_of(stanza))
             .flatten(),
+        silent: None,
     };
     Some(Wake {
         account: account.bare().clone(),

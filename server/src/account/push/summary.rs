@@ -16,7 +16,7 @@ const CALL_ID_MAX: usize = 256;
 /// After this time the caller has given up, so the phone must not ring.
 const RING_SECONDS: u64 = 60;
 
-/// An event that a person would see. It is stored and sent to other members as JSON, so new fields need a default.
+/// An event that wakes a device. It is stored and sent to other members as JSON, so new fields need a default.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Summary {
     /// When it happened, in microseconds. No session got its stanza before that.
@@ -27,6 +27,16 @@ pub struct Summary {
     /// The start of the message. It is set only if a device wants encrypted notifications.
     pub(super) text: Option<String>,
     pub(super) proposal: Option<Proposal>,
+    /// Set if there is nothing to show.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) silent: Option<Silent>,
+}
+
+/// The purpose of a notification that has nothing to show.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Silent {
+    /// The app must resume its session.
+    Resume,
 }
 
 /// The details of a call that a phone needs in order to ring (XEP-0353 §3.1).
@@ -37,6 +47,19 @@ pub(super) struct Proposal {
 }
 
 impl Summary {
+    /// An event that happens now and has nothing to show.
+    pub(super) fn silent(purpose: Silent, sender: Jid) -> Summary {
+        Summary {
+            at: crate::clock::timestamp().0,
+            kind: Visible::Message,
+            sender,
+            is_group: false,
+            text: None,
+            proposal: None,
+            silent: Some(purpose),
+        }
+    }
+
     /// Whether this is a call that may still be answered.
     pub(super) fn is_ringing(&self, now: Timestamp) -> bool {
         self.kind == Visible::Call && self.at > now.minus_seconds(RING_SECONDS).0
