@@ -233,16 +233,13 @@ mod tests {
 
     #[test]
     fn finds_a_readable_file_with_a_secret() {
-        let file = std::env::temp_dir().join(format!("eider-check-{}.toml", std::process::id()));
+        let file = permissions::public_test_path("secret.toml");
         std::fs::write(&file, "[storage]\ndsn = \"postgres://a:b@c/d\"\n").unwrap();
         let mode =
             |mode| std::fs::set_permissions(&file, std::fs::Permissions::from_mode(mode)).unwrap();
         let config = Config::default();
         mode(0o644);
-        let found = readable(&config, &file);
-        let folder = std::env::temp_dir().canonicalize().unwrap();
-        assert_eq!(found.is_some(), permissions::lets_all_in(&folder));
-        assert!(found.is_none_or(|found| found.remedy.contains("`chown ")));
+        assert!(readable(&config, &file).unwrap().remedy.contains("`chown "));
         // As a packaged file is: of root, and of the server's group.
         for closed in [0o640, 0o600] {
             mode(closed);
@@ -257,8 +254,7 @@ mod tests {
             ("[storage]\ndsn = \"aws-secret:x\"\n", false),
         ] {
             std::fs::write(&file, text).unwrap();
-            let told = holds && permissions::lets_all_in(&folder);
-            assert_eq!(readable(&config, &file).is_some(), told, "{text}");
+            assert_eq!(readable(&config, &file).is_some(), holds, "{text}");
         }
         std::fs::remove_file(file).unwrap();
     }

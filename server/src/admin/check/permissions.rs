@@ -11,12 +11,14 @@ pub fn is_open_to_all(file: &Path) -> bool {
     let Ok(file) = file.canonicalize() else {
         return false;
     };
-    allows(&file, 0o004) && file.parent().is_some_and(lets_all_in)
+    let mut directories = file.ancestors().skip(1);
+    allows(&file, 0o004) && directories.all(|directory| allows(directory, 0o001))
 }
 
-/// Whether every user gets into a folder, named without links.
-pub fn lets_all_in(folder: &Path) -> bool {
-    folder.ancestors().all(|folder| allows(folder, 0o001))
+/// A path for a test's files in a directory that every user can enter, which `$TMPDIR` may not be.
+#[cfg(test)]
+pub fn public_test_path(name: &str) -> std::path::PathBuf {
+    Path::new("/tmp").join(format!("eider-check-{}-{name}", std::process::id()))
 }
 
 fn allows(path: &Path, right: u32) -> bool {
@@ -50,7 +52,7 @@ mod tests {
 
     #[test]
     fn a_closed_folder_closes_what_is_in_it() {
-        let folder = std::env::temp_dir().join(format!("eider-rights-{}", std::process::id()));
+        let folder = public_test_path("rights");
         create_dir_all(folder.join("in")).unwrap();
         let (file, link) = (folder.join("in/file"), folder.join("link"));
         write(&file, "").unwrap();
@@ -63,9 +65,7 @@ mod tests {
             assert_eq!(is_open_to_all(&link), is_open_to_all(&file));
             is_open_to_all(&file)
         };
-        // Where tests are run may be closed itself.
-        let outside = std::env::temp_dir().canonicalize().unwrap();
-        assert_eq!(is_open([0o755, 0o711, 0o644]), lets_all_in(&outside));
+        assert!(is_open([0o755, 0o711, 0o644]));
         assert!(!is_open([0o755, 0o755, 0o640]));
         assert!(!is_open([0o755, 0o700, 0o644]));
         assert!(!is_open([0o750, 0o755, 0o644]));

@@ -20,7 +20,7 @@ impl Drop for Folder {
 }
 
 fn folder(name: &str) -> Folder {
-    let path = std::env::temp_dir().join(format!("eider-check-{name}-{}", std::process::id()));
+    let path = permissions::public_test_path(name);
     std::fs::create_dir_all(&path).unwrap();
     Folder(path)
 }
@@ -125,11 +125,9 @@ fn a_key_that_all_can_read_is_found_where_they_get_to_it() {
     let mut config = config(&folder, &["a.example"]);
     config.data_directory = folder.0.clone();
     let found = check(&config, 150 * DAY, &[]);
-    if permissions::lets_all_in(&folder.0.canonicalize().unwrap()) {
-        assert_eq!(ids(&found), ["certificate-key-readable"]);
-        let remedy = format!("as root, run `chown {} ", permissions::server_user(&config));
-        assert!(found[0].remedy.starts_with(&remedy), "{found:?}");
-    }
+    assert_eq!(ids(&found), ["certificate-key-readable"]);
+    let remedy = format!("as root, run `chown {} ", permissions::server_user(&config));
+    assert!(found[0].remedy.starts_with(&remedy), "{found:?}");
     set(folder.0.clone(), 0o700);
     assert!(check(&config, 150 * DAY, &[]).is_empty());
 }
