@@ -131,6 +131,45 @@ async fn a_session_outlives_its_homes() -> Result<()> {
     Ok(())
 }
 
+/// A `<resume/>` that was forwarded to a failing home costs the client its connection, but not its session.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_session_outlives_a_home_that_fails_during_its_resumption() -> Result<()> {
+    let cluster = Cluster::start(3, "")?;
+    block_in_place(|| cluster.stands_a_death())?;
+    let user = at_home(&cluster, 0, 1).await?;
+    let (home, other) = (&cluster.members[0], &cluster.members[1]);
+    home.add_accounts(&user, PASSWORD).await?;
+    let mut client = log_in(other, &user[0], PASSWORD).await?;
+    client.manage(true, true).await?;
+    client
+        .send(format!("<presence/><r xmlns='{SM}'/>").as_bytes())
+        .await?;
+    client
+        .until(|node| node.is("a", SM) && node.attr("h") == Some("1"))
+        .await?;
+
+    let mut attempt = authenticated(other, &user[0], PASSWORD).await?;
+    // The home's refusal of an unknown session shows that the stream has been forwarded.
+    let resume = |id: &str, h| {
+        format!(
+            "<resume xmlns='{SM}' previd='{}' h='{h}'/>",
+            xml::escape(id)
+        )
+    };
+    attempt.send(resume("unknown", 0).as_bytes()).await?;
+    attempt.until(|node| node.is("failed", SM)).await?;
+    home.freeze(true)?;
+    attempt
+        .send(resume(&client.management.id, client.management.h).as_bytes())
+        .await?;
+    home.kill();
+    until_cut(&mut attempt).await?;
+
+    let (_, handled) = resumed(other, &user[0], &client).await?;
+    ensure!(handled == "1", "{handled} stanzas are handled");
+    Ok(())
+}
+
 /// A client that cannot resume is reported as gone even if its account keeps moving after its home has died.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Result<()> {
