@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Lists what other programs may rely on in a release, or checks that all of it is still there.
 
-The list has one entry per line: subcommands, flags, exit codes, JSON keys, HTTP routes, metric names and finding ids.
+The list has one entry per line: subcommands, flags, exit codes, JSON keys, HTTP routes, API fields, metric names and
+finding ids.
 
     surface.py make BINARY FILE     write the list of BINARY to FILE
     surface.py check BINARY FILE    exit with 1 if BINARY lacks an entry of FILE; new entries are fine
@@ -28,6 +29,7 @@ import urllib.error
 import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 ROOM = "room@conference.localhost"
 # Run in this order against one server. A call that is repeated is listed with "(again)".
@@ -64,6 +66,7 @@ CALLS = [
 ]
 METRICS = "http://127.0.0.1:5280/metrics"
 READY = "http://127.0.0.1:5280/readyz"
+OPENAPI = "http://127.0.0.1:5280/api/v1/openapi.json"
 ROUTES = [
     METRICS,
     READY,
@@ -201,13 +204,49 @@ def results(eider: Eider) -> Iterator[str]:
                 yield from (f"json {name}: {key}" for key in json_keys(json.loads(line)))
 
 
+def schema_fields(schema: object, named: dict[str, Any], path: str = "") -> Iterator[str]:
+    """The paths of all properties in a JSON schema. A schema of `named` is not expanded inside itself."""
+    if not isinstance(schema, dict):
+        return
+    reference = schema.get("$ref", "").rpartition("/")[2]
+    if reference in named:
+        yield from schema_fields(named[reference], {**named, reference: None}, path)
+    for combination in ("allOf", "anyOf", "oneOf"):
+        for alternative in schema.get(combination, []):
+            yield from schema_fields(alternative, named, path)
+    yield from schema_fields(schema.get("items"), named, f"{path}[]")
+    for key, child in schema.get("properties", {}).items():
+        yield f"{path}.{key}"
+        yield from schema_fields(child, named, f"{path}.{key}")
+
+
+def operation_entries(operation: dict[str, Any], named: dict[str, Any]) -> Iterator[str]:
+    """The id and parameters of an API operation, and the fields of its request and its successful responses."""
+    yield f"id {operation['operationId']}"
+    for parameter in operation.get("parameters", []):
+        yield f"parameter {parameter.get('name') or parameter['$ref']}"
+    successes = [(status, body) for status, body in operation["responses"].items() if status.startswith("2")]
+    for label, body in [("request", operation.get("requestBody", {})), *successes]:
+        for media_type in body.get("content", {}).values():
+            yield from (f"{label} {field}" for field in schema_fields(media_type.get("schema"), named))
+
+
+def api_entries() -> Iterator[str]:
+    """The entries of the OpenAPI document, if the server has one."""
+    document = json.loads(get(OPENAPI)[1] or "{}")
+    named = document.get("components", {}).get("schemas", {})
+    for route, operations in document.get("paths", {}).items():
+        for method, operation in operations.items():
+            yield from (f"api {method.upper()} {route} {entry}" for entry in operation_entries(operation, named))
+
+
 def surface(binary: Path) -> set[str]:
     """All entries of a binary."""
     enter_network_namespace()
     with tempfile.TemporaryDirectory(prefix="eider-surface-") as directory:
         eider = Eider(binary, Path(directory))
         with eider.serving():
-            entries = {*commands(eider, []), *results(eider)}
+            entries = {*commands(eider, []), *results(eider), *api_entries()}
             entries.update(f"route {url} {get(url)[0]}" for url in ROUTES)
             metrics = re.findall(r"^# TYPE (\S+ \S+)", get(METRICS)[1], re.MULTILINE)
             entries.update(f"metric {metric}" for metric in metrics)

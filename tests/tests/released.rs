@@ -21,6 +21,7 @@ use eider_tests::scripts::steps;
 use rustls::ClientConfig;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
+use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -69,6 +70,9 @@ async fn find(server: &Server, folder: &Path) -> Result<()> {
         exchange: Exchange::default(),
     };
     for script in parse::parse("people", &text)? {
+        let domains = script.servers.iter();
+        run.values
+            .extend(domains.map(|name| (name.clone(), name.clone())));
         for user in &script.accounts {
             run.values.insert(format!("{user}.user"), user.clone());
             let mut client = Client::connect(server, user, true).await?;
@@ -94,6 +98,31 @@ async fn find(server: &Server, folder: &Path) -> Result<()> {
         );
     }
     Ok(())
+}
+
+/// If the release left an API token in `folder`, it can still read the accounts of its host, and no others.
+async fn check_token(server: &Server, folder: &Path) -> Result<()> {
+    let file = folder.join("token");
+    if !file.exists() {
+        return Ok(());
+    }
+    let token = std::fs::read_to_string(file)?;
+    for (account, status) in [("erik@tenant.localhost", 200), ("anna@localhost", 403)] {
+        let request = format!("user-show?account={account}");
+        let answer = server.api(token.trim(), &request, Value::Null).await?;
+        ensure!(answer.status == status, "{account}: {}", answer.body);
+    }
+    Ok(())
+}
+
+/// The configuration that a release's data depends on.
+fn options(folder: &Path) -> Result<String> {
+    let file = folder.join("server.toml");
+    Ok(if file.exists() {
+        std::fs::read_to_string(file)?
+    } else {
+        String::new()
+    })
 }
 
 /// All files in a folder and those in it; none where there is no folder.
@@ -140,13 +169,14 @@ async fn download(server: &Server, path: &str) -> Result<Vec<u8>> {
 #[tokio::test]
 async fn databases_open_on_sqlite() -> Result<()> {
     for folder in releases()? {
-        let server = Server::start(Kind::Eider, "")?;
+        let server = Server::start(Kind::Eider, &options(&folder)?)?;
         server.terminate()?;
         let file = server.directory.join("data/eider.sqlite");
         std::fs::copy(folder.join("eider.sqlite"), file)?;
         bring_files(&folder, &server)?;
         server.run()?;
         find(&server, &folder).await?;
+        check_token(&server, &folder).await?;
     }
     Ok(())
 }
@@ -155,7 +185,7 @@ async fn databases_open_on_sqlite() -> Result<()> {
 async fn backups_are_restored_into_postgres() -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
     for (number, folder) in releases()?.iter().enumerate() {
-        let server = Server::start(Kind::Eider, "")?;
+        let server = Server::start(Kind::Eider, &options(folder)?)?;
         server.terminate()?;
         let url = database.database(&format!("release{number}"))?;
         server.change_config(&format!("[storage]\nengine = 'postgres'\ndsn = '{url}'"))?;
@@ -164,6 +194,7 @@ async fn backups_are_restored_into_postgres() -> Result<()> {
         bring_files(folder, &server)?;
         server.run()?;
         find(&server, folder).await?;
+        check_token(&server, &folder.join("cluster")).await?;
     }
     Ok(())
 }
@@ -180,14 +211,15 @@ async fn members_go_on_beside_those_of_then() -> Result<()> {
         let (url, port) = (database.database(&name)?, free_port()?);
         database.load(&name, File::open(kept.join("database.sql"))?)?;
         let ordered = kept.join(format!("{ORDERED}.pem"));
-        let server = Server::start(Kind::Eider, &hosts(ordered.exists()))?;
+        let folder = kept.parent().context("a release")?;
+        let config = format!("{}\n{}", hosts(ordered.exists()), options(folder)?);
+        let server = Server::start(Kind::Eider, &config)?;
         server.terminate()?;
         server.change_config(&format!(
             "[cluster]\njoin_secret = '{JOIN_SECRET}'\naddress = '127.0.0.1'\nport = {port}\n\
              [storage]\nengine = 'postgres'\ndsn = '{url}'"
         ))?;
         copy(&kept.join("files"), &server.directory.join("data/cluster"))?;
-        let folder = kept.parent().context("a release")?;
         bring_files(folder, &server)?;
         server.change_config(&format!(
             "[uploads]\ndirectory = '{}'",
@@ -195,6 +227,7 @@ async fn members_go_on_beside_those_of_then() -> Result<()> {
         ))?;
         server.run()?;
         find(&server, folder).await?;
+        check_token(&server, kept).await?;
         shows(&server, &ordered).await?;
         if kept.join("link").exists() {
             let peer = Peer::join((Ipv4Addr::LOCALHOST, port).into(), JOIN_SECRET).await?;
