@@ -145,8 +145,8 @@ pub struct Accepted {
     pub connection: ConnectionPermit,
 }
 
-/// How long a CAPTCHA is valid. A stream that has been sent one gets this much longer to log in, because Gajim keeps its
-/// connection open while its user fills in the form.
+/// How long a CAPTCHA is valid. A stream that has been sent a registration form gets this much longer to log in, because Gajim
+/// keeps its connection open while its user fills in the form.
 pub const CAPTCHA_TIME: std::time::Duration = std::time::Duration::from_secs(5 * 60);
 
 /// Handles in-band registration without an invitation (XEP-0077).

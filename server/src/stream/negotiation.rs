@@ -52,13 +52,13 @@ pub async fn negotiate(parts: &StreamParts, accepted: Accepted) -> Option<Authen
     };
     let _before_login = Counted::new(&parts.metrics.connections_before_login);
     let deadline = accepted.at + Duration::from_secs(config.login.deadline_seconds.into());
-    let has_captcha = AtomicBool::new(false);
-    let extension = || CAPTCHA_TIME * u32::from(has_captcha.load(Ordering::Relaxed));
+    let has_form = AtomicBool::new(false);
+    let extension = || CAPTCHA_TIME * u32::from(has_form.load(Ordering::Relaxed));
     let expired = async {
         tokio::time::sleep_until(Instant::from_std(deadline)).await;
         tokio::time::sleep(extension()).await;
     };
-    let mut negotiation = Negotiation::new(parts, config, accepted, place, &has_captcha);
+    let mut negotiation = Negotiation::new(parts, config, accepted, place, &has_form);
     let outcome = tokio::select! {
         outcome = negotiation.run() => outcome,
         () = expired => Err(stream_error(StreamCondition::ConnectionTimeout)),
@@ -129,8 +129,8 @@ pub(super) struct Negotiation<'a> {
     pub from: Option<Jid>,
     /// Handles in-band registration, once the client has sent a request.
     pub registrar: Option<Box<dyn super::Registrar>>,
-    /// Whether the client has been sent a CAPTCHA, which extends its deadline.
-    pub has_captcha: &'a AtomicBool,
+    /// Whether the client has been sent a registration form, which extends its deadline.
+    pub has_form: &'a AtomicBool,
     /// How TLS is to be started; `None` if the connection arrived with TLS established.
     mode: Option<TlsMode>,
     permit: ConnectionPermit,
@@ -147,7 +147,7 @@ impl<'a> Negotiation<'a> {
         config: Arc<Config>,
         accepted: Accepted,
         place: PreLoginPermit,
-        has_captcha: &'a AtomicBool,
+        has_form: &'a AtomicBool,
     ) -> Self {
         let framing = limits_before_login(&config);
         let (socket, mode, tls, bindings) = match accepted.start {
@@ -170,7 +170,7 @@ impl<'a> Negotiation<'a> {
             profile: Profile::Classic,
             from: None,
             registrar: None,
-            has_captcha,
+            has_form,
             mode,
             permit: accepted.connection,
             host: None,

@@ -9,7 +9,7 @@ use eider_xmpp::error::{StreamCondition, StreamError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::sasl::{self, Failure, Mechanism};
-use eider_xmpp::stanza::Received;
+use eider_xmpp::stanza::{IqType, Received, iq_result};
 
 use super::authenticate::Proven;
 use super::connection::{NegotiationEnd, stream_error};
@@ -284,7 +284,10 @@ impl Negotiation<'_> {
         host: &Host,
         stanza: &eider_xmpp::stanza::Stanza,
     ) -> Result<(), NegotiationEnd> {
+        let is_ping = stanza.iq_type() == Ok(IqType::Get) && stanza.has("ping", ns::PING);
         let answer = match &self.parts.before_login {
+            // Gajim pings while its user fills in the form.
+            _ if is_ping && self.has_form.load(Ordering::Relaxed) => Some(iq_result(stanza, None)),
             Some(hook) => {
                 let begin = || hook.begin(&host.name, self.peer);
                 self.registrar
@@ -295,9 +298,8 @@ impl Negotiation<'_> {
             None => None,
         };
         let answer = answer.ok_or_else(|| stream_error(StreamCondition::NotAuthorized))?;
-        let query = answer.child("query", ns::REGISTER);
-        if query.is_some_and(|query| query.has("data", ns::BOB)) {
-            self.has_captcha.store(true, Ordering::Relaxed);
+        if !answer.is_error() && answer.has("query", ns::REGISTER) {
+            self.has_form.store(true, Ordering::Relaxed);
         }
         let text = String::from_utf8_lossy(answer.as_bytes()).into_owned();
         self.connection.send(&text);
