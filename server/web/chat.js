@@ -51,6 +51,30 @@ converse.plugins.add('same-resource', {
         this._converse.api.listen.on('reconnected', keep);
     },
 });
+
+// Converse would accept the server's defaults, which make a new room public and temporary. This runs only if the user has just
+// created the room, and while it is still locked. OMEMO needs the members' addresses.
+const NEW_GROUP = { membersonly: true, persistentroom: true, publicroom: false, whois: 'anyone' };
+converse.plugins.add('private-groups', {
+    dependencies: ['converse-muc'],
+    overrides: {
+        ChatRoom: {
+            onOwnPresence(presence) {
+                if (presence.codes.includes('201')) {
+                    this.set({ auto_configure: true, roomconfig: { ...NEW_GROUP, ...this.get('roomconfig') } });
+                }
+                return this.__super__.onOwnPresence.call(this, presence);
+            },
+        },
+    },
+});
+
+// The keyboards of phones add a space after a completed word.
+document.addEventListener('submit', (event) => {
+    const name = event.target.querySelector('#converse-login-jid');
+    if (name) name.value = name.value.trim();
+}, { capture: true });
+
 converse.initialize({
     allow_registration: server.registration,
     assets_path: new URL('converse', location.href).href,
@@ -67,5 +91,5 @@ converse.initialize({
     show_background: false,
     view_mode: 'fullscreen',
     websocket_url: socket.href,
-    whitelisted_plugins: ['same-resource'],
+    whitelisted_plugins: ['same-resource', 'private-groups'],
 });

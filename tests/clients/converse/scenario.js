@@ -111,8 +111,9 @@ await step("a page that is loaded again resumes its session", async () => {
 });
 await checkWindows();
 // After the check for complaints: the client logs the error answers to its search for room names.
-await step("a room is created, listed and joined", async () => {
-  const name = `cave${Date.now()}`;
+const name = `cave${Date.now()}`;
+const setting = (field) => `.modal.show input[name="muc#roomconfig_${field}"]`;
+await step("a new room is private and persistent", async () => {
   await romeo.waitForSelector("#chatrooms", { visible: true });
   await click(romeo, ".show-add-muc-modal");
   await (await romeo.waitForSelector(".modal.show input[name=chatroom]", { visible: true })).type(name);
@@ -120,6 +121,16 @@ await step("a room is created, listed and joined", async () => {
   await romeo.keyboard.press("Enter");
   await (await romeo.waitForSelector("converse-muc .chat-textarea", { visible: true })).type("four\n");
   await shows(romeo, "converse-muc .chat-msg__text", "four");
+  await click(romeo, ".configure-chatroom-button");
+  await romeo.waitForSelector(`${setting("membersonly")}:checked`);
+  await romeo.waitForSelector(`${setting("persistentroom")}:checked`);
+  await romeo.waitForSelector(`${setting("publicroom")}:not(:checked)`);
+});
+await step("its owner opens it, and it is listed and joined", async () => {
+  await click(romeo, setting("membersonly"));
+  await click(romeo, setting("publicroom"));
+  await romeo.$eval(setting("publicroom"), (input) => input.form.requestSubmit());
+  await romeo.waitForSelector(setting("publicroom"), { hidden: true });
   await click(juliet, ".show-list-muc-modal");
   await click(juliet, ".modal.show input[name=list]");
   await click(juliet, `.available-room[data-room-jid^="${name}@"]`);
