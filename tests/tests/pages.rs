@@ -212,6 +212,8 @@ async fn the_page_follows_the_language_and_the_device() -> Result<()> {
     let page = get(&server, &path, headers).await?;
     page.expect(200, &["lang='en'", "Monal"])
         .lacks("Conversations");
+    let page = get(&server, &path, "User-Agent: Mozilla/5.0 (X11; Linux)\r\n").await?;
+    page.expect(200, &["Gajim and Dino cannot open invitations"]);
     Ok(())
 }
 

@@ -150,10 +150,16 @@ fn app_section(visitor: &Visitor, invitation: &Invitation) -> Html {
     let adds_contact = invitation.kind == Kind::Contact;
     let existing =
         adds_contact.then(|| html!("<p><small>{text}</small></p>", text = texts.have_account));
+    let is_desktop = matches!(
+        visitor.platform,
+        apps::Platform::Windows | apps::Platform::Linux
+    );
+    let caveat = is_desktop.then(|| html!("<p>{text}</p>", text = texts.desktop_apps));
     let body = html!(
-        "<p>{install}</p>{apps}<p>{back}</p><a class='button' href='{uri}'>{open}</a>{existing}",
+        "<p>{install}</p>{apps}{caveat}<p>{back}</p><a class='button' href='{uri}'>{open}</a>{existing}",
         install = texts.install_app,
         apps = apps::list(texts, visitor.platform),
+        caveat = caveat.unwrap_or_default(),
         back = texts.return_here,
         uri = invitation.uri,
         open = texts.open_app,

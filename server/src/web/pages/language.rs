@@ -52,6 +52,7 @@ pub struct Texts {
     pub install_app: Text,
     pub return_here: Text,
     pub open_app: Text,
+    pub desktop_apps: Text,
     pub have_account: Text,
     pub more_apps: Text,
     pub sign_up_here: Text,
