@@ -283,7 +283,7 @@ impl Pipeline {
         let (verdict, reachable) = self.verdict(out.to, kind, kept);
         let takers = match verdict {
             Verdict::Deliver(takers) => takers,
-            Verdict::Refuse => return refuse_or_wake(host, out, recipient, stanza),
+            Verdict::Refuse => return refuse_or_wake(host, &self.sessions, out, recipient, stanza),
             Verdict::Drop => return Next::End(None),
         };
         let mut rows = match self.rows(host, out, recipient, &stanza, kept) {
@@ -467,6 +467,7 @@ fn is_local_mention(out: &Outgoing<'_>, stanza: &Stanza) -> bool {
 /// members, the message is accepted instead, and only wakes that device.
 fn refuse_or_wake(
     host: &Host,
+    sessions: &Sessions,
     out: &Outgoing<'_>,
     recipient: Option<&CachedAccount>,
     stanza: Stanza,
@@ -477,7 +478,7 @@ fn refuse_or_wake(
     let Some(account) = recipient else {
         return refuse(&stanza, StanzaCondition::ServiceUnavailable);
     };
-    let wakes = Vec::from_iter(Wake::for_absent_member(account, &stanza));
+    let wakes = Vec::from_iter(Wake::for_absent_member(account, sessions, &stanza));
     Next::Deliver(Message {
         wakes,
         ..Message::new(stanza, out.from.clone(), out.to.clone())

@@ -273,6 +273,7 @@ impl Router {
         {
             return step;
         }
+        self.presence.push.note_sent(from, &to, stanza);
         self.message(&config, from, &to, destination, stanza, turn)
     }
 

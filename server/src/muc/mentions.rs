@@ -9,20 +9,25 @@ use eider_xmpp::stanza::Stanza;
 use super::absent_members::{Missed, WhoWasAway};
 use super::nick;
 use super::room::{Notification, Room};
+use crate::account::push::is_unspaced;
 
 /// Accounts that one message mentions, at most: each costs the server a message.
 const MENTIONED_MAX: usize = 50;
 /// Words of one message, and what stands between them, that are compared with nicks.
 const PARTS_MAX: usize = 1_000;
 /// The same of one nick.
-const NICK_PARTS_MAX: usize = 9;
+const NICK_PARTS_MAX: usize = 24;
 
-/// Cuts a text between what words consist of and all else.
+/// Splits a text into words and the gaps between them. In scripts without spaces, each character counts as a word.
 fn parts(text: &str) -> impl Iterator<Item = &str> {
     let mut rest = text;
     std::iter::from_fn(move || {
-        let is_word = rest.chars().next()?.is_alphanumeric();
-        let end = rest.find(|c: char| c.is_alphanumeric() != is_word);
+        let first = rest.chars().next()?;
+        let end = if is_unspaced(first) {
+            Some(first.len_utf8())
+        } else {
+            rest.find(|c: char| c.is_alphanumeric() != first.is_alphanumeric() || is_unspaced(c))
+        };
         let (part, more) = rest.split_at(end.unwrap_or(rest.len()));
         rest = more;
         Some(part)

@@ -17,7 +17,7 @@ use super::nick;
 use super::room::Room;
 use super::service::Shared;
 use super::task::{Known, Task};
-use crate::account::push::{InRoom, Mentions, Push, Wake, visible};
+use crate::account::push::{InRoom, Mentions, Push, Wake, is_retraction, visible};
 use crate::config::Feature;
 
 /// How long a message waits for accounts that are not cached. The rest are then loaded and woken in the background.
@@ -51,8 +51,7 @@ impl Task {
         };
         let is_current = room.wakeable.built_for == versions(shared, room);
         if (is_current && room.wakeable.accounts.is_empty())
-            || visible(message).is_none()
-            || message.has("retract", ns::RETRACTION)
+            || (visible(message).is_none() && !is_retraction(message))
         {
             return Vec::new();
         }
@@ -133,11 +132,18 @@ fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza) -> V
     let (mentioned, mentions) = (room.mentioned(message), Mentions::of(message));
     let speaker = message.from().and_then(Jid::resource).and_then(nick::key);
     let speaker = speaker.and_then(|key| room.occupants.get(&key));
+    // A message that is sent through the API has no occupant, but it has the occupant id of its sender's account.
+    let id = message.find("occupant-id", ns::OCCUPANT_ID);
+    let is_sender = |account: &BareJid| match (speaker, &id) {
+        (Some(speaker), _) => speaker.account == *account,
+        (None, Some(id)) => room.occupant_id(account).as_str().as_bytes() == id.bytes,
+        (None, None) => false,
+    };
     let (mut wakes, mut uncached) = (Vec::new(), Vec::new());
     for (account, nick) in &room.wakeable.accounts {
         let host = config.host(account.domain());
         if !host.is_some_and(|host| host.has(Feature::Push))
-            || speaker.is_some_and(|speaker| speaker.account == *account)
+            || is_sender(account)
             || shared.banned(account, room.jid.domain()).is_some()
         {
             continue;

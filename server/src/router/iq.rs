@@ -84,6 +84,9 @@ impl Router {
                 Some(may_see) => !may_see,
                 None => return self.load_contacts(from, stanza, to.bare()),
             };
+        if !private {
+            self.presence.push.note_iq(&stamped);
+        }
         if private || !self.delivery.iq(to, stamped) {
             refuse(
                 from,

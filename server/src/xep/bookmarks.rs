@@ -20,6 +20,7 @@ use eider_xmpp::payload::pubsub::Request as PubsubRequest;
 use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
+use crate::account::push::Push;
 use crate::cluster::peers::Peers;
 use crate::config::Feature;
 use crate::sessions::SessionHandle;
@@ -50,6 +51,7 @@ pub struct Bookmarks {
     storage: Arc<dyn Storage>,
     pep: Arc<Pep>,
     peers: Peers,
+    push: Arc<Push>,
     /// One request at a time for each account, because a change is several writes.
     locks: Mutex<HashMap<AccountId, Weak<tokio::sync::Mutex<()>>>>,
 }
@@ -58,6 +60,7 @@ pub struct Bookmarks {
 struct Locked<'a> {
     stores: Stores<'a>,
     session: &'a SessionHandle,
+    push: &'a Push,
     /// The content of the legacy PEP node when the request arrived.
     last_notified: List,
     _guard: OwnedMutexGuard<()>,
@@ -65,11 +68,17 @@ struct Locked<'a> {
 
 impl Bookmarks {
     /// Creates the service.
-    pub fn new(storage: Arc<dyn Storage>, pep: Arc<Pep>, peers: Peers) -> Bookmarks {
+    pub fn new(
+        storage: Arc<dyn Storage>,
+        pep: Arc<Pep>,
+        peers: Peers,
+        push: Arc<Push>,
+    ) -> Bookmarks {
         Bookmarks {
             storage,
             pep,
             peers,
+            push,
             locks: Mutex::default(),
         }
     }
@@ -92,6 +101,7 @@ impl Bookmarks {
             Ok(last_notified) => Ok(Some(Locked {
                 stores,
                 session,
+                push: &self.push,
                 last_notified,
                 _guard: guard,
             })),
@@ -128,7 +138,11 @@ impl Bookmarks {
             _ => None,
         };
         let Some(mut locked) = locked else {
-            return self.pep.request(request).await;
+            let answer = self.pep.request(request).await?;
+            if request.is_own() {
+                self.push.note_published(&request.from, &request.payload);
+            }
+            return Ok(answer);
         };
         if node == Some(ns::BOOKMARKS_OLD) {
             match PubsubRequest::parse(&request.payload, request.set) {
@@ -148,11 +162,16 @@ impl Bookmarks {
         }
         let answer = self.pep.request(request).await?;
         if request.set {
+            let before = locked.stores.list();
             match locked.stores.refresh().await {
                 // The change itself is stored, and the next request reports the limit.
                 Err(error) if error.limit.is_some() => {}
                 other => other?,
             }
+            let after = locked.stores.list();
+            self.push
+                .note_bookmarks(locked.session, &before, &after)
+                .await;
         }
         Ok(answer)
     }
@@ -215,7 +234,9 @@ impl Locked<'_> {
                 list.insert(room.clone(), bookmark.clone());
             }
         }
+        let before = self.stores.list();
         self.stores.write(&list, Some((store, storage))).await?;
+        self.push.note_bookmarks(self.session, &before, &list).await;
         self.note_seen(&submitted);
         Ok(())
     }

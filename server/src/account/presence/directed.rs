@@ -43,6 +43,7 @@ impl Presence {
         };
         self.check_lists(from, &own, kind, to)?;
         let is_remote = matches!(destination, Destination::Remote);
+        self.push.note_directed(from, to, stanza).await;
         match kind {
             PresenceType::Probe if matches!(destination, Destination::Component(..)) => {
                 return Ok(());

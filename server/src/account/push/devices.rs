@@ -1,6 +1,6 @@
 //! The push data of one account, as the account cache holds it: its devices, and its notification settings for group chats.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 
@@ -11,6 +11,9 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::push::{Enable, Notify, RoomSetting};
 
+use super::{departures, omitted_rooms};
+use crate::sessions::SessionHandle;
+
 /// The most bookmarks whose notification settings are read.
 const BOOKMARKS_MAX: u32 = 2_000;
 
@@ -20,6 +23,8 @@ pub struct Device {
     pub(super) id: i64,
     pub(super) resource: String,
     pub(super) settings: Enable,
+    /// The rooms that it has muted by leaving them out of its filter.
+    pub(super) omitted: Vec<String>,
     pub(super) enabled_at: Timestamp,
     /// How many notifications in a row its app server has refused.
     pub(super) refusals: AtomicU32,
@@ -38,6 +43,8 @@ impl Device {
         settings.encryption.is_some()
             || settings.wants_priority
             || settings.rings
+            || !settings.rooms.is_empty()
+            || !settings.muted.is_empty()
             || fields.any(is_web_push)
     }
 }
@@ -46,8 +53,18 @@ impl Device {
 #[derive(Debug)]
 pub struct Devices {
     pub(super) all: Vec<Arc<Device>>,
-    /// The nicknames and XEP-0492 settings in the account's bookmarks, by room.
-    pub(super) rooms: HashMap<BareJid, RoomSetting>,
+    /// The account's bookmarks, by room.
+    pub(super) rooms: HashMap<BareJid, Bookmarked>,
+    /// The rooms that the user has left and not joined since.
+    pub(super) left: HashSet<String>,
+}
+
+/// The parts of a bookmark that affect notifications.
+#[derive(Debug)]
+pub(super) struct Bookmarked {
+    /// The nickname and the XEP-0492 setting.
+    pub setting: RoomSetting,
+    autojoin: bool,
 }
 
 /// Identifies a registration within its account. XEP-0357 §5 allows one for each app server and node.
@@ -58,7 +75,7 @@ pub(super) fn device_id(settings: &Enable) -> i64 {
 }
 
 impl Devices {
-    /// Reads an account's registrations and bookmarks.
+    /// Reads an account's registrations, its bookmarks, and the rooms that it has left.
     ///
     /// # Errors
     /// Fails if a query fails.
@@ -68,11 +85,26 @@ impl Devices {
         account: &BareJid,
     ) -> Result<Devices, Error> {
         let registrations = storage.push_registrations(id).await?;
+        let left = departures::read(storage, id).await?;
         let bookmarks = storage.pubsub_items(account.as_str(), ns::BOOKMARKS, BOOKMARKS_MAX);
         Ok(Devices {
             all: registrations.into_iter().filter_map(device).collect(),
             rooms: bookmarks.await?.iter().filter_map(room).collect(),
+            left: left.into_iter().collect(),
         })
+    }
+
+    /// Whether the user has left a room. A bookmark that joins automatically shows that the user will be back.
+    pub(super) fn has_left(&self, room: &str) -> bool {
+        self.left.contains(room) && self.rooms.get(room).is_none_or(|one| !one.autojoin)
+    }
+
+    /// Whether a session belongs to one of the devices.
+    pub(super) fn has(&self, session: &SessionHandle) -> bool {
+        let resource = session.full.resource();
+        self.all
+            .iter()
+            .any(|one| resource == Some(one.resource.as_str()))
     }
 
     pub(super) fn find(&self, id: i64) -> Option<&Arc<Device>> {
@@ -86,17 +118,20 @@ fn device(stored: PushRegistration) -> Option<Arc<Device>> {
         id: stored.device,
         resource: stored.resource,
         settings: Enable::parse(&request).ok()?,
+        omitted: omitted_rooms::read(&request),
         enabled_at: stored.enabled_at,
         refusals: stored.refusals.into(),
     }))
 }
 
-fn room(bookmark: &PubsubItem) -> Option<(BareJid, RoomSetting)> {
+fn room(bookmark: &PubsubItem) -> Option<(BareJid, Bookmarked)> {
     let conference = Element::parse_stored(&bookmark.payload).ok()?;
     let extensions = conference.child("extensions", ns::BOOKMARKS);
     let setting = RoomSetting {
         notify: extensions.and_then(Notify::for_phones),
         nick: conference.child_text("nick", ns::BOOKMARKS),
     };
-    Some((BareJid::parse(&bookmark.id).ok()?, setting))
+    let autojoin = matches!(conference.attr("autojoin"), Some("true" | "1"));
+    let room = BareJid::parse(&bookmark.id).ok()?;
+    Some((room, Bookmarked { setting, autojoin }))
 }

@@ -5,13 +5,16 @@
 //! start or the next home continue (`markers.rs`). A duplicate notification is harmless, so every doubt is resolved by sending.
 
 mod app_server;
+mod departures;
 mod devices;
 mod markers;
 mod notification;
+mod omitted_rooms;
 mod queue;
 mod registered;
 mod registrations;
 mod remote_rooms;
+mod room_list;
 mod select;
 mod sender;
 mod silent;
@@ -21,7 +24,8 @@ mod visible;
 use std::sync::Arc;
 
 use eider_storage::{PushDue, Storage, Timestamp};
-use eider_xmpp::jid::BareJid;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -31,12 +35,12 @@ use tokio_util::sync::CancellationToken;
 pub use app_server::{Outcome, Tested};
 pub use devices::Devices;
 pub use registered::Registered;
-pub use select::{InRoom, Mentions, Wake};
-pub use visible::visible;
+pub use select::{InRoom, Mentions, Wake, is_unspaced};
+pub use visible::{is_retraction, visible};
 
 use crate::account::cache::{AccountCache, CachedAccount};
 use crate::account::federation::RemoteDomains;
-use crate::cluster::peers::messages;
+use crate::cluster::peers::{FeatureLevel, messages};
 use crate::cluster::slots::Slot;
 use crate::config::{ConfigWatch, Feature};
 use crate::fault::{self, Point};
@@ -44,10 +48,13 @@ use crate::metrics::Metrics;
 use crate::sessions::{SessionHandle, Sessions};
 use queue::{Added, Due, Queue};
 use sender::Sender;
+use silent::Shown;
 use summary::Summary;
 
 /// The most events whose accounts are being loaded in the background.
 const LOADING_MAX: usize = 256;
+/// The most declined invitations that are being recorded in the background.
+const DECLINING_MAX: usize = 64;
 
 /// Push registrations, and the notifications that are due on this member.
 pub struct Push {
@@ -61,6 +68,10 @@ pub struct Push {
     /// Keeps the writes of markers in order.
     flushing: tokio::sync::Mutex<()>,
     loading: Arc<Semaphore>,
+    declining: Arc<Semaphore>,
+    /// Keep the changes to an account's list of left rooms in order. Accounts share them by id.
+    departures: [tokio::sync::Mutex<()>; 16],
+    shown: Shown,
     /// Cancelled when the server shuts down. The markers of waiting devices then stay in the database.
     stop: CancellationToken,
 }
@@ -85,6 +96,9 @@ impl Push {
             queue: Mutex::default(),
             flushing: tokio::sync::Mutex::default(),
             loading: Arc::new(Semaphore::new(LOADING_MAX)),
+            declining: Arc::new(Semaphore::new(DECLINING_MAX)),
+            departures: Default::default(),
+            shown: Shown::new(),
             stop: CancellationToken::new(),
         })
     }
@@ -92,9 +106,35 @@ impl Push {
     /// Wakes the devices that need it, wherever the account's home is. It does not wait. `is_marked` is whether
     /// [`Wake::markers`] have been committed.
     pub fn wake(self: &Arc<Self>, wake: &Wake, is_marked: bool) {
+        let is_marked = is_marked && !wake.summary.clears();
         if !self.forward(&wake.account, &wake.devices, &wake.summary, is_marked) {
             fault::reached(Point::PushDue);
             self.enqueue(wake, is_marked);
+        }
+    }
+
+    /// Examines a message that a session sends, for read markers (XEP-0333) and declined invitations.
+    pub fn note_sent(self: &Arc<Self>, session: &Arc<SessionHandle>, to: &Jid, message: &Stanza) {
+        if session.account.is_none() {
+            return;
+        }
+        for child in message.children() {
+            if child.is("displayed", ns::MARKERS) {
+                return self.note_read(&session.full, to);
+            }
+            if child.is("x", ns::MUC_USER) && child.element().has("decline", ns::MUC_USER) {
+                return self.note_declined(session, to.bare_str());
+            }
+        }
+    }
+
+    /// Wakes a device for an IQ that is about to be delivered to its session, if that starts a call or a file transfer.
+    pub fn note_iq(self: &Arc<Self>, iq: &Stanza) {
+        let to = iq.to().filter(|_| visible(iq).is_some());
+        if let Some(account) = to.and_then(|to| self.accounts.cached(to.bare_str()).flatten())
+            && let Some(wake) = Wake::for_message(&account, &self.sessions, iq, false)
+        {
+            self.wake(&wake, false);
         }
     }
 
@@ -160,6 +200,10 @@ impl Push {
     fn enqueue(self: &Arc<Self>, wake: &Wake, is_marked: bool) {
         for device in &wake.devices {
             let (key, summary, since) = ((wake.id, *device), wake.summary.clone(), Instant::now());
+            // An event with a marker has passed this check before.
+            if summary.clears() && !is_marked && !self.shown.take(key, &summary.sender) {
+                continue;
+            }
             let added = self
                 .queue
                 .lock()
@@ -206,6 +250,10 @@ impl Push {
         let (peers, slot) = (&self.sessions.peers, self.slot(account));
         // An older member does not know the message. Without the sessions, connected devices are woken too.
         if peers.serves(slot) || peers.has_older_member() {
+            return false;
+        }
+        // An older home would send it as a visible notification, and without checking that there is one to clear.
+        if summary.clears() && !peers.all_support(FeatureLevel::V0_2) {
             return false;
         }
         let message = messages::Wake {

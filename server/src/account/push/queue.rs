@@ -1,6 +1,6 @@
 //! The notifications that are due, and the changes to their markers that have not been written yet. It does no I/O.
 //!
-//! A device has at most two entries, its newest call and its newest other event. Memory therefore depends on the number of
+//! A device has its newest call, the newest event of a few chats, and one silent event. Memory therefore depends on the number of
 //! devices, and not on how long an app server is down.
 
 use std::collections::hash_map::Entry;
@@ -18,6 +18,8 @@ use crate::metrics::Metrics;
 
 /// The most devices that wait on one member.
 const DEVICES_MAX: usize = 100_000;
+/// The most chats whose events wait for one device.
+const CHATS_MAX: usize = 8;
 
 /// An account and one of its devices.
 pub(super) type Key = (AccountId, i64);
@@ -34,13 +36,39 @@ pub(super) struct Due {
 #[derive(Default)]
 pub(super) struct Events {
     call: Option<Due>,
-    other: Option<Due>,
+    /// Oldest first.
+    chats: Vec<Due>,
+    silent: Option<Due>,
 }
 
 impl Events {
     /// The event to handle first.
     pub fn first(&self) -> Option<&Due> {
-        self.call.as_ref().or(self.other.as_ref())
+        self.call.as_ref().or(self.others().next())
+    }
+
+    /// The events that are not calls.
+    pub fn others(&self) -> impl Iterator<Item = &Due> {
+        self.chats.iter().chain(&self.silent)
+    }
+
+    fn add(&mut self, due: Due) {
+        if due.summary.clears() {
+            // It must not postpone a waiting event, which serves the same purpose.
+            self.silent.get_or_insert(due);
+        } else if due.summary.silent.is_some() {
+            self.silent = Some(due);
+        } else if due.summary.kind == Visible::Call {
+            self.call = Some(due);
+        } else {
+            let chat = due.summary.sender.bare_str();
+            self.chats
+                .retain(|old| old.summary.sender.bare_str() != chat);
+            if self.chats.len() == CHATS_MAX {
+                self.chats.remove(0);
+            }
+            self.chats.push(due);
+        }
     }
 
     /// Whether a call other than this event is waiting.
@@ -103,12 +131,7 @@ impl Queue {
         if !is_marked {
             self.unmarked.insert(key);
         }
-        waiting.events.send_modify(|events| match due.summary.kind {
-            Visible::Call => events.call = Some(due),
-            // The waiting event wakes the device too.
-            _ if due.summary.silent.is_some() && events.other.is_some() => {}
-            _ => events.other = Some(due),
-        });
+        waiting.events.send_modify(|events| events.add(due));
         match is_first {
             true => Added::First(waiting.events.subscribe()),
             false => Added::Merged,
@@ -120,7 +143,8 @@ impl Queue {
         if let Some(waiting) = self.waiting.get(&key) {
             waiting.events.send_modify(|events| {
                 events.call.take_if(|call| call.is(due));
-                events.other.take_if(|other| other.is(due));
+                events.chats.retain(|chat| !chat.is(due));
+                events.silent.take_if(|silent| silent.is(due));
             });
         }
     }
@@ -175,8 +199,10 @@ impl Queue {
         let unmarked = std::mem::take(&mut self.unmarked);
         let marker = |key: Key| {
             let events = self.waiting.get(&key)?.events.borrow();
-            let all = events.call.iter().chain(&events.other);
-            let newest = all.map(|due| &due.summary).max_by_key(|one| one.at)?;
+            let all = events.call.iter().chain(events.others());
+            let newest = all
+                .map(|due| &due.summary)
+                .max_by_key(|one| (one.silent.is_none(), one.at))?;
             Some(PushDue {
                 account: key.0,
                 device: key.1,

@@ -8,8 +8,8 @@ use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::push::Enable;
 
-use super::Push;
 use super::devices::{Device, device_id};
+use super::{Push, omitted_rooms};
 use crate::account::cache::Known;
 use crate::sessions::SessionHandle;
 use crate::sessions::control::Control;
@@ -45,26 +45,37 @@ impl Push {
         let Some((id, resource)) = session.account.zip(session.full.resource()) else {
             return Ok(());
         };
-        let is_same = |device: &Arc<Device>| {
+        let directed = session.directed();
+        let occupants = directed.iter().filter(|to| !to.is_bare());
+        let joined: Vec<String> = occupants.map(|to| to.bare_str().to_owned()).collect();
+        let (devices, device) = (self.devices(&session.bare).await?, device_id(settings));
+        if devices.is_empty() {
+            // Joins are not examined while an account has no device with push.
+            self.note_rooms(session, &[], &joined).await;
+        }
+        let previous = devices.iter().find(|one| one.id == device).map(Arc::as_ref);
+        let omitted = omitted_rooms::find(request, settings, previous, joined);
+        let is_same = |device: &Device| {
             device.resource == resource
                 && device.settings == *settings
+                && device.omitted == omitted
                 && device.refusals.load(Ordering::Relaxed) == 0
         };
         // Most clients repeat their request at every login.
-        if self.devices(&session.bare).await?.iter().any(is_same) {
+        if previous.is_some_and(is_same) {
             return self.update_sessions(&session.bare).await;
         }
         let registration = PushRegistration {
-            device: device_id(settings),
+            device,
             resource: resource.to_owned(),
-            request: request.to_xml(),
+            request: omitted_rooms::write(request.clone(), &omitted),
             enabled_at: crate::clock::timestamp(),
             refusals: 0,
         };
         self.store(&session.bare, id, &registration).await
     }
 
-    async fn store(
+    pub(super) async fn store(
         &self,
         account: &BareJid,
         id: AccountId,
@@ -192,9 +203,8 @@ impl Push {
     }
 
     fn resume_seconds(&self, known: &Known, session: &SessionHandle) -> u32 {
-        let devices = known.iter().flat_map(|known| &known.push);
-        let mut all = devices.flat_map(|devices| &devices.all);
-        let is_registered = all.any(|one| session.full.resource() == Some(one.resource.as_str()));
+        let mut devices = known.iter().flat_map(|known| &known.push);
+        let is_registered = devices.any(|devices| devices.has(session));
         match is_registered && self.is_on(&session.bare) {
             true => self.config.borrow().push.resume_seconds,
             false => 0,

@@ -3,7 +3,6 @@
 //! An occupant without an affiliation cannot be in a members-only room (XEP-0045 §7.2.6). The user's own presence therefore
 //! shows that a room is public, and the room sends another one if that changes.
 
-use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{PresenceType, Stanza};
 
@@ -16,10 +15,14 @@ impl Push {
         let (Some(from), Some(x)) = (presence.from(), presence.child("x", ns::MUC_USER)) else {
             return;
         };
-        let is_own =
-            |child: &Element| child.name() == "status" && child.attr("code") == Some("110");
-        if !x.children().any(is_own) || !self.remote_domains.has(from) {
+        let has_status = |code: &str| x.children().any(|one| one.attr("code") == Some(code));
+        if !has_status("110") || !self.remote_domains.has(from) {
             return;
+        }
+        // The room has assigned another nickname, as gateways do. The user's own messages will come from that one.
+        if has_status("210") && session.has_directed(from.bare_str()) {
+            session.remove_directed_account(from.bare_str());
+            session.add_directed(from.clone(), usize::MAX);
         }
         let item = x.child("item", ns::MUC_USER);
         let is_public = presence.presence_type() == Ok(PresenceType::Available)

@@ -12,10 +12,10 @@ use eider_xmpp::payload::{forwarding, hints, references};
 use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 
 use super::devices::{Device, Devices};
-use super::summary::{Summary, proposal_of, text_of};
-use super::visible::{Visible, visible};
+use super::summary::{Silent, Summary, proposal_of, text_of};
+use super::visible::{Visible, is_retraction, visible};
 use crate::account::cache::CachedAccount;
-use crate::sessions::Sessions;
+use crate::sessions::{SessionHandle, Sessions};
 
 /// The most references of one message that are compared with an account.
 const REFERENCES_MAX: usize = 50;
@@ -88,10 +88,11 @@ impl Mentions {
 }
 
 impl Wake {
-    /// The markers that make the notifications survive a crash.
+    /// The markers that make the notifications survive a crash. A retraction has none, because it concerns few of its devices.
     pub fn markers(&self) -> impl Iterator<Item = PushDue> {
         let summary = self.summary.encode_for_marker();
-        self.devices.iter().map(move |device| PushDue {
+        let marked = self.devices.iter().filter(|_| !self.summary.clears());
+        marked.map(move |device| PushDue {
             account: self.id,
             device: *device,
             at: Timestamp(self.summary.at),
@@ -118,19 +119,25 @@ impl Wake {
                 && session.map_or(is_stored, |one| !one.denies_message(stanza))
         };
         if let Some(message) = mention_in(stanza) {
+            if is_own_occupant(account, &bound, message.from()?) {
+                return None;
+            }
             let mut room = InRoom::remote(&message);
             room.is_mentioned = true;
             return select(account, &message, Some(&room), now, gets_it);
         }
-        if stanza.message_type() != MessageType::Groupchat {
-            return select(account, stanza, None, now, gets_it);
-        }
-        let from = stanza.from()?;
-        let session = bound.iter().find(|one| one.full == *to)?;
-        let joined = session.directed();
-        if joined.contains(from) {
+        let (from, is_group) = (
+            stanza.from()?,
+            stanza.message_type() == MessageType::Groupchat,
+        );
+        if (is_group || stanza.has("x", ns::MUC_USER)) && is_own_occupant(account, &bound, from) {
             return None;
         }
+        if !is_group {
+            return select(account, stanza, None, now, gets_it);
+        }
+        let session = bound.iter().find(|one| one.full == *to)?;
+        let joined = session.directed();
         let own = joined.iter().find(|own| own.bare_str() == from.bare_str());
         let mut room = InRoom::remote(stanza);
         room.is_private = !session.push.is_in_public(from.bare_str());
@@ -138,20 +145,26 @@ impl Wake {
         select(account, stanza, Some(&room), now, gets_it)
     }
 
-    /// Whether a device of the account has named this room in its Tigase filter.
+    /// Whether the account has bookmarked this room, or one of its devices has named it in its Tigase filter.
     pub fn is_room_named(account: &CachedAccount, room: &Jid) -> bool {
-        let mut all = account.push.iter().flat_map(|devices| &devices.all);
-        all.any(|device| device.settings.rooms.contains_key(room.bare_str()))
+        let devices = account.push.as_deref();
+        devices.is_some_and(|devices| devices.all.iter().any(|one| knows(devices, one, room)))
     }
 
     /// For a group chat message that a remote room sends to the bare JID of an absent member, as Tigase and Snikket do. It
-    /// concerns only the devices that have named this room.
-    pub fn for_absent_member(account: &CachedAccount, stanza: &Stanza) -> Option<Wake> {
-        let from = stanza.from()?.bare_str();
-        let room = InRoom::remote(stanza);
-        let has_named = |device: &Device| device.settings.rooms.contains_key(from);
-        let now = crate::clock::timestamp();
-        select(account, stanza, Some(&room), now, has_named)
+    /// concerns only the devices that know this room.
+    pub fn for_absent_member(
+        account: &CachedAccount,
+        sessions: &Sessions,
+        stanza: &Stanza,
+    ) -> Option<Wake> {
+        let (from, devices) = (stanza.from()?, account.push.as_deref()?);
+        if is_own_occupant(account, &sessions.of(account.bare().as_str()), from) {
+            return None;
+        }
+        let (room, now) = (InRoom::remote(stanza), crate::clock::timestamp());
+        let gets_it = |device: &Device| knows(devices, device, from);
+        select(account, stanza, Some(&room), now, gets_it)
     }
 
     /// For a message that a local room broadcasts after the time `at`.
@@ -168,6 +181,32 @@ impl Wake {
     pub fn for_request(account: &CachedAccount, stanza: &Stanza, at: Timestamp) -> Option<Wake> {
         select(account, stanza, None, at, |_| true)
     }
+}
+
+fn knows(devices: &Devices, device: &Device, room: &Jid) -> bool {
+    let room = room.bare_str();
+    device.settings.rooms.contains_key(room) || devices.rooms.contains_key(room)
+}
+
+/// Whether an address in a room is the user's own. If no session is in the room, the user's stored nicknames decide.
+fn is_own_occupant(
+    account: &CachedAccount,
+    sessions: &[Arc<SessionHandle>],
+    occupant: &Jid,
+) -> bool {
+    let (Some(nick), Some(devices)) = (occupant.resource(), account.push.as_deref()) else {
+        return false;
+    };
+    let room = occupant.bare_str();
+    if sessions.iter().any(|one| one.has_directed(room)) {
+        return sessions.iter().any(|one| one.directed().contains(occupant));
+    }
+    let rules = devices
+        .all
+        .iter()
+        .filter_map(|one| one.settings.rooms.get(room));
+    let mut settings = rules.chain(devices.rooms.get(room).map(|one| &one.setting));
+    settings.any(|setting| setting.nick.as_deref() == Some(nick))
 }
 
 /// The room's message inside a mention notification (XEP-0452 §3.2).
@@ -189,9 +228,22 @@ fn select(
     gets_it: impl Fn(&Device) -> bool,
 ) -> Option<Wake> {
     let devices = account.push.as_deref().filter(|_| !account.disabled)?;
-    let (sender, kind) = (stanza.from()?, visible(stanza)?);
+    let (sender, clears) = (stanza.from()?, is_retraction(stanza));
+    let kind = if clears {
+        Visible::Message
+    } else {
+        visible(stanza)?
+    };
     let is_own = sender.bare_str() == account.bare().as_str();
+    // A user can still call one device from another.
+    if (is_own && kind != Visible::Call) || (room.is_some() && devices.has_left(sender.bare_str()))
+    {
+        return None;
+    }
     let wants = |device: &&Arc<Device>| {
+        if clears {
+            return gets_it(device) && !device.always_alerts();
+        }
         gets_it(device)
             && !(is_own && sender.resource() == Some(device.resource.as_str()))
             && !device.settings.muted.contains(sender.bare_str())
@@ -215,7 +267,7 @@ fn select(
         proposal: (kind == Visible::Call)
             .then(|| proposal_of(stanza))
             .flatten(),
-        silent: None,
+        silent: clears.then_some(Silent::Clear),
     };
     Some(Wake {
         account: account.bare().clone(),
@@ -234,7 +286,11 @@ fn follows(
     room: &InRoom,
 ) -> bool {
     let address = stanza.from().map(Jid::bare_str).unwrap_or_default();
-    let settings = [&device.settings.rooms, &devices.rooms].map(|rooms| rooms.get(address));
+    if device.omitted.iter().any(|omitted| omitted == address) {
+        return false;
+    }
+    let bookmarked = devices.rooms.get(address).map(|one| &one.setting);
+    let settings = [device.settings.rooms.get(address), bookmarked];
     let settings = settings.into_iter().flatten();
     match settings.clone().find_map(|setting| setting.notify) {
         Some(Notify::Always) => true,
@@ -248,10 +304,19 @@ fn follows(
     }
 }
 
+/// Whether a character belongs to a script without spaces between words: Thai, Lao, Burmese, Khmer, Japanese or Chinese.
+pub fn is_unspaced(c: char) -> bool {
+    matches!(
+        u32::from(c),
+        0xE00..=0xEFF | 0x1000..=0x109F | 0x1780..=0x17FF | 0x3040..=0x30FF | 0x3400..=0x9FFF | 0x20000..=0x3FFFF
+    )
+}
+
 fn has_word(text: &str, word: &str) -> bool {
+    let continues = |c: char| c.is_alphanumeric() && !is_unspaced(c);
     let stands_alone = |(at, _): (usize, &str)| {
-        !text[..at].ends_with(char::is_alphanumeric)
-            && !text[at + word.len()..].starts_with(char::is_alphanumeric)
+        (word.starts_with(is_unspaced) || !text[..at].ends_with(continues))
+            && (word.ends_with(is_unspaced) || !text[at + word.len()..].starts_with(continues))
     };
     !word.is_empty() && text.match_indices(word).any(stands_alone)
 }

@@ -12,6 +12,7 @@ use super::Push;
 use super::app_server::Outcome;
 use super::devices::Device;
 use super::queue::{Due, Events, Key};
+use super::visible::Visible;
 use crate::clock;
 use crate::sessions::SessionHandle;
 
@@ -21,6 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const TAKEN_WITHIN: Duration = Duration::from_secs(1);
 /// The minimum time between two notifications for a device. Calls do not wait for it.
 const SPACING: Duration = Duration::from_secs(1);
+/// The delay of a notification that only clears another one. A conversation often continues meanwhile, which makes it needless.
+const CLEAR_DELAY: Duration = Duration::from_secs(10);
 /// The pause after the first failure. It doubles with each further one.
 const RETRY_MIN: Duration = Duration::from_secs(2);
 const RETRY_MAX: Duration = Duration::from_secs(600);
@@ -31,7 +34,7 @@ const GIVE_UP_SECONDS: u64 = 24 * 3_600;
 enum Step {
     /// The device needs no notification for this event.
     Settled,
-    /// It is connected, and may still acknowledge the stanza.
+    /// It is connected, and may still acknowledge the stanza, or the notification is not due yet.
     Watch,
     Send(Arc<Device>),
     /// The account could not be read.
@@ -94,6 +97,9 @@ impl Sender {
             self.push.metrics.push("expired");
             return Step::Settled;
         }
+        if due.summary.clears() && due.since.elapsed() < CLEAR_DELAY {
+            return Step::Watch;
+        }
         let Ok(account) = self.push.accounts.load(&self.account).await else {
             return Step::Failed;
         };
@@ -126,6 +132,19 @@ impl Sender {
 
     /// Sends the notification. Returns false if it must be retried after a pause.
     async fn send(&mut self, device: &Device, due: &Due) -> bool {
+        let mut covered = vec![due.clone()];
+        // A notification that names no sender stands for all waiting events.
+        if device.settings.encryption.is_none()
+            && due.summary.silent.is_none()
+            && due.summary.kind != Visible::Call
+        {
+            covered.extend(self.events.borrow().others().cloned());
+        }
+        for event in &covered {
+            if event.summary.silent.is_none() && !device.always_alerts() {
+                self.push.shown.add(self.key, &event.summary.sender);
+            }
+        }
         let outcome = tokio::select! {
             outcome = self.push.publish(&self.account, device, &due.summary) => outcome,
             // A call does not wait for the answer. This event is sent again after it.
@@ -135,7 +154,9 @@ impl Sender {
             return false;
         }
         let (push, account) = (&self.push, (&self.account, self.key.0));
-        push.queue.lock().settle(self.key, due);
+        for event in &covered {
+            push.queue.lock().settle(self.key, event);
+        }
         if let Err(error) = push.count_refusals(account, device, &outcome).await {
             tracing::warn!(account = %self.account, %error, "cannot update a push registration");
         }

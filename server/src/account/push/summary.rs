@@ -37,6 +37,8 @@ pub struct Summary {
 pub(super) enum Silent {
     /// The app must resume its session.
     Resume,
+    /// The app can remove its notification for the sender's chat.
+    Clear,
 }
 
 /// The details of a call that a phone needs in order to ring (XEP-0353 §3.1).
@@ -58,6 +60,11 @@ impl Summary {
             proposal: None,
             silent: Some(purpose),
         }
+    }
+
+    /// Whether the event makes an earlier notification obsolete.
+    pub(super) fn clears(&self) -> bool {
+        self.silent == Some(Silent::Clear)
     }
 
     /// Whether this is a call that may still be answered.

@@ -5,10 +5,13 @@ use eider_xmpp::ns;
 use eider_xmpp::stanza::{Child, Kind, PresenceType, Stanza};
 use serde::{Deserialize, Serialize};
 
+/// The namespace of XEP-0166.
+const JINGLE: &str = "urn:xmpp:jingle:1";
+
 /// What a person would see. The names are stored in the database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Visible {
-    /// Text or a file, possibly encrypted.
+    /// Text or a file, possibly encrypted, or a Jingle request.
     Message,
     /// An incoming call (XEP-0353, XEP-0482).
     Call,
@@ -29,8 +32,18 @@ pub fn visible(stanza: &Stanza) -> Option<Visible> {
         Kind::Presence if stanza.presence_type() == Ok(PresenceType::Subscribe) => {
             Some(Visible::ContactRequest)
         }
+        Kind::Iq if !stanza.is_error() => {
+            let jingle = stanza.find("jingle", JINGLE)?;
+            let starts = jingle.attr("action").as_deref() == Some("session-initiate");
+            starts.then_some(Visible::Message)
+        }
         Kind::Message | Kind::Presence | Kind::Iq => None,
     }
+}
+
+/// Whether a message retracts another one (XEP-0424, XEP-0425). Its body is only a fallback, so it causes no visible notification.
+pub fn is_retraction(stanza: &Stanza) -> bool {
+    stanza.kind() == Kind::Message && !stanza.is_error() && stanza.has("retract", ns::RETRACTION)
 }
 
 fn part(child: &Child<'_>) -> Option<Visible> {
