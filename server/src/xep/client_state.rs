@@ -1,14 +1,14 @@
 //! XEP-0352: Client State Indication. Holds back stanzas that an inactive client does not need immediately. It does no I/O.
 
-use std::collections::HashMap;
-
+use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza};
+use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 
-use crate::account::push::visible;
+use crate::account::push::{is_retraction, visible};
 use crate::config::Feature;
-use crate::sessions::mailbox::Delivery;
+use crate::sessions::SessionHandle;
+use crate::sessions::mailbox::{Delivery, Origin};
 use crate::xep::{Spec, Status};
 
 /// Declares support for XEP-0352.
@@ -22,9 +22,9 @@ pub const SPEC: Spec = Spec {
     switch: Some(Feature::ClientState),
 };
 
-/// Presences held back at most; more than that wakes the client's connection.
+/// The most stanzas that are held back. One more wakes the client's connection.
 const HELD_MAX: usize = 512;
-/// Bytes of presences held back at most.
+/// The most bytes that are held back.
 const HELD_MAX_BYTES: usize = 64 * 1024;
 
 /// What to do with a stanza for an inactive client.
@@ -34,6 +34,8 @@ enum Weight {
     Important,
     /// Held back; the latest per sender is enough.
     Presence,
+    /// Held back, and never replaced by a later stanza.
+    Deferrable,
     /// Dropped: it has no meaning later.
     Fleeting,
 }
@@ -49,9 +51,9 @@ pub struct ClientState {
 /// What is held back.
 #[derive(Debug, Default)]
 struct Held {
-    presences: HashMap<Jid, (u64, Delivery)>,
+    /// Oldest first.
+    stanzas: Vec<(Weight, Delivery)>,
     bytes: usize,
-    next: u64,
 }
 
 impl ClientState {
@@ -78,10 +80,22 @@ impl ClientState {
 
     /// Everything held back, in the order it came.
     pub fn release(&mut self) -> Vec<Delivery> {
-        let held = self.held.take().map(|held| held.presences);
-        let mut held: Vec<(u64, Delivery)> = held.unwrap_or_default().into_values().collect();
-        held.sort_unstable_by_key(|(order, _)| *order);
+        let held = self
+            .held
+            .take()
+            .map(|held| held.stanzas)
+            .unwrap_or_default();
         held.into_iter().map(|(_, delivery)| delivery).collect()
+    }
+
+    /// Whether a stanza must not be held back because it is a room's copy of the user's own read marker, which removes a
+    /// notification.
+    pub fn is_urgent(&self, stanza: &Stanza, to: &SessionHandle) -> bool {
+        self.inactive
+            && stanza.has("displayed", ns::MARKERS)
+            && stanza
+                .from()
+                .is_some_and(|from| to.directed().contains(from))
     }
 
     /// Passes a stanza on: nothing, or it with what was held back before it.
@@ -91,7 +105,10 @@ impl ClientState {
         }
         match weight(&delivery.stanza) {
             Weight::Fleeting if delivery.debt.is_none() => Vec::new(),
-            Weight::Presence if self.has_room(&delivery) => self.hold(delivery),
+            weight @ (Weight::Presence | Weight::Deferrable) if self.can_hold(&delivery) => {
+                self.hold(weight, delivery);
+                Vec::new()
+            }
             _ => {
                 let mut all = self.release();
                 all.push(delivery);
@@ -100,50 +117,94 @@ impl ClientState {
         }
     }
 
-    fn has_room(&self, delivery: &Delivery) -> bool {
-        let count = self.held.as_ref().map_or(0, |held| held.presences.len());
-        count < HELD_MAX && self.held_bytes() + delivery.cost_bytes() <= HELD_MAX_BYTES
+    fn can_hold(&self, delivery: &Delivery) -> bool {
+        let count = self.held.as_ref().map_or(0, |held| held.stanzas.len());
+        let is_requested =
+            delivery.origin == Origin::Answer && delivery.stanza.kind() == Kind::Message;
+        !is_requested
+            && count < HELD_MAX
+            && self.held_bytes() + delivery.cost_bytes() <= HELD_MAX_BYTES
     }
 
-    fn hold(&mut self, delivery: Delivery) -> Vec<Delivery> {
-        let Some(from) = delivery.stanza.from().cloned() else {
-            return vec![delivery];
-        };
+    fn hold(&mut self, weight: Weight, delivery: Delivery) {
         let held = self.held.get_or_insert_default();
-        held.next += 1;
-        held.bytes += delivery.cost_bytes();
-        if let Some((_, before)) = held.presences.insert(from, (held.next, delivery)) {
-            held.bytes -= before.cost_bytes();
+        let is_replaced = |old: &(Weight, Delivery)| {
+            old.0 == Weight::Presence && old.1.stanza.from() == delivery.stanza.from()
+        };
+        if weight == Weight::Presence
+            && let Some(index) = held.stanzas.iter().position(is_replaced)
+        {
+            let (_, replaced) = held.stanzas.remove(index);
+            held.bytes -= replaced.cost_bytes();
         }
-        Vec::new()
+        held.bytes += delivery.cost_bytes();
+        held.stanzas.push((weight, delivery));
     }
 }
 
 fn weight(stanza: &Stanza) -> Weight {
-    match stanza.kind() {
-        _ if visible(stanza).is_some() => Weight::Important,
-        Kind::Iq => Weight::Important,
-        // Subscription requests, probes' errors and room traffic matter; plain availability does not.
-        Kind::Presence
-            if matches!(
-                stanza.presence_type(),
-                Ok(PresenceType::Available | PresenceType::Unavailable)
-            ) =>
-        {
-            if stanza
-                .children()
-                .any(|child| child.ns.as_ref() == ns::MUC_USER)
-            {
-                Weight::Important
-            } else {
-                Weight::Presence
-            }
-        }
-        Kind::Presence => Weight::Important,
-        Kind::Message if stanza.message_type() == MessageType::Error => Weight::Important,
-        Kind::Message if only_chat_state(stanza) => Weight::Fleeting,
-        Kind::Message => Weight::Important,
+    if stanza.is_error() || visible(stanza).is_some() || is_retraction(stanza) {
+        return Weight::Important;
     }
+    match (stanza.kind(), stanza.from()) {
+        (Kind::Presence, Some(_)) => presence_weight(stanza),
+        (Kind::Message, Some(from)) => message_weight(stanza, from),
+        _ => Weight::Important,
+    }
+}
+
+fn presence_weight(presence: &Stanza) -> Weight {
+    if !matches!(
+        presence.presence_type(),
+        Ok(PresenceType::Available | PresenceType::Unavailable)
+    ) {
+        return Weight::Important;
+    }
+    let Some(x) = presence.child("x", ns::MUC_USER) else {
+        return Weight::Presence;
+    };
+    let concerns_user =
+        |child: &Element| child.attr("code") == Some("110") || child.name() == "destroy";
+    if x.children().any(concerns_user) {
+        Weight::Important
+    } else if x.has("status", ns::MUC_USER) {
+        // For example a kick or a new nickname, which the occupant's next presence does not show.
+        Weight::Deferrable
+    } else {
+        Weight::Presence
+    }
+}
+
+fn message_weight(message: &Stanza, from: &Jid) -> Weight {
+    if only_chat_state(message) {
+        return Weight::Fleeting;
+    }
+    // The user's own read markers and PEP events remove notifications, so they must not wait.
+    if message.to().map(Jid::bare_str) == Some(from.bare_str()) {
+        let copied = received_carbon(message);
+        return copied.map_or(Weight::Important, |copied| weight(&copied));
+    }
+    let can_wait = message.children().any(|child| match child.ns.as_ref() {
+        ns::MARKERS => child.name != "markable",
+        ns::RECEIPTS => child.name == "received",
+        // PEP. The events of a pubsub service can be what the app is for.
+        ns::PUBSUB_EVENT => from.localpart().is_some(),
+        _ => false,
+    });
+    if can_wait {
+        Weight::Deferrable
+    } else {
+        Weight::Important
+    }
+}
+
+/// The message that another of the user's clients has received (XEP-0280 §7).
+fn received_carbon(message: &Stanza) -> Option<Stanza> {
+    let received = message.child("received", ns::CARBONS)?;
+    let copied = received
+        .child("forwarded", ns::FORWARD)?
+        .child("message", ns::CLIENT)?;
+    Stanza::parse_stored(copied.to_xml().into()).ok()
 }
 
 fn only_chat_state(stanza: &Stanza) -> bool {
@@ -151,7 +212,7 @@ fn only_chat_state(stanza: &Stanza) -> bool {
     for child in stanza.children() {
         match child.ns.as_ref() {
             ns::CHAT_STATES => states += 1,
-            ns::HINTS | ns::STANZA_ID => {}
+            ns::HINTS | ns::STANZA_ID | ns::OCCUPANT_ID => {}
             _ if child.name == "thread" => {}
             _ => return false,
         }

@@ -71,6 +71,12 @@ impl Session {
 
     /// Sends a stanza, unless client state indication holds it back.
     pub(super) fn pass(&mut self, delivery: Delivery) {
+        if self.client_state.is_urgent(&delivery.stanza, &self.handle) {
+            for held in self.client_state.release() {
+                self.put(held);
+            }
+            return self.put(delivery);
+        }
         if !self.client_state.is_inactive() {
             return self.put(delivery);
         }
