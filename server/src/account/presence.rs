@@ -12,6 +12,7 @@ mod extensions;
 mod inbound;
 mod invited;
 mod last_activity;
+mod lost_requests;
 mod privacy;
 mod recent;
 mod records;

@@ -175,6 +175,52 @@ async fn a_subscription_request_that_another_home_cannot_store_is_returned() -> 
     Ok(())
 }
 
+/// Constraints stop a request and an approval between the two rosters, which is where a failing home leaves them.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn subscription_stanzas_that_a_failover_interrupts_are_completed() -> Result<()> {
+    let cluster = Cluster::start(3, "federation.return_seconds = 1")?;
+    block_in_place(|| cluster.stands_a_death())?;
+    let [mut sender, mut contact] = log_in_at_homes(&cluster, [0, 1]).await?;
+    let database = cluster.dsn.rsplit('/').next().context("no database")?;
+    let sql = |sql: &str| block_in_place(|| cluster.database.sql(database, sql));
+    let is = |kind: &'static str| move |node: &Node| node.attr("type") == Some(kind);
+    let (account, other) = (bare_jid(&sender), bare_jid(&contact));
+    let (user, _) = account.split_once('@').context("no localpart")?;
+    sender.manage(true, true).await?;
+    for client in [&mut sender, &mut contact] {
+        client.send(b"<presence/>").await?;
+        client.barrier().await?;
+    }
+    let request = |to: &str| format!("<presence type='subscribe' to='{to}'/>");
+    contact.send(request(&account).as_bytes()).await?;
+    sender.until(is("subscribe")).await?;
+    sql("ALTER TABLE pending_request ADD CONSTRAINT stop CHECK (false) NOT VALID")?;
+    sender.send(request(&other).as_bytes()).await?;
+    sender.until(is("error")).await?;
+    sql("ALTER TABLE pending_request DROP CONSTRAINT stop")?;
+    sender.barrier().await?;
+    cluster.members[0].kill();
+    until_cut(&mut sender).await?;
+    let (mut again, _) = resumed(&cluster.members[1], user, &sender).await?;
+    contact.until(is("subscribe")).await?;
+    // The new home cannot know whether the client got the contact's request.
+    again.until(is("subscribe")).await?;
+
+    sql(&format!(
+        "ALTER TABLE roster ADD CONSTRAINT stop CHECK (jid <> '{other}') NOT VALID"
+    ))?;
+    let approval = format!("<presence type='subscribed' to='{account}'/>");
+    contact.send(approval.as_bytes()).await?;
+    contact.until(is("error")).await?;
+    sql("ALTER TABLE roster DROP CONSTRAINT stop")?;
+    contact.send(approval.as_bytes()).await?;
+    let from = Some(contact.jid.as_str());
+    again
+        .until(|node| node.attr("from") == from)
+        .await
+        .map(drop)
+}
+
 /// Checks that `hidden` sends `viewer` no presence, and that its active list refuses the viewer's message.
 async fn stays_hidden(hidden: &mut Client, viewer: &mut Client, id: &str) -> Result<()> {
     let message =

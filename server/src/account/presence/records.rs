@@ -140,7 +140,8 @@ impl Presence {
                 .await;
                 slots = std::mem::take(&mut *this.records.unread.lock());
             }
-            let mut left = Vec::new();
+            let (mut left, taken, taken_at) =
+                (Vec::new(), slots.clone(), crate::clock::timestamp());
             while !slots.is_empty() {
                 let is_wanted = |name: &str| slots.contains(&this.sessions.peers.slot(name));
                 match this.left_records(is_wanted).await {
@@ -151,7 +152,11 @@ impl Presence {
             if !is_given {
                 this.records.readers.send_modify(|readers| *readers -= 1);
             }
+            let gone: Vec<String> = left.iter().map(|record| record.bare.clone()).collect();
             this.tell_of_left(left, due).await;
+            if !is_given {
+                this.repeat_requests(&taken, &gone, taken_at).await;
+            }
         }
     }
 

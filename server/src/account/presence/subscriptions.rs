@@ -175,12 +175,20 @@ impl Presence {
         let limits = roster_limits(config);
         let lock = self.rosters.lock(account).await;
         let done = self.rosters.outbound(account, &to, request, limits).await;
-        let (decision, pushed) = done.map_err(|e| e.to_error())?;
+        let (mut decision, pushed) = done.map_err(|e| e.to_error())?;
         self.requests_changed(&from, decision.kept);
         if let Some(pushed) = pushed {
             self.push_roster(&from, &pushed);
         }
         drop(lock);
+        // A client resends its approval if the server failed between the two rosters.
+        if request == Request::Subscribed
+            && !decision.route
+            && decision.next.state.from()
+            && matches!(self.awaits_approval(&to, &from).await, Ok(true))
+        {
+            (decision.route, decision.presence) = (true, Shown::Current);
+        }
         let mut effects = Effects::default();
         // Unavailable while the contact is still subscribed, current once it is (RFC 6121 §3.2.2, §3.1.5).
         if decision.presence == Shown::Unavailable {
