@@ -4,15 +4,19 @@
 use std::sync::Arc;
 
 use eider_storage::AccountId;
-use eider_xmpp::stanza::Stanza;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::stanza::{Kind, Stanza};
+use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::{After, Router, Step, read_first};
+use super::filters::refusal;
+use super::{After, Router, Step, answer, read_first};
 use crate::account::message::Message;
 use crate::account::writer::Writer;
+use crate::errors::unconfirmed;
 use crate::sessions::SessionHandle;
 use crate::sessions::resends::federation::Seen;
-use crate::sessions::resends::{Suspicion, Watch};
+use crate::sessions::resends::{Resends, Suspicion, Watch};
 use crate::sessions::resumable::Lineage;
 
 impl Router {
@@ -96,6 +100,35 @@ impl Router {
             .look(&stamped, (account, keeps), then)
     }
 
+    /// Waits for the decision of a filter or a restriction. A refusal is not sent for a duplicate of a stored message.
+    pub(super) fn refuse_unless_stored(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        decision: BoxFuture<'static, Result<(), StanzaError>>,
+    ) -> BoxFuture<'static, After> {
+        let (resends, writer) = (self.resends.clone(), self.writer.clone());
+        let (from, stanza) = (from.clone(), stanza.clone());
+        Box::pin(async move {
+            let Err(mut error) = decision.await else {
+                return After::Reroute;
+            };
+            from.resends.lock().forget_if_over(Instant::now());
+            let is_suspect = from.resends.lock().suspects(&stanza).is_some();
+            if is_suspect && stanza.kind() == Kind::Message {
+                if Box::pin(is_stored(&resends, &writer, &from, &stanza)).await {
+                    return After::Done;
+                }
+                // The original may be only in a room's archive, or at the recipient's home.
+                if error.condition == StanzaCondition::ResourceConstraint {
+                    error = unconfirmed();
+                }
+            }
+            answer(&from, refusal(&stanza, &error));
+            After::Done
+        })
+    }
+
     fn load_resends(&self, from: &Arc<SessionHandle>, stanza: &Stanza, why: Suspicion) -> Step {
         let (resends, writer, session) = (self.resends.clone(), self.writer.clone(), from.clone());
         read_first(from, stanza, move || {
@@ -112,6 +145,29 @@ impl Router {
                 Ok(())
             }
         })
+    }
+}
+
+/// Whether the account is known to have sent this message before.
+async fn is_stored(
+    resends: &Resends,
+    writer: &Writer,
+    from: &SessionHandle,
+    stanza: &Stanza,
+) -> bool {
+    let unread = match &*from.resends.lock() {
+        Watch::Suspect(suspicion) => Some(suspicion.as_ref().clone()),
+        Watch::No | Watch::Window(_) => None,
+    };
+    if let Some((account, why)) = from.account.zip(unread)
+        && writer.settled().await
+        && let Ok(window) = resends.load(account, why).await
+    {
+        *from.resends.lock() = window;
+    }
+    match (&mut *from.resends.lock(), stanza.to()) {
+        (Watch::Window(window), Some(to)) => window.recognises(&stanza.addressed(&from.full, to)),
+        _ => false,
     }
 }
 

@@ -17,7 +17,7 @@ use crate::destination::Destination;
 use crate::errors::separated;
 use crate::sessions::SessionHandle;
 
-fn refusal(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
+pub(super) fn refusal(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
     let reply = error_reply(stanza, error)?;
     if reply.kind() != Kind::Presence || !stanza.has("x", ns::MUC) {
         return Some(reply);
@@ -38,49 +38,31 @@ impl Router {
         let check = from
             .may_be_restricted()
             .then(|| self.restrictions(from, stanza));
-        let Some(check) = check.flatten() else {
-            return self.ask_hooks(from, stanza);
-        };
-        if self.refuse_separated(from, stanza) {
-            return Some(Box::pin(std::future::ready(After::Done)));
-        }
-        let (hooks, metrics) = (self.ask_hooks(from, stanza), self.metrics.clone());
-        let (from, stanza) = (from.clone(), stanza.clone());
-        Some(Box::pin(async move {
-            if let Err(error) = check.await {
-                metrics.stanza_error(&error);
-                answer(&from, refusal(&stanza, &error));
-                return After::Done;
-            }
-            match hooks {
-                Some(hooks) => hooks.await,
-                None => After::Reroute,
-            }
-        }))
-    }
-
-    fn ask_hooks(
-        &self,
-        from: &Arc<SessionHandle>,
-        stanza: &Stanza,
-    ) -> Option<BoxFuture<'static, After>> {
-        let hooks = &self.sessions.hooks;
-        if !hooks.filters_stanzas() {
+        let (check, hooks) = (check.flatten(), &self.sessions.hooks);
+        if check.is_none() && !hooks.filters_stanzas() {
             return None;
         }
-        let question = hooks.about_stanza(&from.full, stanza, from.peer())?;
+        let question = hooks.about_stanza(&from.full, stanza, from.peer());
+        if check.is_none() && question.is_none() {
+            return None;
+        }
         // The hook may belong to the host beyond the barrier.
         if self.refuse_separated(from, stanza) {
             return Some(Box::pin(std::future::ready(After::Done)));
         }
-        let (from, stanza) = (from.clone(), stanza.clone());
-        Some(Box::pin(async move {
-            let Err(error) = question.ask().await else {
-                return After::Reroute;
-            };
-            answer(&from, refusal(&stanza, &error));
-            After::Done
-        }))
+        let metrics = self.metrics.clone();
+        let decision = async move {
+            if let Some(check) = check {
+                check
+                    .await
+                    .inspect_err(|error| metrics.stanza_error(error))?;
+            }
+            match question {
+                Some(question) => question.ask().await,
+                None => Ok(()),
+            }
+        };
+        Some(self.refuse_unless_stored(from, stanza, Box::pin(decision)))
     }
 
     /// Whether the filters allow a stanza from a remote server or a component. If not, its sender has been answered.

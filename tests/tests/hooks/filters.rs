@@ -101,6 +101,33 @@ async fn a_hosts_filter_gets_neither_isolated_messages_nor_foreign_addresses() -
     Ok(())
 }
 
+#[tokio::test]
+async fn a_resend_of_a_stored_message_is_not_refused() -> Result<()> {
+    let mut hook = Webhook::start().await?;
+    let options = "filters = ['message']\non_failure = 'refuse'";
+    let server = start(&hook.section("gate", options)).await?;
+    let named = |id: &str| {
+        format!(
+            "<message type='chat' to='bert@localhost' id='{id}'><body>hi</body>\
+             <origin-id xmlns='urn:xmpp:sid:0' id='{id}'/></message>"
+        )
+    };
+    let mut anna = online(&server, "anna").await?;
+    anna.send(named("stored").as_bytes()).await?;
+    hook.call().await?.answer(200, ALLOW);
+    anna.barrier().await?;
+    drop(anna);
+    let mut anna = online(&server, "anna").await?;
+    for (id, answer) in [("stored", REFUSE), ("unknown", "{}")] {
+        anna.send(named(id).as_bytes()).await?;
+        hook.call().await?.answer(200, answer);
+    }
+    let error = message(&mut anna).await?;
+    ensure!(error.attr("id") == Some("unknown"), "{error}");
+    ensure!(error.to_string().contains("it may have arrived"), "{error}");
+    Ok(())
+}
+
 /// Registers carl in one of the ways, and returns whether that was refused with the filter's reason.
 async fn is_refused(server: &Server, way: &str, token: &str) -> Result<bool> {
     if way == "page" {
