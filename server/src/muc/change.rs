@@ -346,7 +346,12 @@ impl Room {
         }
         // Also beside the specific codes: many clients reload the room's features only on 104.
         let mut codes: Vec<u16> = vec![104];
-        if before.is_publicly_logged() != now.is_publicly_logged() && self.bounds.archives {
+        // A locked room has had no public log to disable, and clients show 171 as "messages are not stored".
+        let starts_private = !before.is_open && now.archived && !now.is_publicly_logged();
+        if before.is_publicly_logged() != now.is_publicly_logged()
+            && self.bounds.archives
+            && !starts_private
+        {
             codes.push(if now.is_publicly_logged() { 170 } else { 171 });
         }
         if before.shows_jids != now.shows_jids {
