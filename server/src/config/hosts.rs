@@ -136,6 +136,9 @@ section! {
         pub label: String = "conference".to_owned(),
         /// Who may create rooms. Administrators of the host always may.
         pub creators: RoomCreators = RoomCreators::Local,
+        /// Whether a new room admits nobody else until its creator has configured it (XEP-0045 §10.1). Set it to false for bots
+        /// and load generators that never configure their rooms.
+        pub lock_new: bool = true,
         /// The initial settings of new rooms. Owners can change them, and existing rooms are not affected.
         pub defaults: RoomDefaults = RoomDefaults::default(),
         /// Maximum occupants per room. Up to 50 admins and owners can join a full room.

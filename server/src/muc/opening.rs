@@ -300,7 +300,7 @@ impl Task {
         Some(error.by(self.jid.to_jid()))
     }
 
-    /// §10.1: makes the room, which is locked until its owner has configured it.
+    /// §10.1: creates the room. With `rooms.lock_new`, it is locked until its owner has configured it.
     async fn create(&mut self, ask: &Ask) -> Result<(), StanzaError> {
         if let Some(error) = self.reserved(ask) {
             return Err(error);
@@ -331,7 +331,9 @@ impl Task {
         let pace = &self.shared.pace;
         pace.lock().count(&ask.from.bare, 1, bounds.changes, now)?;
         let (rooms_max, config) = self.shared.with_host(service, |host| {
-            (host.rooms.per_account, initial_config(host))
+            let mut config = initial_config(host);
+            config.is_open = !host.rooms.lock_new;
+            (host.rooms.per_account, config)
         });
         let (owner, settings) = (ask.from.bare.as_str(), config.stored(None));
         let storage = self.shared.storage.clone();

@@ -12,11 +12,13 @@ use super::{
 use crate::admin::check;
 use crate::admin::operations::{Context, FrontEnd, Limit};
 use crate::admin::protocol::{Failure, FailureKind};
-use crate::cluster::peers::messages;
+use crate::cluster::peers::{FeatureLevel, messages};
 use crate::config::{Config, Host, HostOptions};
 use crate::tls::acme;
 use crate::xep::pep::token;
 
+/// The options that not every supported release knows, with the level that introduced each.
+const NEWER_OPTIONS: &[(&str, FeatureLevel)] = &[("rooms.lock_new", FeatureLevel::V0_2)];
 /// The maximum size of a host's stored options, as JSON.
 const OPTIONS_BYTES_MAX: usize = 128 * 1024;
 /// How often a change is tried while others change the list.
@@ -232,6 +234,7 @@ pub(super) async fn change(
         }
         let (row, version) = (edit(&before)?, token());
         let info = validate(&before, name, &row)?;
+        check_known_to_members(context, &row)?;
         let row = row
             .as_ref()
             .map(|(state, options)| (*state, options.as_str()));
@@ -242,6 +245,22 @@ pub(super) async fn change(
     }
     let what = "other commands are changing the hosts at the same time";
     Err(Failure::new(FailureKind::Failed, what).hint("try again"))
+}
+
+/// Refuses options that an older member does not know, because it would stop serving the host.
+fn check_known_to_members(context: &Context, row: &Row) -> Result<(), Failure> {
+    let (Some(live), Some((StoredHostState::Served, options))) = (&context.commands.live, row)
+    else {
+        return Ok(());
+    };
+    let options: HostOptions = serde_json::from_str(options).unwrap_or_default();
+    for &(key, level) in NEWER_OPTIONS {
+        if options.contains_key(key) && !live.accounts.sessions.peers.all_support(level) {
+            let what = format!("{key} can be set once all cluster members have been upgraded");
+            return Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"));
+        }
+    }
+    Ok(())
 }
 
 /// Checks the configuration that would result, and describes the host in it.
