@@ -1,11 +1,14 @@
 //! Detects messages that a client resends after a failed resumption, so that occupants do not see them twice. Only the sender
 //! gets the original reflection again, because its client is waiting for one.
 
-use eider_storage::{ArchiveFilter, Direction, PageRequest, Timestamp};
-use eider_xmpp::jid::Jid;
+use std::hash::BuildHasher as _;
+
+use eider_storage::{ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position};
+use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::stanza_id;
 use eider_xmpp::stanza::Stanza;
+use foldhash::fast::FixedState;
 
 use super::delivery;
 use super::presence::is_the_rooms;
@@ -13,83 +16,92 @@ use super::room::{Ask, Effects};
 use super::task::{Known, Task};
 use crate::clock;
 use crate::errors::unconfirmed;
-use crate::sessions::resends::is_again;
+use crate::sessions::resends::{Fingerprint, Sent};
 use crate::sessions::resumable::Resumable;
 
-/// Messages of an account in one room that are looked at, and bytes of them.
-const EARLIER_MAX: u32 = 100;
-const EARLIER_BYTES: u64 = 256 * 1024;
-/// Older ones are not looked at.
+/// The first page of a sender's earlier messages.
+const NEWEST: PageRequest = PageRequest {
+    direction: Direction::Backward,
+    anchor: None,
+    limit: 1_000,
+    bytes_max: 2 << 20,
+    count_max: 0,
+};
+/// Maximum pages that are read for one sender. The room waits meanwhile.
+const PAGES_MAX: usize = 10;
+/// Older messages are not compared.
 const EARLIER_SECONDS: u64 = 7_200;
-/// Clients that are remembered with what they have said before.
+/// Maximum clients whose earlier messages a room remembers, and the maximum of all their messages together.
 const CLIENTS_MAX: usize = 1_000;
+const REMEMBERED_MAX: usize = 200_000;
 
-/// A message that somebody has said.
+/// The digests by which an archived message is recognised.
 pub struct Earlier {
-    at: Timestamp,
-    /// Its id and origin-id.
-    names: Names,
-    /// As it came from its client.
-    sent: Stanza,
-    /// As everybody got it.
-    told: Stanza,
+    position: Position,
+    sent: Sent,
+    /// For a retracted message, the hash of its origin-id, because nothing else is left to compare.
+    retracted: Option<u64>,
 }
 
-type Names = [Option<String>; 2];
-
-fn names(stanza: &Stanza) -> Names {
-    [stanza.id().map(Into::into), stanza_id::origin_id(stanza)]
+impl Earlier {
+    fn of(row: &ArchivedRow, room: &BareJid, failed: &[Resumable]) -> Option<Earlier> {
+        let resource = row.peer_resource.as_deref().unwrap_or_default();
+        let from = Jid::parse(&format!("{}/{resource}", row.peer)).ok()?;
+        let stored = Stanza::parse_stored(row.bytes.clone()).ok()?;
+        let sent = stored.rewrite().strip(&is_the_rooms);
+        let sent = sent.from(from).to(room.to_jid()).build();
+        let is_retracted = stored.has("retracted", ns::RETRACTION);
+        Some(Earlier {
+            position: row.pos,
+            sent: Sent::stanza(&sent, row.at, failed)?,
+            retracted: is_retracted.then(|| origin_hash(&stored)).flatten(),
+        })
+    }
 }
 
-/// A client, and since when it may say something again: somebody of another server stays who it is, however often its stream
-/// breaks.
+fn origin_hash(stanza: &Stanza) -> Option<u64> {
+    stanza_id::origin_id(stanza).map(|id| FixedState::default().hash_one(id))
+}
+
+/// A client and the session that it failed to resume. A federated user keeps its key however often its stream breaks.
 pub type Sayer = (u64, Option<Resumable>);
 
-/// Of a message.
+/// The key under which the earlier messages of a stanza's sender are remembered.
 pub fn sayer(ask: &Ask, failed: &[Resumable]) -> Sayer {
     (ask.from.key, failed.first().copied())
 }
 
 impl Task {
-    /// What everybody got when this was said first, where its sender has said it before. Each is recognised once.
+    /// The archive position of the original, if this message is a duplicate. Each original is recognised once.
     pub(super) async fn said_before(
         &mut self,
         ask: &Ask,
         failed: &[Resumable],
-    ) -> Result<Option<Stanza>, eider_storage::Error> {
+    ) -> Result<Option<Position>, Error> {
         let session = sayer(ask, failed);
         if !self.earlier.contains_key(&session) {
-            let earlier = self.read_earlier(ask).await?;
-            if self.earlier.len() == CLIENTS_MAX {
+            let earlier = self.read_earlier(ask, failed).await?;
+            let remembered: usize = self.earlier.values().map(Vec::len).sum();
+            if self.earlier.len() == CLIENTS_MAX || remembered + earlier.len() > REMEMBERED_MAX {
                 self.earlier.clear();
             }
             self.earlier.insert(session, earlier);
         }
         let earlier = self.earlier.entry(session).or_default();
-        let names = names(&ask.stanza);
-        let origin = &names[1];
-        // Most are new, and to compare payloads takes long.
-        let is_named_alike = |one: &Earlier| {
-            names
-                .iter()
-                .zip(&one.names)
-                .any(|(new, old)| new.is_some() && new == old)
-        };
-        // Of what was taken back since then only its name is left.
-        let is_retracted = |one: &Earlier| {
-            one.told.has("retracted", ns::RETRACTION)
-                && origin.is_some()
-                && stanza_id::origin_id(&one.told) == *origin
-        };
-        let is_it =
-            |one: &Earlier| is_again(&ask.stanza, &one.sent, one.at, failed) || is_retracted(one);
-        let found = earlier
-            .iter()
-            .position(|one| is_named_alike(one) && is_it(one));
-        Ok(found.map(|at| earlier.swap_remove(at).told))
+        if earlier.is_empty() {
+            return Ok(None);
+        }
+        let (new, origin) = (
+            Fingerprint::new(&ask.stanza, failed),
+            origin_hash(&ask.stanza),
+        );
+        let is_original =
+            |one: &Earlier| new.is(&one.sent) || (origin.is_some() && one.retracted == origin);
+        let found = earlier.iter().position(is_original);
+        Ok(found.map(|at| earlier.swap_remove(at).position))
     }
 
-    async fn read_earlier(&self, ask: &Ask) -> Result<Vec<Earlier>, eider_storage::Error> {
+    async fn read_earlier(&self, ask: &Ask, failed: &[Resumable]) -> Result<Vec<Earlier>, Error> {
         let Known::Room(room) = &self.known else {
             return Ok(Vec::new());
         };
@@ -98,51 +110,47 @@ impl Task {
             start: Some(clock::timestamp().minus_seconds(EARLIER_SECONDS)),
             ..ArchiveFilter::default()
         };
-        let newest = PageRequest {
-            direction: Direction::Backward,
-            anchor: None,
-            limit: EARLIER_MAX,
-            bytes_max: EARLIER_BYTES,
-            count_max: 0,
-        };
-        let storage = &self.shared.storage;
-        let page = storage.archive_query(room.id(), &own, &newest).await?;
-        let earlier = page.rows.iter().filter_map(|row| {
-            let resource = row.peer_resource.as_deref().unwrap_or_default();
-            let from = Jid::parse(&format!("{}/{resource}", row.peer)).ok()?;
-            let stored = Stanza::parse_stored(row.bytes.clone()).ok()?;
-            let sent = stored.rewrite().strip(&is_the_rooms);
-            let (sent, told) = (
-                sent.from(from).to(self.jid.to_jid()).build(),
-                room.told_later(row)?,
-            );
-            let [id, origin] = names(&sent);
-            Some(Earlier {
-                at: row.at,
-                names: [id, origin.or_else(|| stanza_id::origin_id(&told))],
-                sent,
-                told,
-            })
-        });
-        Ok(earlier.collect())
+        let (storage, mut request, mut earlier) = (&self.shared.storage, NEWEST, Vec::new());
+        for _ in 0..PAGES_MAX {
+            let page = storage.archive_query(room.id(), &own, &request).await?;
+            let rows = page.rows.iter();
+            earlier.extend(rows.filter_map(|row| Earlier::of(row, &self.jid, failed)));
+            request.anchor = page.rows.first().map(|row| row.pos);
+            if page.complete || request.anchor.is_none() {
+                break;
+            }
+        }
+        Ok(earlier)
     }
 
-    /// Answers who said something again, or does not know whether it was.
-    pub(super) fn repeat(
+    /// Answers the sender of a duplicate, or of a message that could not be compared.
+    pub(super) async fn repeat(
         &self,
         ask: &Ask,
-        first: Result<Option<Stanza>, eider_storage::Error>,
+        first: Result<Option<Position>, Error>,
     ) -> Effects {
         let mut out = Effects::default();
-        match first {
-            Ok(first) => {
-                self.shared.metrics.resends_recognised.inc();
-                // Who has come back hears it in its place.
-                if let Some(told) = first.filter(|_| !self.is_back(&ask.from)) {
-                    delivery::answer(&ask.from, told);
-                }
-            }
-            Err(_) => out.refuse(ask, &unconfirmed()),
+        let (Ok(Some(position)), Known::Room(room)) = (first, &self.known) else {
+            out.refuse(ask, &unconfirmed());
+            return out;
+        };
+        self.shared.metrics.resends_recognised.inc();
+        // A session that has rejoined gets the original in its place among the other messages.
+        if self.is_back(&ask.from) {
+            return out;
+        }
+        let original = ArchiveFilter {
+            ids: Some(vec![position]),
+            ..ArchiveFilter::default()
+        };
+        let storage = &self.shared.storage;
+        let page = storage.archive_query(room.id(), &original, &NEWEST).await;
+        match page
+            .ok()
+            .and_then(|page| room.told_later(page.rows.first()?))
+        {
+            Some(told) => _ = delivery::answer(&ask.from, told),
+            None => out.refuse(ask, &unconfirmed()),
         }
         out
     }

@@ -302,9 +302,9 @@ impl Task {
         }
     }
 
-    pub(super) async fn work(&mut self, job: Job) {
+    pub(super) async fn work(&mut self, Job { what, done }: Job) {
         if matches!(self.known, Known::Unread(_)) {
-            let leaver = match &job.what {
+            let leaver = match &what {
                 What::Event(Event::Received(ask, _)) if delivery::is_farewell(&ask.stanza) => {
                     Some(ask.from.key)
                 }
@@ -312,12 +312,11 @@ impl Task {
             };
             match self.load(leaver).await {
                 Ok(news) => self.carry_all(news, &mut None).await,
-                Err(error) => return self.refuse_waiting(vec![job], &error).await,
+                Err(error) => return self.refuse_waiting(vec![Job { what, done }], &error).await,
             }
         }
         let news = self.reconfigure();
         self.carry_all(news, &mut None).await;
-        let Job { what, done } = job;
         let is_talk = self.overlaps(&what) || matches!(what, What::Event(Event::Committed(..)));
         if let Some(refusal) = self.refuse_banned(&what) {
             return self.carry_out(refusal, done).await;
@@ -326,7 +325,10 @@ impl Task {
             What::Event(event) => event,
             What::MaybeResent(ask, own, failed) => match self.said_before(&ask, &failed).await {
                 Ok(None) => Event::Received(ask, own),
-                known => return self.carry_out(self.repeat(&ask, known), done).await,
+                known => {
+                    let out = self.repeat(&ask, known).await;
+                    return self.carry_out(out, done).await;
+                }
             },
             What::RetractPage(order) => {
                 Box::pin(self.retract_page(*order)).await;
@@ -338,14 +340,11 @@ impl Task {
                 return self.carry_out(out, done).await;
             }
         };
-        if let Event::Received(ask, _) = &event
-            && ask.stanza.kind() == Kind::Presence
-            && ask.stanza.has("x", ns::MUC)
-        {
-            delivery::note_blocks(&self.shared.facts, &ask.from).await;
-        }
         let client = match &event {
             Event::Received(ask, _) if ask.stanza.kind() == Kind::Presence => {
+                if ask.stanza.has("x", ns::MUC) {
+                    delivery::note_blocks(&self.shared.facts, &ask.from).await;
+                }
                 Some(ask.from.clone())
             }
             _ => None,

@@ -22,10 +22,10 @@ use parking_lot::Mutex;
 use smallvec::SmallVec;
 use tokio::time::Instant;
 
-pub use self::fingerprint::{arrival_key, resend_key};
+pub use self::fingerprint::{Fingerprint, Sent, arrival_key, resend_key};
 
 use self::federation::FederatedResends;
-use self::fingerprint::{Fingerprint, Key, Sent, is_comparable};
+use self::fingerprint::{Key, is_comparable};
 use crate::metrics::Metrics;
 use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
 
@@ -116,12 +116,6 @@ impl Watch {
             *self = Watch::No;
         }
     }
-}
-
-/// Whether a message is the one that was sent `at` that time, both with both addresses.
-pub fn is_again(stanza: &Stanza, sent: &Stanza, at: Timestamp, failed: &[Resumable]) -> bool {
-    let sent = Sent::stanza(sent, at, failed);
-    sent.is_some_and(|sent| Fingerprint::new(stanza, failed).is(&sent))
 }
 
 /// Why a session's messages are compared, and how long.
