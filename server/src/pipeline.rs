@@ -109,6 +109,7 @@ impl Pipeline {
         };
         let stanza = match self
             .check_sender_list(&outgoing)
+            .and_then(|()| self.check_invitees(&outgoing, stanza))
             .and_then(|()| outgoing.stages(stanza))
         {
             Ok(stanza) => stanza,
@@ -274,7 +275,7 @@ impl Pipeline {
         let known = recipient;
         let recipient = known.as_deref();
         if let Some(facts) = recipient {
-            if facts.excludes(out.from) || self.refuses(host, out, facts) {
+            if self.refuses(host, out, facts, &stanza) {
                 return refuse(&stanza, StanzaCondition::ServiceUnavailable);
             }
             self.facts.correspondents.note(facts, out.from, &stanza);

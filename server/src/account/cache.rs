@@ -7,7 +7,7 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use eider_storage::{
@@ -215,7 +215,8 @@ impl CachedAccount {
         Some(preferences.default)
     }
 
-    fn has_policy(&self) -> bool {
+    /// Whether the account has a contact policy.
+    pub fn has_policy(&self) -> bool {
         !matches!(self.status.contact_policy, ContactPolicy::Everyone)
     }
 
@@ -265,6 +266,7 @@ pub struct AccountCache {
     storage: Arc<dyn Storage>,
     config: ConfigWatch,
     cache: Cache<BareJid, Known>,
+    version: AtomicU64,
     peers: Peers,
     /// The accounts that may have push registrations, whether they are cached or not.
     pub registered: Registered,
@@ -282,6 +284,7 @@ impl AccountCache {
             storage,
             config,
             cache: Cache::new(entries),
+            version: AtomicU64::new(0),
             peers,
             registered: Registered::default(),
             correspondents: Correspondents::new(entries),
@@ -297,6 +300,11 @@ impl AccountCache {
     /// The database that accounts are loaded from.
     pub fn storage(&self) -> &dyn Storage {
         &*self.storage
+    }
+
+    /// A number that changes whenever an account does.
+    pub fn version(&self) -> u64 {
+        self.version.load(Ordering::Acquire)
     }
 
     /// Looks an account up in memory only. `None` if it is not cached.
@@ -393,6 +401,7 @@ impl AccountCache {
     /// Invalidates an account on this member only, for example because another member reported a change.
     pub fn forget_locally(&self, account: &str) {
         self.cache.remove(account);
+        self.version.fetch_add(1, Ordering::Release);
         self.registered.add(account);
     }
 

@@ -1,6 +1,6 @@
 //! XEP-0045 §5.2: a room's affiliations (owners, admins, members and outcasts), and the rules for changing them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use eider_storage::RoomAffiliation;
@@ -77,6 +77,8 @@ pub struct Affiliations {
     by_jid: BTreeMap<String, Entry>,
     /// Whose a nick is, by what nicks are compared by.
     by_nick: BTreeMap<String, String>,
+    /// An index, so that a join need not search all members for the owners.
+    pub(super) owners: BTreeSet<String>,
 }
 
 impl Affiliations {
@@ -98,6 +100,11 @@ impl Affiliations {
         }
         if let Some(key) = nick_of(&entry) {
             self.by_nick.insert(key, new.jid.clone());
+        }
+        if entry.affiliation == Affiliation::Owner {
+            self.owners.insert(new.jid.clone());
+        } else {
+            self.owners.remove(&new.jid);
         }
         if entry.pending || entry.affiliation != Affiliation::None || !entry.hats.is_empty() {
             self.by_jid.insert(new.jid.clone(), entry);

@@ -11,6 +11,7 @@ use eider_xmpp::stanza::{Fragment, Kind, Stanza};
 use smallvec::SmallVec;
 
 use super::affiliation::Entry;
+use super::blocking::Party;
 use super::change::{Change, Lasting, Ranks};
 use super::nick;
 use super::refuse;
@@ -35,6 +36,7 @@ impl Room {
             copies: SmallVec::new(),
             by: None,
             own: None,
+            parties: None,
         }
     }
 
@@ -101,6 +103,7 @@ impl Room {
                 self.notification(invite.jid.clone(), ask.stanza.id().as_deref(), &x.into());
             ranks.then.push(Effect::Post(Box::new(Notification {
                 by: Some(ask.clone()),
+                parties: Some(self.parties_by_jid(ask, invite.jid.clone())),
                 ..invitation
             })));
         }
@@ -148,7 +151,14 @@ impl Room {
             None => return Ok(()),
         };
         let x = declined.to_element("decline", ask.from.bare.as_str(), None);
-        let answer = self.notification(to, ask.stanza.id().as_deref(), &x.into());
+        let mut answer = self.notification(to.clone(), ask.stanza.id().as_deref(), &x.into());
+        let mut parties = match occupant {
+            Some(occupant) => self.parties_by_nick(ask, occupant, to),
+            None => self.parties_by_jid(ask, to),
+        };
+        // The reply shows its sender's real JID.
+        parties.sender = Party::named(ask.from.full.clone());
+        answer.parties = Some(parties);
         out.0.push(Effect::Post(Box::new(answer)));
         Ok(())
     }
@@ -193,6 +203,9 @@ impl Room {
             };
             user::x(Some(&item), &[101], None)
         };
-        Some(self.notification(account.to_jid(), None, &x))
+        Some(Notification {
+            parties: Some(self.parties_by_jid(by, account.to_jid())),
+            ..self.notification(account.to_jid(), None, &x)
+        })
     }
 }

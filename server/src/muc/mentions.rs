@@ -113,7 +113,10 @@ impl WhoWasAway for Notices {
         let notice = mentions::fragment(&said, missed.at.0);
         let recipients = accounts.iter();
         recipients
-            .map(|account| missed.room.notification(account.to_jid(), None, &notice))
+            .map(|account| Notification {
+                parties: missed.room.parties_of_mention(missed.message, account),
+                ..missed.room.notification(account.to_jid(), None, &notice)
+            })
             .collect()
     }
 }

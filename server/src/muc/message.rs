@@ -47,7 +47,7 @@ impl Whispered {
         self.0.push_back(Whispered::name(client, message));
     }
 
-    fn has(&self, client: u64, error: &Stanza) -> bool {
+    pub(super) fn has(&self, client: u64, error: &Stanza) -> bool {
         self.0.contains(&Whispered::name(client, error))
     }
 }
@@ -211,6 +211,7 @@ impl Room {
             copies: clients,
             by: Some(ask.clone()),
             own,
+            parties: Some(self.parties_by_nick(ask, target, first.full.clone())),
         };
         out.0.push(Effect::Post(Box::new(notification)));
         Ok(())

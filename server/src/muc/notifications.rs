@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use eider_storage::{ArchiveFilter, Direction, PageRequest};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::payload::{hints, stanza_id};
 use eider_xmpp::stanza::{Child, Stanza, error_reply};
 use futures_util::future::join_all;
@@ -81,19 +82,34 @@ async fn carry(shared: Arc<Shared>, mut posts: mpsc::UnboundedReceiver<Post>) {
     }
 }
 
-/// Posts a message; who asked for it is told where nobody gets it.
-async fn post(shared: &Shared, notification: Notification) {
-    let posted = shared
-        .post
-        .send(&notification.stanza, &notification.to)
-        .await;
-    let Err(error) = posted else {
-        if let Some(first) = notification.copies.first() {
-            let copy = copy_for(shared, first, &notification.stanza).await;
-            for client in &notification.copies {
-                let _ = delivery::send(client, copy.clone());
-            }
+/// Delivers a message to its recipient, unless a policy or a list stops it.
+async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), StanzaError> {
+    if let Some(parties) = &notification.parties
+        && !shared.is_accepted(parties, Traffic::Message).await?
+    {
+        // An error would show which anonymous occupant blocks the sender.
+        if parties.recipient.is_anonymous {
+            return Ok(());
         }
+        return Err(StanzaError::new(StanzaCondition::ServiceUnavailable));
+    }
+    let Notification {
+        stanza, to, copies, ..
+    } = notification;
+    shared.post.send(stanza, to).await?;
+    if let Some(first) = copies.first() {
+        let copy = copy_for(shared, first, stanza).await;
+        for client in copies {
+            let _ = delivery::send(client, copy.clone());
+        }
+    }
+    Ok(())
+}
+
+/// Delivers a message, and then stores the sender's copy or sends the sender an error.
+async fn post(shared: &Shared, notification: Notification) {
+    let posted = deliver(shared, &notification).await;
+    let Err(error) = posted else {
         let kept = notification
             .own
             .filter(|own| !own.rows.is_empty() || own.carbons.sent);

@@ -209,12 +209,25 @@ pub struct Occupants {
     /// The keys of those that are [notable](Occupant::is_notable). With this index, a join need not visit every occupant.
     notable: BTreeSet<String>,
     version: u64,
+    /// Whether users of different domains have joined since the room was last empty.
+    is_mixed: bool,
 }
 
 impl Occupants {
     /// A number that changes whenever an occupant joins or leaves.
     pub fn version(&self) -> u64 {
         self.version
+    }
+
+    /// Whether the occupants may have different domains.
+    pub fn is_mixed(&self) -> bool {
+        self.is_mixed
+    }
+
+    /// Whether an occupant may have another domain than this one.
+    pub fn may_differ_from(&self, domain: &str) -> bool {
+        let first = self.by_nick.values().next();
+        first.is_some_and(|first| self.is_mixed || first.account.domain() != domain)
     }
 
     /// How many nicks.
@@ -319,6 +332,7 @@ impl Occupants {
         }
         self.version += 1;
         let occupant = Box::new(new(client));
+        self.is_mixed = self.may_differ_from(occupant.account.domain());
         if occupant.is_notable(config) {
             self.notable.insert(key.to_owned());
         }

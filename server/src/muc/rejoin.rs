@@ -48,6 +48,7 @@ impl Room {
         }
         let nick = address.resource().unwrap_or_default();
         let key = nick::key(nick).unwrap_or_default();
+        self.policies_checked = None;
         let was = self.occupants.replace(&key, session);
         if was.is_none()
             && !(may_be_unknown && self.admit_unknown(session, address, &key, &mut out))

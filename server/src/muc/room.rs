@@ -18,8 +18,10 @@ use eider_xmpp::payload::muc::{Affiliation, Role};
 use eider_xmpp::payload::{hints, occupant_id, stanza_id};
 use eider_xmpp::stanza::{Fragment, Kind, Stanza, error_reply, iq_result};
 use smallvec::SmallVec;
+use tokio::time::Instant;
 
 use super::affiliation::Affiliations;
+use super::blocking::Parties;
 use super::change::{Change, Lasting};
 use super::config::RoomConfig;
 use super::granted_roles::Granted;
@@ -95,6 +97,8 @@ pub struct Notification {
     pub by: Option<Ask>,
     /// The copy for the sender's own archive and carbons, used if the delivery succeeds.
     pub own: Option<Box<Message>>,
+    /// The people whose policies and lists apply, unless the message comes from the room alone.
+    pub parties: Option<Parties>,
 }
 
 /// An action that the room's task carries out. Effects are carried out in order.
@@ -253,6 +257,8 @@ pub struct Room {
     pub(super) whispered: Whispered,
     /// When the cached presences were last dropped.
     rested_at: Timestamp,
+    /// The account cache's version and the time when the occupants' contact policies were last checked.
+    pub(super) policies_checked: Option<(u64, Instant)>,
     pub(super) pace: Pace,
     pub(super) bounds: Bounds,
     pub(super) ids: Arc<Ids>,
@@ -291,6 +297,7 @@ impl Room {
             passed: Passed::default(),
             whispered: Whispered::default(),
             rested_at: Timestamp::default(),
+            policies_checked: None,
             pace: Pace::default(),
             bounds,
             ids,

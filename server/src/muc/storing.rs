@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use super::change::{Change, Lasting};
 use super::config::RoomConfig;
 use super::moderation::Burial;
-use super::room::{Effects, Event};
+use super::room::{Effects, Event, Room};
 use super::task::{Committing, Known, Task};
 use crate::account::message::{Message, Row};
 use crate::account::writer::{SERVICE_WEIGHT, Stored};
@@ -101,13 +101,24 @@ impl Task {
         self.apply(Event::Committed(stanza, 0))
     }
 
+    /// Checks a user's change against state that the room does not have.
+    async fn check_change(&self, room: &Room, lasting: &Lasting) -> Result<(), StanzaError> {
+        if let Lasting::Config(config, _) = lasting {
+            check_upgraded(&room.config, config, &self.shared.sessions.peers)?;
+        }
+        if let Lasting::Ranks(ranks) | Lasting::Config(_, ranks) = lasting {
+            self.shared.check_new_members(room, ranks).await?;
+        }
+        Ok(())
+    }
+
     /// Stores a change and then applies it. If the outcome of the write is unknown, the room is reloaded.
     pub(super) async fn store(&mut self, change: &Change, lasting: Box<Lasting>) -> Effects {
         let Known::Room(room) = &self.known else {
             return Effects::default();
         };
-        if let (Lasting::Config(config, _), Some(by)) = (&*lasting, lasting.by())
-            && let Err(error) = check_upgraded(&room.config, config, &self.shared.sessions.peers)
+        if let Some(by) = lasting.by()
+            && let Err(error) = Box::pin(self.check_change(room, &lasting)).await
         {
             let mut out = Effects::default();
             out.refuse(by, &error);

@@ -340,6 +340,9 @@ impl Task {
                 return self.carry_out(out, done).await;
             }
         };
+        if let Some(refusal) = self.screen(&event).await {
+            return self.carry_out(refusal, done).await;
+        }
         let client = match &event {
             Event::Received(ask, _) if ask.stanza.kind() == Kind::Presence => {
                 if ask.stanza.has("x", ns::MUC) {

@@ -415,6 +415,10 @@ impl Presence {
                 let kept = requests.into_iter().map(|request| request.stanza);
                 let kept = kept.filter_map(|bytes| Stanza::parse_stored(bytes).ok());
                 for stanza in kept {
+                    // The request may be older than the block or the contact policy.
+                    if stanza.from().is_some_and(|from| facts.blocks(from)) {
+                        continue;
+                    }
                     show(to, stanza);
                     to.mailbox.taken().await;
                 }
