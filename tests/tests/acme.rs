@@ -309,8 +309,11 @@ async fn plain_port_sends_to_https(server: &Server) -> Result<()> {
         anyhow::Ok(answer.to_lowercase())
     };
     let moved = ask(HOST, "/chat?a=b").await?;
+    let web = &config["listeners"]["web"][0]["port"];
     ensure!(
-        moved.contains("location: https://eider.example/chat?a=b\r\n"),
+        moved.contains(&format!(
+            "location: https://eider.example:{web}/chat?a=b\r\n"
+        )),
         "{moved}"
     );
     let strange = ask("other.example", "/").await?;

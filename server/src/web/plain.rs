@@ -87,10 +87,7 @@ async fn to_https(State(config): State<ConfigWatch>, headers: HeaderMap, address
     let mut hosts = config.hosts.iter();
     let host = hosts.find(|host| acme::names_of(&config, &host.name).contains(&asked));
     let path = address.path_and_query().map_or("/", |path| path.as_str());
-    let target = match config.public_name {
-        Some(_) => config.web_authority(&asked),
-        None => asked,
-    };
+    let target = config.web_authority(&asked);
     match host {
         Some(_) => Redirect::permanent(&format!("https://{target}{path}")).into_response(),
         None => StatusCode::NOT_FOUND.into_response(),
