@@ -2,7 +2,8 @@
 //!
 //! A client's presence carries a hash of its features. The first client that presents a hash is queried, and its answer is
 //! verified and cached for everyone. Other clients with that hash wait for the answer. If an answer does not match its hash or
-//! cannot be verified, it is used only for the client that gave it.
+//! cannot be verified, it is used only for the client that gave it. If the queried client goes offline or loses its connection,
+//! the next one is queried.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Weak};
@@ -16,6 +17,7 @@ use eider_xmpp::payload::disco::Info;
 use eider_xmpp::stanza::{IqType, Stanza};
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
+use tokio::time::Instant;
 
 use crate::metrics::Metrics;
 use crate::sessions::SessionHandle;
@@ -29,6 +31,8 @@ const MAX_QUESTIONS: usize = 10_000;
 const MAX_WAITING: usize = 100_000;
 /// A client that does not answer in this time is passed over.
 const ANSWER_TIME: Duration = Duration::from_secs(30);
+/// How often a query that others wait for checks whether its client can still answer.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// What a presence told about the client's interests.
 #[derive(Debug, PartialEq, Eq)]
@@ -46,8 +50,15 @@ struct Questions {
     /// By id.
     asked: HashMap<u64, Question>,
     /// By what was shown: everyone else who shows it.
-    waiting: HashMap<String, VecDeque<Weak<SessionHandle>>>,
+    waiting: HashMap<String, Line>,
     waiting_count: usize,
+}
+
+/// The sessions that wait for the answer to one query.
+struct Line {
+    /// The id of the query.
+    id: u64,
+    sessions: VecDeque<Weak<SessionHandle>>,
 }
 
 struct Question {
@@ -103,18 +114,21 @@ impl Capabilities {
         };
         let mut questions = self.questions.lock();
         let full = questions.waiting_count >= MAX_WAITING;
-        if let Some(waiting) = questions.waiting.get_mut(&key) {
+        if let Some(line) = questions.waiting.get_mut(&key) {
+            let (id, waiting) = (line.id, &mut line.sessions);
             let same = |other: &Weak<SessionHandle>| other.as_ptr() == Arc::as_ptr(session);
             // A client that shows it again and again stands in line once.
             if !full && waiting.back().is_none_or(|last| !same(last)) {
                 waiting.push_back(Arc::downgrade(session));
                 questions.waiting_count += 1;
             }
+            if can_answer(session, &caps) {
+                self.pass_over_absent(&mut questions, id);
+            }
             return;
         }
         if questions.asked.len() < MAX_QUESTIONS && !full {
-            questions.waiting.insert(key.clone(), VecDeque::new());
-            self.ask(&mut questions, session, caps, key);
+            self.ask(&mut questions, session, caps, key, VecDeque::new());
         }
     }
 
@@ -125,9 +139,11 @@ impl Capabilities {
         session: &Arc<SessionHandle>,
         caps: Caps,
         key: String,
+        sessions: VecDeque<Weak<SessionHandle>>,
     ) {
         questions.last_id += 1;
         let id = questions.last_id;
+        questions.waiting.insert(key.clone(), Line { id, sessions });
         let query = Element::new("query", ns::DISCO_INFO).with_attr("node", caps.disco_node());
         let iq = Element::new("iq", ns::CLIENT)
             .with_attr("type", "get")
@@ -146,7 +162,13 @@ impl Capabilities {
             .push(Delivery::copy(Stanza::from_element(&iq)));
         let this = Arc::downgrade(self);
         tokio::spawn(async move {
-            tokio::time::sleep(ANSWER_TIME).await;
+            let deadline = Instant::now() + ANSWER_TIME;
+            while Instant::now() < deadline {
+                tokio::time::sleep(CHECK_INTERVAL).await;
+                if !this.upgrade().is_some_and(|this| this.keeps_waiting(id)) {
+                    return;
+                }
+            }
             if let Some(this) = this.upgrade() {
                 let unanswered = this.questions.lock().asked.remove(&id);
                 if let Some(question) = unanswered {
@@ -156,17 +178,48 @@ impl Capabilities {
         });
     }
 
+    /// Checks on the client of a query. Returns whether its answer is still expected.
+    fn keeps_waiting(self: &Arc<Self>, id: u64) -> bool {
+        let mut questions = self.questions.lock();
+        self.pass_over_absent(&mut questions, id);
+        questions.asked.contains_key(&id)
+    }
+
+    /// If the queried client cannot answer and a waiting one can, they swap places. The first may yet resume its session.
+    fn pass_over_absent(self: &Arc<Self>, questions: &mut Questions, id: u64) -> Option<()> {
+        let question = questions.asked.get(&id)?;
+        let waiting = &mut questions.waiting.get_mut(&question.key)?.sessions;
+        let able =
+            |one: &Weak<SessionHandle>| one.upgrade().filter(|one| can_answer(one, &question.caps));
+        if waiting.is_empty() || able(&question.session).is_some() {
+            return None;
+        }
+        let (at, next) =
+            (waiting.iter().enumerate()).find_map(|(at, one)| Some((at, able(one)?)))?;
+        let question = questions.asked.remove(&id)?;
+        waiting[at] = question.session;
+        let waiting = std::mem::take(waiting);
+        self.ask(questions, &next, question.caps, question.key, waiting);
+        Some(())
+    }
+
     /// The one who was asked did not tell: the next who shows the same is asked.
     fn ask_another(self: &Arc<Self>, question: Question) {
         let mut questions = self.questions.lock();
-        let Some(mut waiting) = questions.waiting.remove(&question.key) else {
+        let Some(line) = questions.waiting.remove(&question.key) else {
             return;
         };
+        let mut waiting = line.sessions;
         while let Some(next) = waiting.pop_front() {
             questions.waiting_count -= 1;
             if let Some(session) = next.upgrade().filter(|next| shows(next, &question.caps)) {
-                questions.waiting.insert(question.key.clone(), waiting);
-                return self.ask(&mut questions, &session, question.caps, question.key);
+                return self.ask(
+                    &mut questions,
+                    &session,
+                    question.caps,
+                    question.key,
+                    waiting,
+                );
             }
         }
     }
@@ -225,7 +278,8 @@ impl Capabilities {
 
     fn no_longer_waiting(&self, key: &str) -> Vec<Arc<SessionHandle>> {
         let mut questions = self.questions.lock();
-        let waiting = questions.waiting.remove(key).unwrap_or_default();
+        let line = questions.waiting.remove(key);
+        let waiting = line.map(|line| line.sessions).unwrap_or_default();
         questions.waiting_count -= waiting.len();
         waiting.iter().filter_map(Weak::upgrade).collect()
     }
@@ -247,6 +301,10 @@ fn asker(session: &SessionHandle) -> Jid {
 fn shows(session: &SessionHandle, caps: &Caps) -> bool {
     let shown = session.presence().and_then(|presence| Caps::of(&presence));
     shown.is_some_and(|shown| key(&shown) == key(caps))
+}
+
+fn can_answer(session: &SessionHandle, caps: &Caps) -> bool {
+    session.has_stream() && !session.ended().is_cancelled() && shows(session, caps)
 }
 
 fn learn(session: &SessionHandle, interests: &Arc<Interests>, came_online: bool) -> Learned {
