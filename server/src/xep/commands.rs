@@ -17,6 +17,7 @@ use eider_xmpp::payload::data_forms::{Form, FormKind};
 use eider_xmpp::payload::disco::{Identity, Info, Item};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
 
 pub use administration::SPEC as ADMINISTRATION_SPEC;
 
@@ -87,6 +88,8 @@ struct Execution {
     service: BareJid,
     node: String,
     since: Instant,
+    /// Cancelled when the requester's session ends. The execution must not count against the next one with that resource.
+    ended: CancellationToken,
 }
 
 /// All commands, and executions that wait for their form.
@@ -218,7 +221,9 @@ impl Commands {
     ) -> Result<(), StanzaError> {
         let mut executions = self.executions.lock();
         let now = Instant::now();
-        executions.retain(|_, execution| now.duration_since(execution.since) < LIFETIME);
+        executions.retain(|_, execution| {
+            now.duration_since(execution.since) < LIFETIME && !execution.ended.is_cancelled()
+        });
         let most = request.config.limits.commands_per_session as usize;
         let own = executions
             .values()
@@ -227,11 +232,13 @@ impl Commands {
         if own >= most || executions.len() >= MAX_EXECUTIONS {
             return Err(StanzaError::over("commands_per_session"));
         }
+        let session = request.session.as_ref();
         let execution = Execution {
             requester: request.from.clone(),
             service: request.to.clone(),
             node: command.node().to_owned(),
             since: now,
+            ended: session.map(|one| one.ended().clone()).unwrap_or_default(),
         };
         executions.insert(id.to_owned(), execution);
         Ok(())

@@ -106,6 +106,10 @@ impl Command for Custom {
                     .insert(argument.name.clone(), value.to_owned());
             }
             match client.ask(operation).await {
+                Ok(done) if done.truncated => Outcome::Done(format!(
+                    "{}\n(The output was too long and has been cut.)",
+                    done.output
+                )),
                 Ok(done) => Outcome::Done(done.output.trim_end().to_owned()),
                 Err(failure) => failure.into(),
             }

@@ -92,12 +92,14 @@ impl Submission<'_> {
         let rate = info.sessions.iter().fold(0.0, |sum, one| sum + rate(one));
         let sent =
             Field::new("stanzaspersecond", FieldKind::TextSingle).label("Stanzas per second");
-        let list = |var: &str, label: &str| Field::new(var, FieldKind::TextMulti).label(label);
+        let ips = Field::new("ipaddresses", FieldKind::ListMulti).label("IP addresses");
+        // The registered type is `text-single`, which cannot hold the several values of the XEP's example.
+        let online = Field::new("onlineresources", FieldKind::TextMulti).label("Online resources");
         let size = Field::new("rostersize", FieldKind::TextSingle).label("Contacts");
         let form = result(ACCOUNT, FieldKind::JidSingle, info.account.clone())
-            .with(list("ipaddresses", "IP addresses").values(addresses))
+            .with(ips.values(addresses))
             .with(size.value(contacts.to_string()))
-            .with(list("onlineresources", "Online resources").values(resources))
+            .with(online.values(resources))
             .with(sent.value(format!("{rate:.2}")));
         Ok(Outcome::Found(form))
     }
