@@ -136,7 +136,10 @@ impl Entry {
 
 /// Rows of these columns.
 fn table(title: &str, columns: &[&str], rows: Vec<Vec<Field>>) -> Form {
-    let column = |var: &&str| Field::new(*var, FieldKind::TextSingle);
+    let column = |var: &&str| match *var {
+        JID => Field::new(JID, FieldKind::JidSingle),
+        var => Field::new(var, FieldKind::TextSingle),
+    };
     Form {
         reported: Some(columns.iter().map(column).collect()),
         items: rows,

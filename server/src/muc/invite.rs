@@ -51,6 +51,13 @@ impl Room {
         let request = request
             .map_err(|error| refuse(StanzaCondition::JidMalformed).text(error.to_string()))?;
         match request.flatten() {
+            Some(Request::Invite(invites)) if invites.len() > user::INVITATIONS_MAX => {
+                let text = format!(
+                    "send at most {} invitations in one message",
+                    user::INVITATIONS_MAX
+                );
+                Err(refuse(StanzaCondition::NotAcceptable).text(text))
+            }
             Some(Request::Invite(invites)) => self.invite(ask, &invites, out),
             Some(Request::Decline(declined)) => self.decline(ask, &declined, out),
             None => {

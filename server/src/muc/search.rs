@@ -25,8 +25,10 @@ use crate::xep::{Access, Answer, Request, Route, handler};
 
 /// Rooms read in one step, and found at most.
 const PAGE_ROOMS: u32 = 100;
-/// Rooms that one search looks at.
-const LOOKED_AT_MAX: usize = 10_000;
+/// The most rooms whose numbers of occupants one member reports.
+const COUNTED_MAX: usize = 10_000;
+/// A slower search fails, because a partial result would look complete.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
 /// Only one search runs at a time. Others wait this long for their turn.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -68,7 +70,8 @@ impl Rooms {
         let turn = tokio::time::timeout(QUEUE_TIMEOUT, turn.acquire()).await;
         let _turn = turn.map_err(|_| busy())?;
         let service = request.to.as_str();
-        let found = self.find(service, &query, after, limit).await;
+        let found = tokio::time::timeout(SEARCH_TIMEOUT, self.find(service, &query, after, limit));
+        let found = found.await.map_err(|_| busy())?;
         let found = found.map_err(|error| storage_error(&error))?;
         let id = |(place, _): &(Place, Element)| place.id(service, &query);
         let ends = found.first().map(id).zip(found.last().map(id));
@@ -98,15 +101,14 @@ impl Rooms {
             Some(place) if !query.by_occupants => place.name.clone(),
             _ => String::new(),
         };
-        let (mut found, mut looked_at) = (Vec::<(Place, Element)>::new(), 0);
+        let mut found = Vec::<(Place, Element)>::new();
         // The rooms are read by name, so the fullest can be the last.
-        while (query.by_occupants || found.len() < limit) && looked_at < LOOKED_AT_MAX {
+        while query.by_occupants || found.len() < limit {
             let storage = &self.0.storage;
             let page = storage.room_list(service, RoomsListed::Public, Some(&read), PAGE_ROOMS);
             let page = page.await?;
             let Some(last) = page.last() else { break };
             read = last.name.clone();
-            looked_at += page.len();
             for room in &page {
                 let occupants = counts.of(&room.name);
                 let place = Place {
@@ -127,7 +129,7 @@ impl Rooms {
     pub fn occupant_counts(&self, service: &str) -> Vec<(String, u32)> {
         let mut rooms = self.0.occupied(service);
         rooms.sort_by_key(|(_, count)| Reverse(*count));
-        rooms.truncate(LOOKED_AT_MAX);
+        rooms.truncate(COUNTED_MAX);
         let name = |room: &BareJid| room.localpart().unwrap_or_default().to_owned();
         rooms
             .iter()

@@ -133,8 +133,8 @@ pub enum Request {
 #[error("an invitation or a decline needs a valid JID in its to attribute")]
 pub struct Error;
 
-/// Invitations of one message that are read.
-const INVITATIONS_MAX: usize = 32;
+/// The most invitations in one message. One more is read, so that the room can refuse the message.
+pub const INVITATIONS_MAX: usize = 32;
 
 impl Request {
     /// Reads `<x/>` of a message to a room; `None` where it holds no such thing.
@@ -158,7 +158,7 @@ impl Request {
             .children()
             .filter(|child| child.is("invite", ns::MUC_USER));
         let letters: Vec<Letter> = invites
-            .take(INVITATIONS_MAX)
+            .take(INVITATIONS_MAX + 1)
             .map(letter)
             .collect::<Result<_, Error>>()?;
         Ok((!letters.is_empty()).then_some(Request::Invite(letters)))
