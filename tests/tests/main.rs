@@ -37,6 +37,7 @@ mod oidc;
 mod operators;
 mod pages;
 mod proxies;
+mod pubsub;
 mod released;
 mod removal;
 mod routes;

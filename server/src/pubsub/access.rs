@@ -128,6 +128,14 @@ impl Standing {
         }
     }
 
+    /// XEP-0060 §5: discovering the node and its metadata. An applicant still sees what it saw before it applied.
+    pub fn may_discover(&self, config: &NodeConfig) -> Result<(), Problem> {
+        match self.may_subscribe(config) {
+            Ok(_) | Err(Problem::PendingSubscription) => Ok(()),
+            Err(problem) => self.may_retrieve(config).or(Err(problem)),
+        }
+    }
+
     /// What becomes of a subscription in this state: who may not read loses it, and nobody waits for an owner who has
     /// nothing to decide any more (§8.7).
     pub fn settles(&self, config: &NodeConfig, state: SubscriptionState) -> SubscriptionState {

@@ -14,6 +14,8 @@ pub struct Authority {
     pub admins: Vec<BareJid>,
     /// Whether who asks may make nodes.
     pub may_create: bool,
+    /// The host whose accounts the requester may subscribe to nodes that it owns.
+    pub manages: Option<String>,
     /// What a new node is like.
     pub defaults: NodeConfig,
     /// What no owner can exceed.
@@ -27,6 +29,7 @@ impl Authority {
             sole_owner: Some(account.clone()),
             admins: Vec::new(),
             may_create: from.bare() == *account,
+            manages: None,
             defaults: NodeConfig::default(),
             limits,
         }

@@ -1,12 +1,14 @@
 //! XEP-0060 §5.1 to §5.5: service discovery (XEP-0030) for PEP accounts, pubsub services, and their nodes and items.
 
+use std::collections::HashSet;
+
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::payload::rsm::Page;
 
 use super::dispatch::Node;
-use super::paging;
-use super::{Call, Engine, Problem, form};
+use super::paging::{self, ALL};
+use super::{AccessModel, Call, Engine, Problem, form};
 
 /// Category and type of an account's identity (XEP-0163 §6.1).
 pub const ACCOUNT_IDENTITY: (&str, &str) = ("pubsub", "pep");
@@ -60,8 +62,9 @@ pub const ACCOUNT_FEATURES: [&str; 44] = [
 ];
 
 /// The same of a service of its own.
-pub const SERVICE_FEATURES: [&str; 45] = [
+pub const SERVICE_FEATURES: [&str; 46] = [
     ns::COMMANDS,
+    ns::RSM,
     "http://jabber.org/protocol/disco#info",
     "http://jabber.org/protocol/disco#items",
     "http://jabber.org/protocol/pubsub",
@@ -110,8 +113,10 @@ pub const SERVICE_FEATURES: [&str; 45] = [
 
 /// Nodes listed at once where there may be any number.
 const PAGE: u32 = 100;
-/// Nodes looked at for that: the asker may not see all.
+/// Nodes read by one query for such a page. This many can also have their access checked, which takes several queries each.
 const LOOKED_AT: u32 = 300;
+/// The most queries for the nodes of one page.
+const READS_MAX: usize = 40;
 
 /// `<item/>` of a node.
 pub(super) fn listed(service: &str, name: &str, title: &str) -> Element {
@@ -124,10 +129,9 @@ pub(super) fn listed(service: &str, name: &str, title: &str) -> Element {
 impl Engine {
     /// Names of all nodes of an account.
     pub(super) async fn names(&self, call: &Call<'_>) -> Result<Vec<String>, Problem> {
-        let most = call.authority.limits.max_nodes;
         let nodes = self
             .storage
-            .pubsub_nodes(call.service.as_str(), None, most)
+            .pubsub_nodes(call.service.as_str(), None, ALL)
             .await?;
         Ok(nodes.into_iter().map(|node| node.node).collect())
     }
@@ -135,9 +139,7 @@ impl Engine {
     /// §5.3 and §5.4: `<query/>` of disco#info on a node.
     pub async fn node_info(&self, call: &Call<'_>, name: &str) -> Result<Element, Problem> {
         let (node, standing) = self.node(call, name).await?;
-        if standing.may_retrieve(&node.config).is_err() {
-            standing.may_subscribe(&node.config)?;
-        }
+        standing.may_discover(&node.config)?;
         let title = Some(node.config.title.as_str()).filter(|title| !title.is_empty());
         let identity = Element::new("identity", ns::DISCO_INFO)
             .with_attr("category", "pubsub")
@@ -158,11 +160,7 @@ impl Engine {
     pub async fn node_list(&self, call: &Call<'_>) -> Result<Element, Problem> {
         let service = call.service.as_str();
         let mut visible = Vec::new();
-        for stored in self
-            .storage
-            .pubsub_nodes(service, None, call.authority.limits.max_nodes)
-            .await?
-        {
+        for stored in self.storage.pubsub_nodes(service, None, ALL).await? {
             let node = Node::read(stored)?;
             if self.sees(call, &node).await? {
                 visible.push(listed(service, &node.name, &node.config.title));
@@ -188,25 +186,21 @@ impl Engine {
             }
             None => None,
         };
-        let read = self
-            .storage
-            .pubsub_nodes(service, after.as_deref(), LOOKED_AT)
-            .await?;
-        let mut is_whole = read.len() < LOOKED_AT as usize;
+        let (candidates, mut end) = self.candidates(call, after).await?;
         let (mut items, mut first, mut last) = (Vec::new(), None, None);
-        for stored in read {
+        let mut is_whole = end.is_none();
+        for node in candidates {
             if items.len() == most as usize {
-                is_whole = false;
+                (is_whole, end) = (false, None);
                 break;
             }
-            let node = Node::read(stored)?;
-            // What lies in a collection is listed there (XEP-0248 §5.2).
-            if node.collection.is_none() && self.sees(call, &node).await? {
+            if self.sees(call, &node).await? {
                 items.push(listed(service, &node.name, &node.config.title));
                 first.get_or_insert(node.id);
             }
             last = Some(node.id);
         }
+        let last = end.or(last);
         let ends = last.map(|last| (first.unwrap_or(last).to_string(), last.to_string()));
         let page = Page {
             ends: ends.as_ref().map(|(first, last)| (&**first, &**last)),
@@ -218,10 +212,52 @@ impl Engine {
             .with_children(shown))
     }
 
+    /// The next top-level nodes that the requester might see, and the number of the last node read unless none follows. It reads
+    /// past the other nodes, because clients take an empty page for the end of the list.
+    async fn candidates(
+        &self,
+        call: &Call<'_>,
+        mut after: Option<String>,
+    ) -> Result<(Vec<Node>, Option<i64>), Problem> {
+        let (service, asker) = (call.service.as_str(), call.from.bare());
+        let own = self
+            .storage
+            .pubsub_affiliations(service, None, Some(asker.as_str()))
+            .await?;
+        let own: HashSet<String> = own.into_iter().map(|one| one.node).collect();
+        let is_admin = call.authority.is_owner(&asker);
+        let (mut found, mut last) = (Vec::new(), None);
+        for _ in 0..READS_MAX {
+            let read = self
+                .storage
+                .pubsub_nodes(service, after.as_deref(), LOOKED_AT)
+                .await?;
+            let is_end = read.len() < LOOKED_AT as usize;
+            after = read.last().map(|node| node.node.clone());
+            for stored in read {
+                let node = Node::read(stored)?;
+                last = Some(node.id);
+                let is_closed = node.config.access_model == AccessModel::Whitelist
+                    && !is_admin
+                    && !own.contains(&node.name);
+                // A node in a collection is listed there (XEP-0248 §5.2).
+                if node.collection.is_none() && !is_closed {
+                    found.push(node);
+                }
+                if found.len() == LOOKED_AT as usize {
+                    return Ok((found, last));
+                }
+            }
+            if is_end {
+                return Ok((found, None));
+            }
+        }
+        Ok((found, last))
+    }
+
     pub(super) async fn sees(&self, call: &Call<'_>, node: &Node) -> Result<bool, Problem> {
         let standing = self.standing(call, node, call.from).await?;
-        let config = &node.config;
-        Ok(standing.may_retrieve(config).is_ok() || standing.may_subscribe(config).is_ok())
+        Ok(standing.may_discover(&node.config).is_ok())
     }
 
     /// Whether there is such a node and the asker may read its items.
@@ -246,10 +282,7 @@ impl Engine {
             return self.child_list(call, &node, set).await;
         }
         let service = call.service.as_str();
-        let mut found = self
-            .storage
-            .pubsub_item_heads(service, name, call.authority.limits.max_items)
-            .await?;
+        let mut found = self.storage.pubsub_item_heads(service, name, ALL).await?;
         found.retain(|item| !super::items::has_expired(&node, item.at, call.now));
         let asked = set.map(paging::read).transpose()?;
         let range = paging::range(&found, |item| &item.id, &asked.clone().unwrap_or_default())?;

@@ -147,7 +147,8 @@ impl Engine {
                 form: Some(form),
             } => self.configure(call, &node, &form).await,
             Request::DefaultConfiguration { node_type } => {
-                default_configuration(call, node_type.as_deref())
+                let groups = self.audience.groups(&call.from.bare()).await?;
+                default_configuration(call, node_type.as_deref(), &groups)
             }
             Request::Delete { node, redirect } => self.delete(call, &node, redirect).await,
             Request::Subscribe { node, jid, options } => {

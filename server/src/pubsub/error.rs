@@ -90,6 +90,9 @@ pub enum Problem {
     /// XEP-0060 §8.8.2.4 and §8.9.2.4: none of the changes was made.
     #[error("the change is not acceptable")]
     NotAcceptable,
+    /// XEP-0060 §8.8.2.4: an address that an owner cannot subscribe, and the reason.
+    #[error("cannot subscribe {0}: {1}")]
+    NotAdded(String, &'static str),
     /// Somebody else has changed it between the look at it and the change.
     #[error("the node or subscription was changed at the same time; try again")]
     Changed,
@@ -166,7 +169,9 @@ impl Problem {
             Problem::Precondition(_) => (C::Conflict, Cancel, Some("precondition-not-met")),
             Problem::NodeRequired => (C::BadRequest, Modify, Some("nodeid-required")),
             Problem::AccessModel => (C::NotAcceptable, Modify, Some("unsupported-access-model")),
-            Problem::Configuration(_) | Problem::NotAcceptable => (C::NotAcceptable, Modify, None),
+            Problem::Configuration(_) | Problem::NotAcceptable | Problem::NotAdded(..) => {
+                (C::NotAcceptable, Modify, None)
+            }
             Problem::Changed
             | Problem::TooManyNodes
             | Problem::TooManyBytes

@@ -3,6 +3,8 @@
 //! A node's events are sent in order, one page of subscribers at a time, so a crash at worst repeats one page. Access is checked
 //! again for each subscriber, and a subscription that is no longer allowed is removed.
 
+use std::collections::BTreeSet;
+
 use eider_storage::{PubsubEvent, PubsubRelation, PubsubUntold, Timestamp};
 use eider_xmpp::datetime;
 use eider_xmpp::element::Element;
@@ -15,8 +17,9 @@ use parking_lot::Mutex;
 
 use super::access::{Affiliation, Standing, SubscriptionState};
 use super::config::{Amount, NodeConfig, NotificationType};
+use super::progress::Progress;
 use super::recipients::{Addressee, PAGE, Recipient, Subject};
-use super::subscriptions::{Options, has_ended, state_message};
+use super::subscriptions::{Options, has_ended, is_same, state_message};
 use super::{Engine, Problem};
 
 /// Subscribers that are checked at once, so that changes of their subscriptions share commits.
@@ -132,7 +135,8 @@ impl Engine {
             note(carrier, || self.storage.pubsub_told(node, event.seq, None)).await;
             return Ok(true);
         };
-        let mut page = self.recipients_page(&subject, &event.told).await?;
+        let progress = Progress::parse(&event.told);
+        let mut page = self.recipients_page(&subject, progress.up_to).await?;
         let is_last = page.len() < PAGE as usize;
         // What one JID has belongs together: the rest of the last one's comes with the next page.
         if let (false, Some(last)) = (is_last, page.last().map(|last| last.jid().to_owned()))
@@ -153,37 +157,34 @@ impl Engine {
             now,
             event: &event,
         };
-        // The next run goes on with the first who is left.
-        let left = self.tell_all(&what, &page, carrier, token).await;
-        let told = page.iter().map(Recipient::jid);
-        let told = told.take_while(|jid| left.is_none_or(|left| *jid < left));
-        let (told, is_done) = (told.last(), is_last && left.is_none());
-        if is_done || told.is_some() {
-            let up_to = told.filter(|_| !is_done);
+        let left = self.tell_all(&what, &page, &progress, carrier, token).await;
+        let told = progress.after(page.iter().map(Recipient::jid), &left);
+        let is_done = is_last && left.is_empty();
+        if is_done || told != event.told {
+            let up_to = (!is_done).then_some(told.as_str());
             let store = || self.storage.pubsub_told(node, event.seq, up_to);
             note(carrier, store).await;
         }
-        Ok(left.is_none())
+        Ok(left.is_empty())
     }
 
-    /// Tells a page, those again who could not be told; the first who is left where the server stops.
+    /// Notifies a page, with retries. Returns the subscribers who are left if the server stops or the node moves.
     async fn tell_all<'p>(
         &self,
         what: &Event<'_>,
         page: &'p [Recipient],
+        progress: &Progress<'_>,
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
-    ) -> Option<&'p str> {
+    ) -> BTreeSet<&'p str> {
         let mut left: Vec<&'p [Recipient]> = page.chunk_by(|a, b| a.jid() == b.jid()).collect();
+        left.retain(|own| !progress.includes(own[0].jid()));
         let mut tries = 0;
         while tries < TRIES {
             let failed = self.tell_once(what, &left, carrier, token).await;
             left = failed.into_iter().map(|index| left[index]).collect();
-            if left.is_empty() {
-                return None;
-            }
-            if !carrier.pause().await {
-                return left.into_iter().map(|own| own[0].jid()).min();
+            if left.is_empty() || !carrier.pause().await {
+                return left.into_iter().map(|own| own[0].jid()).collect();
             }
             tries += 1;
             if tries == TRIES && !self.can_note(what.event).await {
@@ -196,7 +197,7 @@ impl Engine {
             count = left.len(),
             "gave up notifying pubsub subscribers"
         );
-        None
+        BTreeSet::new()
     }
 
     /// Whether storage takes what it has already.
@@ -265,7 +266,7 @@ impl Engine {
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> Result<Option<Addressee>, Problem> {
-        let mut wanted = Vec::new();
+        let mut wanted: Vec<&Recipient> = Vec::new();
         for recipient in own {
             let is_told = match recipient.steps {
                 0 => self.settled(what, recipient, &jid, carrier, token).await?,
@@ -274,7 +275,10 @@ impl Engine {
                         .await?
                 }
             };
-            wanted.extend(is_told.then_some(recipient));
+            let is_repeated = wanted
+                .iter()
+                .any(|one| is_same(&one.subscription, &recipient.subscription));
+            wanted.extend((is_told && !is_repeated).then_some(recipient));
         }
         Ok((!wanted.is_empty()).then(|| Addressee::by(jid, &wanted)))
     }

@@ -1,11 +1,14 @@
 //! The data forms (XEP-0004) of XEP-0060: node configuration, metadata, subscription options and subscription approval.
 
+use std::collections::BTreeSet;
+
 use eider_storage::PubsubRelation;
 use eider_xmpp::datetime;
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field as FormField, FieldKind, Form, FormKind};
+use eider_xmpp::payload::data_validate;
 
 use super::Problem;
 use super::collections::{CHILDREN, COLLECTION, Place};
@@ -21,6 +24,9 @@ const SUBID: &str = "pubsub#subid";
 /// XEP-0248 §6.1: options of a subscription to a collection.
 pub(super) const TOLD: &str = "pubsub#subscription_type";
 pub(super) const DEPTH: &str = "pubsub#subscription_depth";
+/// The options of `pubsub#language`.
+const LANGUAGES: &str =
+    "ar cs da de el en es fa fi fr he hi hu id it ja ko nb nl pl pt ro ru sv tr uk vi zh";
 
 /// The fields of a submission, by name, FORM_TYPE aside.
 pub(super) type Fields = Vec<(String, Vec<String>)>;
@@ -67,24 +73,45 @@ fn kind(field: &Field) -> FieldKind {
     match field.kind {
         Kind::Boolean => FieldKind::Boolean,
         Kind::Text => FieldKind::TextSingle,
-        Kind::Words => FieldKind::TextMulti,
+        Kind::Groups => FieldKind::ListMulti,
         Kind::Jids => FieldKind::JidMulti,
-        Kind::List(_) => FieldKind::ListSingle,
+        Kind::List(_) | Kind::Language => FieldKind::ListSingle,
     }
 }
 
-fn form_field(field: &Field, config: &NodeConfig) -> FormField {
+fn form_field(field: &Field, config: &NodeConfig, groups: &BTreeSet<String>) -> FormField {
     let shown = FormField::new(field.var, kind(field))
         .label(field.label)
         .values((field.get)(config));
-    match field.kind {
-        Kind::List(words) => words.iter().fold(shown, |shown, word| shown.option(*word)),
-        _ => shown,
-    }
+    let mut options: BTreeSet<String> = match field.kind {
+        Kind::List(words) => return words.iter().fold(shown, |shown, word| shown.option(*word)),
+        Kind::Groups => groups.clone(),
+        Kind::Language => LANGUAGES.split(' ').map(str::to_owned).collect(),
+        _ => return shown,
+    };
+    options.extend(shown.values.iter().cloned());
+    options.into_iter().fold(shown, FormField::option)
 }
 
-/// XEP-0060 §8.2.2: the form to configure a node with. Without a place there are no collections.
-pub(super) fn configuration(config: &NodeConfig, place: Option<&Place>) -> Element {
+/// XEP-0060 §8.2.2: the form to configure a node with. Without a place there are no collections. `groups` are the roster groups
+/// of the requester.
+pub(super) fn configuration(
+    config: &NodeConfig,
+    place: Option<&Place>,
+    groups: &BTreeSet<String>,
+) -> Element {
+    let form = configuration_fields(config, place, groups).to_element();
+    let open = config
+        .fields()
+        .filter(|field| matches!(field.kind, Kind::Groups | Kind::Language));
+    open.fold(form, |form, field| data_validate::open(&form, field.var))
+}
+
+fn configuration_fields(
+    config: &NodeConfig,
+    place: Option<&Place>,
+    groups: &BTreeSet<String>,
+) -> Form {
     let mut form = Form::typed(FormKind::Form, ns::PUBSUB_NODE_CONFIG);
     for field in config.fields() {
         form = form.with(match field.var {
@@ -96,11 +123,11 @@ pub(super) fn configuration(config: &NodeConfig, place: Option<&Place>) -> Eleme
                     .value(own)
                     .option(own)
             }
-            _ => form_field(field, config),
+            _ => form_field(field, config, groups),
         });
     }
     let Some(place) = place else {
-        return form.to_element();
+        return form;
     };
     let collection = FormField::new(COLLECTION, FieldKind::TextMulti)
         .label("Parent collection")
@@ -111,7 +138,7 @@ pub(super) fn configuration(config: &NodeConfig, place: Option<&Place>) -> Eleme
             .values(place.children.clone())
     });
     let places = [collection].into_iter().chain(children);
-    places.fold(form, Form::with).to_element()
+    places.fold(form, Form::with)
 }
 
 /// XEP-0060 §8.2.5.3: the configuration as it is now.
@@ -205,12 +232,17 @@ pub(super) fn authorization(subscription: &PubsubRelation) -> Element {
 }
 
 /// XEP-0060 §8.7.2: the form that asks of which of these nodes an owner wants the requests.
-pub fn pending_form(nodes: Vec<String>) -> Element {
+pub(super) fn pending_form(nodes: Vec<String>, is_complete: bool) -> Element {
     let node = FormField::new(NODE, FieldKind::ListSingle).label("Node");
     let node = nodes.into_iter().fold(node, FormField::option);
-    Form::typed(FormKind::Form, ns::PUBSUB_SUBSCRIBE_AUTHORIZATION)
-        .with(node)
-        .to_element()
+    let form = Form::typed(FormKind::Form, ns::PUBSUB_SUBSCRIBE_AUTHORIZATION).with(node);
+    if is_complete {
+        return form.to_element();
+    }
+    let form = form.instructions(
+        "You own too many nodes to list them all. You can also enter the name of a node.",
+    );
+    data_validate::open(&form.to_element(), NODE)
 }
 
 /// An owner's answer to [`authorization`].

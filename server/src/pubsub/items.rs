@@ -1,23 +1,22 @@
 //! XEP-0060 §6.5: retrieving items.
 
 use std::collections::HashMap;
+use std::ops::Range;
 
 use eider_storage::{PubsubItemHead, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::payload::pubsub::Items;
-use eider_xmpp::payload::rsm::Request;
+use eider_xmpp::payload::rsm::{Position, Request};
 
 use super::config::Amount;
 use super::dispatch::Node;
 use super::notify::item_element;
-use super::paging;
+use super::paging::{self, ALL};
 use super::{Answer, Call, Engine, Problem};
 
 /// The payloads of one answer, in bytes; one item is always sent.
 const MAX_ANSWER_BYTES: u64 = 256 * 1024;
-/// The most item ids of one request.
-const MAX_IDS: usize = 1024;
 
 impl Engine {
     /// §6.5
@@ -33,28 +32,48 @@ impl Engine {
             return Err(Problem::Unsupported("persistent-items"));
         }
         let service = call.service.as_str();
-        // Payloads are read only of what is shown.
-        let most = request.max_items.filter(|_| request.ids.is_empty());
-        let most = most
-            .unwrap_or(u32::MAX)
-            .min(call.authority.limits.max_items);
-        let heads = self
+        let mut asked = request.set.as_ref().map(paging::read).transpose()?;
+        let mut newest = request.max_items.filter(|_| request.ids.is_empty());
+        // A client that pages back from the newest items may repeat `max_items`, which is then the page size.
+        if let Some(page) = &mut asked
+            && matches!(page.position, Position::Before(_))
+        {
+            page.max = page.max.or(newest.take());
+        }
+        // Payloads are read only of what is shown. One more item tells whether there are older ones.
+        let most = newest.map_or(ALL, |count| {
+            count.saturating_add(u32::from(asked.is_none()))
+        });
+        let mut found = self
             .storage
             .pubsub_item_heads(service, &node.name, most)
             .await?;
-        let mut found = if request.ids.is_empty() {
-            heads
-        } else {
-            let mut by_id: HashMap<String, PubsubItemHead> = heads
+        if !request.ids.is_empty() {
+            let mut by_id: HashMap<String, PubsubItemHead> = found
                 .into_iter()
                 .map(|head| (head.id.clone(), head))
                 .collect();
-            let ids = request.ids.iter().take(MAX_IDS);
-            ids.filter_map(|id| by_id.remove(id)).collect()
-        };
+            found = request
+                .ids
+                .iter()
+                .filter_map(|id| by_id.remove(id))
+                .collect();
+        }
         found.retain(|item| !has_expired(&node, item.at, call.now));
-        let asked = request.set.as_ref().map(paging::read).transpose()?;
-        let (shown, set) = fitting(&found, asked.as_ref())?;
+        let mut unread = 0;
+        if asked.is_none() && found.len() == most as usize {
+            let count = self.storage.pubsub_item_count(node.id).await?;
+            unread = (count as usize).saturating_sub(found.len());
+        }
+        let page = asked.unwrap_or(Request {
+            max: newest,
+            position: newest.map_or(Position::First, |_| Position::Last),
+            until: None,
+        });
+        let range = fitting(&found, &page)?;
+        let (start, shown) = (unread + range.start, &found[range]);
+        let set = (request.set.is_some() || shown.len() < found.len())
+            .then(|| paging::notation(shown, |item| &item.id, start, unread + found.len()));
         let ids: Vec<String> = shown.iter().map(|head| head.id.clone()).collect();
         let shown = self
             .storage
@@ -79,37 +98,16 @@ pub(super) fn has_expired(node: &Node, at: Timestamp, now: Timestamp) -> bool {
     }
 }
 
-/// The page asked for, cut where its payloads exceed an answer; with the notation of
-/// XEP-0059 where a page was asked for or something was cut.
-fn fitting<'a>(
-    found: &'a [PubsubItemHead],
-    asked: Option<&Request>,
-) -> Result<(&'a [PubsubItemHead], Option<Element>), Problem> {
-    let whole = Request::default();
-    let range = paging::range(found, |item| &item.id, asked.unwrap_or(&whole))?;
-    let mut shown = &found[range.clone()];
-    let backwards = asked.is_some_and(Request::is_backwards);
-    let sizes: Vec<u64> = shown.iter().map(|item| item.bytes).collect();
-    let count = if backwards {
-        count_within(sizes.iter().rev(), MAX_ANSWER_BYTES)
+/// The requested page, shortened if its payloads exceed one answer.
+fn fitting(found: &[PubsubItemHead], page: &Request) -> Result<Range<usize>, Problem> {
+    let range = paging::range(found, |item| &item.id, page)?;
+    let sizes = found[range.clone()].iter().map(|item| &item.bytes);
+    let least = range.len().min(1);
+    Ok(if page.is_backwards() {
+        range.end - count_within(sizes.rev(), MAX_ANSWER_BYTES).max(least)..range.end
     } else {
-        count_within(sizes.iter(), MAX_ANSWER_BYTES)
-    };
-    let count = count.max(1).min(shown.len());
-    let cut = count < shown.len();
-    shown = if backwards {
-        &shown[shown.len() - count..]
-    } else {
-        &shown[..count]
-    };
-    let start = if backwards {
-        range.end - count
-    } else {
-        range.start
-    };
-    let set = (asked.is_some() || cut)
-        .then(|| paging::notation(shown, |item| &item.id, start, found.len()));
-    Ok((shown, set))
+        range.start..range.start + count_within(sizes, MAX_ANSWER_BYTES).max(least)
+    })
 }
 
 /// How many of these sizes, from the first on, stay within the sum.

@@ -20,6 +20,7 @@ mod nodes;
 mod notify;
 mod paging;
 mod pending;
+mod progress;
 mod publish;
 mod quota;
 mod recipients;
@@ -27,6 +28,7 @@ pub mod service;
 mod subscribers;
 mod subscriptions;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use eider_storage::{Storage, Timestamp};
@@ -40,7 +42,7 @@ pub use config::{AccessModel, Amount, Limits, NodeConfig, SendLast};
 pub use disco::{ACCOUNT_FEATURES, ACCOUNT_IDENTITY, SERVICE_FEATURES};
 pub use error::Problem;
 pub use fan_out::Carrier;
-pub use form::{NODE as NODE_FIELD, pending_form};
+pub use form::NODE as NODE_FIELD;
 pub use nodes::farewell;
 use quota::Space;
 pub use recipients::Addressee;
@@ -85,6 +87,12 @@ pub trait Audience: Send + Sync {
         &'a self,
         account: &'a BareJid,
     ) -> BoxFuture<'a, Result<Vec<Contact>, eider_storage::Error>>;
+
+    /// The groups in the account's roster.
+    fn groups<'a>(
+        &'a self,
+        account: &'a BareJid,
+    ) -> BoxFuture<'a, Result<BTreeSet<String>, eider_storage::Error>>;
 
     /// Available resources of `entity`, each with whether its capabilities name the node with `+notify`.
     fn resources<'a>(

@@ -1,5 +1,7 @@
 //! XEP-0060 §8.1 to §8.4: creating, configuring and deleting nodes.
 
+use std::collections::BTreeSet;
+
 use eider_storage::{PubsubAlong, PubsubMove};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -105,9 +107,10 @@ impl Engine {
     ) -> Result<Answer, Problem> {
         let node = self.owned(call, name).await?;
         let place = self.place(call, &node).await?;
+        let groups = self.audience.groups(&call.from.bare()).await?;
         let configure = Element::new("configure", ns::PUBSUB_OWNER)
             .with_attr("node", name)
-            .with_child(form::configuration(&node.config, place.as_ref()));
+            .with_child(form::configuration(&node.config, place.as_ref(), &groups));
         Ok(Answer::showing(ns::PUBSUB_OWNER, [configure]))
     }
 
@@ -243,6 +246,7 @@ pub fn farewell(service: &BareJid, id: &str, node: &str) -> Vec<u8> {
 pub(super) fn default_configuration(
     call: &Call<'_>,
     node_type: Option<&str>,
+    groups: &BTreeSet<String>,
 ) -> Result<Answer, Problem> {
     if !call.authority.may_create {
         return Err(Problem::Forbidden);
@@ -252,7 +256,7 @@ pub(super) fn default_configuration(
     let config = call.authority.defaults.submit(&wanted)?;
     Engine::checked_type(call, &config)?;
     let place = call.authority.is_public().then(Place::default);
-    let form = form::configuration(&config, place.as_ref());
+    let form = form::configuration(&config, place.as_ref(), groups);
     let default = Element::new("default", ns::PUBSUB_OWNER).with_child(form);
     Ok(Answer::showing(ns::PUBSUB_OWNER, [default]))
 }

@@ -7,6 +7,10 @@ use eider_xmpp::payload::rsm::{Page, Position, Request};
 
 use super::Problem;
 
+/// The limit for reading a list whose length is enforced when it is written. The configured limit would hide entries that were
+/// imported, or stored before it was lowered.
+pub(super) const ALL: u32 = u32::MAX;
+
 /// Reads `<set/>` of a request.
 pub(super) fn read(set: &Element) -> Result<Request, Problem> {
     Request::parse(set).map_err(|_| Problem::Malformed("invalid paging request (RSM)"))

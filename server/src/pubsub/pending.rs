@@ -13,16 +13,16 @@ use super::{Answer, Call, Engine, Problem, form};
 /// Nodes of an owner that are looked at.
 const NODES_MAX: usize = 1_000;
 /// Requests that an owner gets at once: once these are decided, the others come.
-const REQUESTS_MAX: usize = 100;
+pub(super) const REQUESTS_MAX: usize = 100;
 /// Subscriptions read at once.
 const PAGE: u32 = 1_000;
 
 impl Engine {
-    /// The nodes of the asker whose subscribers have to be approved.
+    /// §8.7.2: the form that lists the requester's nodes whose subscribers have to be approved.
     ///
     /// # Errors
     /// `forbidden` for who owns none of any kind.
-    pub async fn deciding(&self, call: &Call<'_>) -> Result<Vec<String>, Problem> {
+    pub async fn deciding(&self, call: &Call<'_>) -> Result<Element, Problem> {
         let (service, asker) = (call.service.as_str(), call.from.bare());
         let own = self
             .storage
@@ -32,13 +32,13 @@ impl Engine {
         if own.is_empty() && !call.authority.is_owner(&asker) {
             return Err(Problem::Forbidden);
         }
-        let mut deciding = Vec::new();
+        let (mut deciding, is_complete) = (Vec::new(), own.len() <= NODES_MAX);
         for one in own.into_iter().take(NODES_MAX) {
             let node = self.find(call.service, &one.node).await?;
             let asks = node.is_some_and(|node| node.config.access_model == AccessModel::Authorize);
             deciding.extend(asks.then_some(one.node));
         }
-        Ok(deciding)
+        Ok(form::pending_form(deciding, is_complete))
     }
 
     /// Who waits at an account's node, to hear of its end (§8.4.2). Those of a service are found when it is told.

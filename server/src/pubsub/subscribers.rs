@@ -1,6 +1,8 @@
 //! XEP-0060 §8.8 and XEP-0163 §7.1: lets owners list and change a node's subscriptions, and updates subscriptions when access to
 //! the node changes.
 
+use std::collections::BTreeMap;
+
 use eider_storage::PubsubRelation;
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
@@ -9,8 +11,8 @@ use eider_xmpp::payload::pubsub::Change;
 use eider_xmpp::payload::rsm::Page;
 
 use super::access::SubscriptionState;
-use super::dispatch::{Node, wanted};
-use super::subscriptions::{entry, has_ended, state_message};
+use super::dispatch::{Node, relation, wanted};
+use super::subscriptions::{distinct, entry, has_ended, meant, state_message, subid};
 use super::{Answer, Call, Engine, Notice, Problem, paging};
 
 /// Subscriptions of one answer, but for a few more of its last JID.
@@ -39,6 +41,7 @@ impl Engine {
         let subscribed = found.iter().filter(|one| {
             one.state != SubscriptionState::Pending.as_str() && !has_ended(one, call.now)
         });
+        let subscribed = distinct(subscribed).into_iter();
         let list = Element::new("subscriptions", ns::PUBSUB_OWNER)
             .with_attr("node", name)
             .with_children(subscribed.map(|one| entry(ns::PUBSUB_OWNER, one)));
@@ -67,7 +70,7 @@ impl Engine {
         Ok((found, is_whole))
     }
 
-    /// §8.8.2: all changes or none. Nobody is subscribed who has not asked for it.
+    /// §8.8.2: all changes or none.
     pub(super) async fn change_subscriptions(
         &self,
         call: &Call<'_>,
@@ -75,23 +78,85 @@ impl Engine {
         changes: &[Change],
     ) -> Result<Answer, Problem> {
         let node = self.owned(call, name).await?;
-        let mut next = Vec::new();
+        let (mut next, mut new) = (Vec::new(), BTreeMap::new());
         for ((jid, state), change) in wanted(changes, SubscriptionState::from_word)?
             .into_iter()
             .zip(changes)
         {
             let mut found = self.subscriptions_at(call, name, &jid).await?;
-            found.retain(|one| change.subid.as_ref().is_none_or(|id| one.subid == *id));
-            if found.is_empty() && state != SubscriptionState::None {
-                return Err(Problem::NotAcceptable);
+            if let Some(id) = &change.subid {
+                found = meant(found, Some(id.as_str())).unwrap_or_default();
+            }
+            match state {
+                _ if !found.is_empty() => {}
+                SubscriptionState::None => drop(new.remove(jid.as_str())),
+                SubscriptionState::Subscribed if change.subid.is_none() => {
+                    self.may_add(call, &node, &jid).await?;
+                    new.insert(jid.as_str().to_owned(), jid);
+                }
+                _ => return Err(Problem::NotAcceptable),
             }
             next.extend(found.into_iter().map(|one| (one, state)));
         }
-        let mut answer = Answer::default();
+        let new: Vec<Jid> = new.into_values().collect();
+        let mut answer = self.add_subscribers(call, &node, new).await?;
         for (subscription, state) in next {
             self.set_state(call, &node, subscription, state, &mut answer)
                 .await?;
         }
+        Ok(answer)
+    }
+
+    /// Whether an owner may subscribe an address that has not asked for it. Any user can own a node, and could send spam this way.
+    async fn may_add(&self, call: &Call<'_>, node: &Node, jid: &Jid) -> Result<(), Problem> {
+        if jid.bare_str() == call.from.bare_str() {
+            return Ok(());
+        }
+        let refuse = |reason| Problem::NotAdded(jid.as_str().to_owned(), reason);
+        if call.authority.manages.as_deref() != Some(jid.domain()) {
+            return Err(refuse(
+                "only the administrators and components of its host may do that; ask the user to subscribe",
+            ));
+        }
+        let name = jid.localpart().unwrap_or_default();
+        if self.storage.account_id(jid.domain(), name).await?.is_none() {
+            return Err(refuse("the account does not exist"));
+        }
+        let mut standing = self.standing(call, node, jid).await?;
+        standing.subscription = SubscriptionState::Subscribed;
+        let allowed = standing.may_retrieve(&node.config);
+        allowed
+            .map_err(|_| refuse("it may not read the node; give it the affiliation member first"))
+    }
+
+    /// Subscribes these addresses and notifies them (§8.8.4). If one exceeds a limit, the others are removed again.
+    async fn add_subscribers(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        jids: Vec<Jid>,
+    ) -> Result<Answer, Problem> {
+        let (mut answer, mut added) = (Answer::default(), Vec::<PubsubRelation>::new());
+        for jid in &jids {
+            let subscription = PubsubRelation {
+                subid: subid(call),
+                ..relation(
+                    &node.name,
+                    jid.as_str(),
+                    SubscriptionState::Subscribed.as_str(),
+                )
+            };
+            if let Err(problem) = self.add_subscription(call, node, &subscription).await {
+                self.remove_subscriptions(call, node, &added).await?;
+                return Err(problem);
+            }
+            answer.notices.push(Notice {
+                to: vec![jid.clone()],
+                message: state_message(call.service, &(call.token)(), &subscription),
+            });
+            added.push(subscription);
+        }
+        self.welcome(call, node, jids, &mut answer).await?;
         Ok(answer)
     }
 

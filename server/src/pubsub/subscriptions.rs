@@ -192,17 +192,42 @@ fn own_jid(call: &Call<'_>, jid: Option<&str>, wrong: Problem) -> Result<Jid, Pr
     Ok(jid)
 }
 
-/// §6.2.3: the one that is meant.
-fn meant(mut found: Vec<PubsubRelation>, subid: Option<&str>) -> Result<PubsubRelation, Problem> {
-    if found.is_empty() {
-        return Err(Problem::NotSubscribed);
+/// Whether two rows are one subscription. Concurrent requests and version 0.1 store it several times, and each of its ids is valid.
+pub(super) fn is_same(a: &PubsubRelation, b: &PubsubRelation) -> bool {
+    a.jid == b.jid && a.node == b.node && Options::of(a) == Options::of(b)
+}
+
+/// The first row of each subscription. The rows of one JID at one node must be adjacent.
+pub(super) fn distinct<'a>(
+    rows: impl Iterator<Item = &'a PubsubRelation>,
+) -> Vec<&'a PubsubRelation> {
+    let mut found: Vec<&PubsubRelation> = Vec::new();
+    for row in rows {
+        let mut own = found
+            .iter()
+            .rev()
+            .take_while(|one| one.jid == row.jid && one.node == row.node);
+        if !own.any(|one| is_same(one, row)) {
+            found.push(row);
+        }
     }
-    match subid {
-        None if found.len() > 1 => return Err(Problem::SubidRequired),
-        None => {}
-        Some(id) => found.retain(|one| one.subid == id),
-    }
-    found.pop().ok_or(Problem::InvalidSubid)
+    found
+}
+
+/// §6.2.3: the rows of the subscription that a request refers to. There is at least one.
+pub(super) fn meant(
+    mut found: Vec<PubsubRelation>,
+    subid: Option<&str>,
+) -> Result<Vec<PubsubRelation>, Problem> {
+    let first = found.first().ok_or(Problem::NotSubscribed)?;
+    let named = match subid {
+        Some(id) => found.iter().find(|one| one.subid == id),
+        None if found.iter().all(|one| is_same(one, first)) => Some(first),
+        None => return Err(Problem::SubidRequired),
+    };
+    let named = named.cloned().ok_or(Problem::InvalidSubid)?;
+    found.retain(|one| is_same(one, &named));
+    Ok(found)
 }
 
 impl Engine {
@@ -237,29 +262,24 @@ impl Engine {
     }
 
     /// Adds a subscription where its account may have one more; those of it whose time is over make room.
-    async fn add_subscription(
+    pub(super) async fn add_subscription(
         &self,
         call: &Call<'_>,
         node: &Node,
         subscription: &PubsubRelation,
     ) -> Result<(), Problem> {
         let (service, limits) = (call.service.as_str(), &call.authority.limits);
-        let bare = call.from.bare();
+        let jid = Jid::parse(&subscription.jid).map_err(|_| Problem::InvalidJid)?;
+        let bare = jid.bare();
         let own = self
             .storage
             .pubsub_subscriptions_of(service, Some(&node.name), bare.as_str());
-        let mut count = 0;
-        for one in own.await? {
-            if has_ended(&one, call.now) {
-                let subid = Some(one.subid.as_str());
-                self.storage
-                    .pubsub_unsubscribe(service, node.id, &one.jid, subid)
-                    .await?;
-            } else {
-                count += 1;
-            }
-        }
-        if count >= limits.max_per_account {
+        let (ended, own): (Vec<_>, Vec<_>) = own
+            .await?
+            .into_iter()
+            .partition(|one| has_ended(one, call.now));
+        self.remove_subscriptions(call, node, &ended).await?;
+        if distinct(own.iter()).len() >= limits.max_per_account as usize {
             return Err(Problem::TooManySubscriptions);
         }
         let most = limits.max_subscriptions;
@@ -273,8 +293,21 @@ impl Engine {
         })
     }
 
-    /// §6.1. If subscriptions have ids, each request adds one (§6.1.6). At the limit, a client that subscribes at every login
-    /// gets one of its identical subscriptions back instead of an error.
+    /// Deletes these rows without notifying anyone.
+    pub(super) async fn remove_subscriptions(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        rows: &[PubsubRelation],
+    ) -> Result<(), Problem> {
+        for row in rows {
+            self.store_state(call.service, node.id, row, SubscriptionState::None)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// §6.1. A repeated request returns the existing subscription. If subscriptions have ids, other options add one (§6.1.6).
     pub(super) async fn subscribe(
         &self,
         call: &Call<'_>,
@@ -285,7 +318,7 @@ impl Engine {
         let jid = own_jid(call, jid, Problem::InvalidJid)?;
         let (node, standing) = self.node(call, name).await?;
         let state = standing.may_subscribe(&node.config)?;
-        let found = self.subscriptions_at(call, name, &jid).await?;
+        let mut found = self.subscriptions_at(call, name, &jid).await?;
         let has_ids = call.authority.is_public();
         let kept = found.first().filter(|_| form.is_none() || !has_ids);
         let mut options = kept.map_or(Options::default(), Options::of);
@@ -295,10 +328,10 @@ impl Engine {
         if has_ids && found.iter().any(|one| Options::of(one).overlaps(&options)) {
             return Err(Problem::SubscribedAlready);
         }
-        let is_full = found.len() >= call.authority.limits.max_per_account as usize;
-        let before = found
-            .into_iter()
-            .find(|one| !has_ids || (is_full && Options::of(one) == options));
+        found.retain(|one| !has_ids || Options::of(one) == options);
+        let before = (!found.is_empty()).then(|| found.remove(0));
+        // The answer names the id that remains.
+        self.remove_subscriptions(call, &node, &found).await?;
         let subscription = options.put_on(PubsubRelation {
             subid: match &before {
                 Some(before) => before.subid.clone(),
@@ -342,6 +375,18 @@ impl Engine {
             return self.ask_owners(call, subscription, answer).await;
         }
         self.tell_owners(call, node, subscription, answer).await?;
+        let to = Jid::parse(&subscription.jid).into_iter().collect();
+        self.welcome(call, node, to, answer).await
+    }
+
+    /// §6.1.7: sends the last item to new subscribers, if the node is configured to.
+    pub(super) async fn welcome(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        to: Vec<Jid>,
+        answer: &mut Answer,
+    ) -> Result<(), Problem> {
         if node.config.send_last_published_item == SendLast::Never || !node.config.persist_items {
             return Ok(());
         }
@@ -354,11 +399,7 @@ impl Engine {
             newest.filter(|item| !super::items::has_expired(node, item.at, call.now))
         {
             let told = last_item_message(call.service, &(call.token)(), node, item);
-            push(
-                answer,
-                Jid::parse(&subscription.jid).into_iter().collect(),
-                told,
-            );
+            push(answer, to, told);
         }
         Ok(())
     }
@@ -388,12 +429,9 @@ impl Engine {
     ) -> Result<Answer, Problem> {
         let jid = own_jid(call, jid, Problem::Forbidden)?;
         let node = self.existing(call.service, name).await?;
-        let mut gone = meant(self.subscriptions_at(call, name, &jid).await?, subid)?;
-        let service = call.service.as_str();
-        let removed =
-            self.storage
-                .pubsub_unsubscribe(service, node.id, &gone.jid, Some(&gone.subid));
-        removed.await?;
+        let mut rows = meant(self.subscriptions_at(call, name, &jid).await?, subid)?;
+        self.remove_subscriptions(call, &node, &rows).await?;
+        let mut gone = rows.swap_remove(0);
         gone.state = SubscriptionState::None.as_str().to_owned();
         let mut answer = Answer::default();
         self.tell_owners(call, &node, &gone, &mut answer).await?;
@@ -410,8 +448,8 @@ impl Engine {
     ) -> Result<Answer, Problem> {
         let jid = own_jid(call, jid, Problem::Forbidden)?;
         let node = self.existing(call.service, name).await?;
-        let subscription = meant(self.subscriptions_at(call, name, &jid).await?, subid)?;
-        let options = Options::of(&subscription);
+        let rows = meant(self.subscriptions_at(call, name, &jid).await?, subid)?;
+        let options = Options::of(&rows[0]);
         let Some(form) = form else {
             let shown = Element::new("options", ns::PUBSUB)
                 .with_attr("node", name)
@@ -423,7 +461,10 @@ impl Engine {
                 ));
             return Ok(Answer::showing(ns::PUBSUB, [shown]));
         };
-        if let Some(next) = options.submit(form, &node, call.now)? {
+        let Some(next) = options.submit(form, &node, call.now)? else {
+            return Ok(Answer::default());
+        };
+        for subscription in rows {
             let (service, state) = (call.service.as_str(), subscription.state.clone());
             let next = next.put_on(subscription);
             let changed = self
@@ -461,7 +502,11 @@ impl Engine {
         found.retain(|one| !has_ended(one, call.now));
         let list = Element::new("subscriptions", ns::PUBSUB)
             .with_attr_opt("node", name)
-            .with_children(found.iter().map(|one| entry(ns::PUBSUB, one)));
+            .with_children(
+                distinct(found.iter())
+                    .into_iter()
+                    .map(|one| entry(ns::PUBSUB, one)),
+            );
         Ok(Answer::showing(ns::PUBSUB, [list]))
     }
 
@@ -480,7 +525,7 @@ impl Engine {
 }
 
 /// The id of a new subscription; empty where each JID has only one.
-fn subid(call: &Call<'_>) -> String {
+pub(super) fn subid(call: &Call<'_>) -> String {
     match call.authority.is_public() {
         true => (call.token)(),
         false => String::new(),

@@ -223,6 +223,9 @@ pub trait Pubsub {
         limit: u32,
     ) -> Result<Vec<PubsubItemHead>, Error>;
 
+    /// The number of a node's items, including expired ones that have not been deleted yet.
+    async fn pubsub_item_count(&self, node: i64) -> Result<u64, Error>;
+
     /// Whether a node holds an item that was published by anyone but this bare JID.
     async fn pubsub_has_items_of_others(&self, node: i64, account: &str) -> Result<bool, Error>;
 

@@ -29,7 +29,7 @@ pub struct PubsubEvent {
     pub seq: i64,
     /// As subscribers get it, without `to`; empty: see [`crate::Pubsub`].
     pub message: Bytes,
-    /// The last JID that has been told; empty: none.
+    /// The progress that was stored with [`PubsubEvents::pubsub_told`]. Empty at first.
     pub told: String,
     /// The node's service; where the node was deleted, its number follows behind a slash, so that no request finds it.
     pub service: String,
@@ -70,7 +70,7 @@ pub trait PubsubEvents {
         limit: u32,
     ) -> Result<Vec<PubsubRelation>, Error>;
 
-    /// Notes who has been told: all up to this JID. `None`: everybody; then the event is done, and after the last one a
-    /// deleted node goes. It may be noted more than once.
+    /// Stores an event's progress, in the pubsub engine's format. `None` completes the event, and a deleted node is removed after
+    /// its last event. The call may be repeated.
     async fn pubsub_told(&self, node: i64, seq: i64, up_to: Option<&str>) -> Result<(), Error>;
 }

@@ -12,8 +12,10 @@ pub enum Kind {
     Boolean,
     /// `text-single`.
     Text,
-    /// `text-multi`: any words; shown so because the form cannot list them.
-    Words,
+    /// `list-multi` of the owner's roster groups. Other names are accepted too.
+    Groups,
+    /// `list-single` of common language tags. Other tags are accepted too.
+    Language,
     /// `jid-multi`.
     Jids,
     /// `list-single` of these values.
@@ -225,7 +227,10 @@ pub const FIELDS: &[Field] = &[
     line!("pubsub#title", "Friendly name of the node", title),
     line!("pubsub#description", "Description of the node", description),
     line!("pubsub#type", "Namespace of the payloads", payload_type),
-    line!("pubsub#language", "Default language of the node", language),
+    Field {
+        kind: Kind::Language,
+        ..line!("pubsub#language", "Default language of the node", language)
+    },
     several!("pubsub#contact", Kind::Jids, "Contact addresses", contact),
     list!(
         "pubsub#access_model",
@@ -235,7 +240,7 @@ pub const FIELDS: &[Field] = &[
     ),
     several!(
         "pubsub#roster_groups_allowed",
-        Kind::Words,
+        Kind::Groups,
         "Roster groups that may subscribe and retrieve items",
         roster_groups_allowed
     ),

@@ -4,17 +4,19 @@ use std::sync::Arc;
 
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
-use eider_xmpp::payload::commands::{Action, Error, Reply, Request as CommandRequest};
+use eider_xmpp::payload::commands::{Action, Error, NoteKind, Reply, Request as CommandRequest};
 use eider_xmpp::payload::data_forms::Form;
 use eider_xmpp::payload::disco::{Identity, Info, Item, items};
 
 use super::requests::Shared;
-use crate::pubsub::{Call, NODE_FIELD, Problem, pending_form};
+use crate::pubsub::pending::REQUESTS_MAX;
+use crate::pubsub::{Call, NODE_FIELD, Problem};
 use crate::xep::pep::token;
 use crate::xep::{Answer, Request};
 
 const GET_PENDING: &str = "http://jabber.org/protocol/pubsub#get-pending";
 const NAME: &str = "Get pending subscription requests";
+const MORE: &str = "More requests may be waiting. Answer these, then run the command again.";
 
 fn refused(problem: &Problem) -> Answer {
     Err(problem.to_error())
@@ -33,26 +35,26 @@ impl Shared {
         let form = asked.form.as_ref().map(Form::parse).transpose();
         let form = form.map_err(|_| Error::BadPayload.to_error())?;
         let id = asked.session_id.unwrap_or_else(token);
-        let reply = |status, actions, form| {
+        let reply = |status, actions, form, note| {
             let reply = Reply {
                 node: GET_PENDING,
                 session_id: &id,
                 status,
                 actions,
                 form,
-                note: None,
+                note,
             };
             Ok(Some(reply.into_element()))
         };
         if asked.action == Action::Cancel {
-            return reply("canceled", &[], None);
+            return reply("canceled", &[], None, None);
         }
         let session = request.session.as_deref();
         let call = self.call(&request.to, &request.from, session, true);
         let engine = self.pep.engine();
         let Some(form) = form else {
             return match engine.deciding(&call).await {
-                Ok(nodes) => reply("executing", &[Action::Complete], Some(pending_form(nodes))),
+                Ok(form) => reply("executing", &[Action::Complete], Some(form), None),
                 Err(problem) => refused(&problem),
             };
         };
@@ -63,11 +65,12 @@ impl Shared {
             Ok(answer) => answer,
             Err(problem) => return refused(&problem),
         };
+        let note = (answer.notices.len() == REQUESTS_MAX).then_some((NoteKind::Info, MORE));
         let this = self.clone();
         request
             .afterwards
             .set(async move { this.send(answer.notices, false).await });
-        reply("completed", &[], None)
+        reply("completed", &[], None, note)
     }
 
     /// XEP-0050 §2.2: the command, for who owns something here.

@@ -206,7 +206,11 @@ impl Shared {
             NodeMakers::Accounts => is_account && from.domain() == host.name,
             NodeMakers::Admins => false,
         };
+        let component = config.component(asker.as_str());
+        let is_trusted =
+            admins.contains(&asker) || component.is_some_and(|one| config.trusts(one, &host.name));
         Authority {
+            manages: is_trusted.then(|| host.name.clone()),
             sole_owner: None,
             may_create: may_create || admins.contains(&asker),
             admins,

@@ -76,6 +76,7 @@ async fn asking<T>(service: &Service, from: &str, what: impl AsyncFnOnce(&Call<'
             sole_owner: None,
             admins: Vec::new(),
             may_create: true,
+            manages: None,
             defaults: NodeConfig {
                 access_model: AccessModel::Open,
                 max_items: Amount::Max,
@@ -168,7 +169,7 @@ async fn everybody_is_told_once_in_one_order_also_where_it_was_cut_off() {
 }
 
 #[tokio::test]
-async fn a_stop_leaves_nobody_out() {
+async fn a_stop_neither_skips_nor_repeats_a_subscriber() {
     let service = Service::new(World::default()).await;
     ask(&service, "juliet@a/x", "<create node='n'/>")
         .await
@@ -198,7 +199,7 @@ async fn a_stop_leaves_nobody_out() {
         .map(|(to, _)| to)
         .collect();
     told.sort();
-    assert_eq!(told, ["c@d", "e@f"], "from the first on who was left");
+    assert_eq!(told, ["c@d"], "the others were notified before the stop");
 }
 
 #[tokio::test]
@@ -263,7 +264,7 @@ async fn items_of_others_are_for_owners_and_publishers() {
 #[tokio::test]
 async fn a_list_of_nodes_goes_on_behind_hidden_ones() {
     let service = Service::new(World::default()).await;
-    let closed = submit("configure", "access_model=whitelist");
+    let closed = submit("configure", "access_model=presence");
     let make = async |number: usize| {
         let create = format!("<create node='hidden{number}'/>{closed}");
         ask(&service, "juliet@a/x", &create).await

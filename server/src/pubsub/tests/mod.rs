@@ -6,7 +6,7 @@ mod flow;
 mod manage;
 mod tables;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -115,6 +115,14 @@ impl Audience for World {
                 .filter(|c| c.sees_presence && !c.blocked);
             Ok(seeing.cloned().collect())
         })
+    }
+
+    fn groups<'a>(
+        &'a self,
+        _: &'a BareJid,
+    ) -> BoxFuture<'a, Result<BTreeSet<String>, eider_storage::Error>> {
+        let groups = self.contacts.iter().flat_map(|one| one.groups.clone());
+        Box::pin(std::future::ready(Ok(groups.collect())))
     }
 
     fn resources<'a>(

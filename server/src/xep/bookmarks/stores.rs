@@ -133,7 +133,7 @@ impl<'a> Stores<'a> {
         let Some(answer) = answer else {
             return Ok(Vec::new());
         };
-        if answer.has("set", ns::RSM) {
+        if max_items.is_none() && answer.has("set", ns::RSM) {
             // A list that does not fit into one answer would not fit into one legacy item either.
             return Err(StanzaError::over("pep_item_bytes"));
         }

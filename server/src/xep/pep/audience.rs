@@ -1,5 +1,6 @@
 //! XEP-0163 §4: determines from rosters and sessions who may receive an account's PEP notifications.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use eider_storage::AccountId;
@@ -123,6 +124,20 @@ impl Audience for Accounts {
                 .map(|found| contact(found, &facts))
                 .filter(|c| !c.blocked)
                 .collect())
+        })
+    }
+
+    fn groups<'a>(
+        &'a self,
+        account: &'a BareJid,
+    ) -> BoxFuture<'a, Result<BTreeSet<String>, eider_storage::Error>> {
+        Box::pin(async move {
+            let Some(facts) = self.facts(account).await? else {
+                return Ok(BTreeSet::new());
+            };
+            let roster = self.roster(facts.id).await?;
+            let groups = roster.iter().flat_map(|contact| contact.groups.iter());
+            Ok(groups.map(|group| group.to_string()).collect())
         })
     }
 

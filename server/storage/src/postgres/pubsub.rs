@@ -243,6 +243,13 @@ impl Pubsub for Postgres {
         rows.iter().rev().map(head).collect()
     }
 
+    async fn pubsub_item_count(&self, node: i64) -> Result<u64, Error> {
+        let sql = "SELECT count(*) FROM pubsub_item WHERE node = $1";
+        let row = self.optional(sqlx::query(sql).bind(node)).await?;
+        let count: Option<i64> = row.as_ref().map(|row| get(row, 0)).transpose()?;
+        Ok(count.map_or(0, i64::unsigned_abs))
+    }
+
     async fn pubsub_has_items_of_others(&self, node: i64, account: &str) -> Result<bool, Error> {
         let sql = "SELECT 1 FROM pubsub_item WHERE node = $1 AND split_part(publisher, '/', 1) <> $2 LIMIT 1";
         let found = self.optional(sqlx::query(sql).bind(node).bind(account));

@@ -318,6 +318,12 @@ impl Pubsub for Sqlite {
         .await
     }
 
+    async fn pubsub_item_count(&self, node: i64) -> Result<u64, Error> {
+        let sql = "SELECT count(*) FROM pubsub_item WHERE node = ?1";
+        let count = self.read(move |c| optional(c, sql, [node], |row| row.get::<_, i64>(0)));
+        Ok(count.await?.map_or(0, i64::unsigned_abs))
+    }
+
     async fn pubsub_has_items_of_others(&self, node: i64, account: &str) -> Result<bool, Error> {
         let prefix = format!("{account}/");
         let sql = "SELECT 1 FROM pubsub_item WHERE node = ?1 AND instr(publisher || '/', ?2) <> 1 LIMIT 1";

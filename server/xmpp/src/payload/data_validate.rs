@@ -5,16 +5,32 @@ use crate::ns;
 
 /// The element with a field of this name somewhere within, which takes whole numbers from `min` on.
 pub fn integer(element: &Element, var: &str, min: u32) -> Element {
+    let range = Element::new("range", ns::DATA_VALIDATE).with_attr("min", min.to_string());
+    with_method(element, var, "xs:integer", &range)
+}
+
+/// §3.2.2: marks the list field `var` within `element` as accepting values other than its options.
+pub fn open(element: &Element, var: &str) -> Element {
+    with_method(
+        element,
+        var,
+        "xs:string",
+        &Element::new("open", ns::DATA_VALIDATE),
+    )
+}
+
+fn with_method(element: &Element, var: &str, datatype: &'static str, method: &Element) -> Element {
     let mut validated = element.clone();
     validated.retain_children(|_| false);
     let is_field = element.is("field", ns::DATA_FORMS) && element.attr("var") == Some(var);
-    let range = Element::new("range", ns::DATA_VALIDATE).with_attr("min", min.to_string());
     let validate = is_field.then(|| {
         Element::new("validate", ns::DATA_VALIDATE)
-            .with_attr("datatype", "xs:integer")
-            .with_child(range)
+            .with_attr("datatype", datatype)
+            .with_child(method.clone())
     });
-    let children = element.children().map(|child| integer(child, var, min));
+    let children = element
+        .children()
+        .map(|child| with_method(child, var, datatype, method));
     validated.with_children(validate).with_children(children)
 }
 

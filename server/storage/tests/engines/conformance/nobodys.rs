@@ -78,6 +78,10 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("pubsub_end_subscriptions", "the server's own"),
     ("pubsub_above", "by the number of a node that was found"),
     ("pubsub_children", "by the number of a node that was found"),
+    (
+        "pubsub_item_count",
+        "by the number of a node that was found",
+    ),
     ("pubsub_untold", "the server's own"),
     ("pubsub_event", "the server's own, by its number"),
     ("pubsub_subscribers", "the server's own, by its number"),

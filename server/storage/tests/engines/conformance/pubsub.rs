@@ -133,6 +133,8 @@ pub async fn items_are_trimmed(bench: &mut Bench) {
     let items = s.pubsub_items(PEP, "n", 9).await.unwrap();
     assert_eq!(items, [item("c", 2), item("a", 7), item("d", 8)]);
     assert_eq!(ids(&s.pubsub_items(PEP, "n", 1).await.unwrap()), ["d"]);
+    let counted = s.pubsub_node(PEP, "n").await.unwrap().unwrap();
+    assert_eq!(s.pubsub_item_count(counted.id).await.unwrap(), 3);
     let heads = s.pubsub_item_heads(PEP, "n", 2).await.unwrap();
     let shown: Vec<_> = heads
         .iter()
