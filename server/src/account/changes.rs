@@ -4,6 +4,7 @@
 
 mod create;
 mod invited;
+mod names;
 mod restrict;
 mod rooms;
 
@@ -17,6 +18,7 @@ use eider_xmpp::sasl;
 use tokio::sync::watch;
 
 use self::create::create;
+pub use self::names::Mark;
 use crate::account::cache::AccountCache;
 use crate::account::federation::RemoteDomains;
 use crate::account::leftovers;
@@ -383,6 +385,7 @@ impl AccountChanges {
             Some(word) => account_events(storage, config, (&account.host, &jid), word).await?,
             None => Vec::new(),
         };
+        self.end_grants(account, change).await?;
         if matches!(change, Change::Remove) {
             // An address can have affiliations without having an account.
             if storage

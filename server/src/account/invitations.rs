@@ -16,7 +16,7 @@ use eider_xmpp::jid::BareJid;
 use crate::access::{Policy, Subject};
 use crate::account::changes::{self, Account, AccountChanges, Change};
 use crate::clock;
-use crate::config::{Action, Config, ConfigWatch, Inviters};
+use crate::config::{Config, ConfigWatch, Inviters};
 use crate::fault::{self, Point};
 use crate::tasks::to_its_end;
 
@@ -80,6 +80,9 @@ pub enum Error {
     /// The name belongs to an account or is reserved.
     #[error("this user name is not available")]
     NameTaken,
+    /// The invitee would inherit the rights of a removed account.
+    #[error("this name belonged to a removed account, and the configuration still gives it rights")]
+    NameHasRights,
     /// The password has fewer characters than this minimum.
     #[error("the password needs at least {0} characters")]
     ShortPassword(u32),
@@ -206,6 +209,13 @@ impl Invitations {
                 self.storage.invitation_revoke_resets(account).await?
             }
             (_, _, Some(named)) if self.exists(named).await? => return Err(Error::NameTaken),
+            (_, _, Some(named))
+                if Account::of(named)
+                    .would_inherit(&*self.storage, &config)
+                    .await? =>
+            {
+                return Err(Error::NameHasRights);
+            }
             _ => {}
         }
         let valid_for = new.valid_for.unwrap_or(Duration::from_hours(hours.into()));
@@ -350,10 +360,7 @@ impl Invitations {
     }
 
     /// Whether an invitation holds this name for its invitee (XEP-0401 §6.2).
-    ///
-    /// # Errors
-    /// If the database fails.
-    pub async fn reserves(&self, account: &Account) -> Result<bool, eider_storage::Error> {
+    async fn reserves(&self, account: &Account) -> Result<bool, eider_storage::Error> {
         let (host, now) = (&account.host, clock::timestamp());
         let reserves = self
             .storage
@@ -361,16 +368,22 @@ impl Invitations {
         reserves.await
     }
 
-    /// Whether an invitee may choose this address. An administrator's address is refused even if its account does not exist yet.
-    async fn is_free(&self, config: &Config, jid: &BareJid) -> Result<bool, eider_storage::Error> {
+    /// Whether somebody who registers, with or without an invitation, may choose this address.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn is_free(
+        &self,
+        config: &Config,
+        jid: &BareJid,
+    ) -> Result<bool, eider_storage::Error> {
         let account = Account::of(jid);
-        let hosts = config.hosts.iter().flat_map(|host| &host.admins);
-        let rules = config.access.rules.iter();
-        let rules = rules.filter(|rule| rule.allow && rule.actions.contains(&Action::Administer));
-        let admins: Vec<&String> = hosts.chain(rules.flat_map(|rule| &rule.accounts)).collect();
-        let is_reserved = config.registration.reserved.contains(&account.localpart)
-            || admins.iter().any(|admin| *admin == jid.as_str());
-        Ok(!is_reserved && !self.exists(jid).await? && !self.reserves(&account).await?)
+        // A removal holds the name before it deletes the account, so in this order one of the two is found.
+        let is_taken = config.registration.reserved.contains(&account.localpart)
+            || self.exists(jid).await?
+            || account.is_protected(&*self.storage, config).await?
+            || self.reserves(&account).await?;
+        Ok(!is_taken)
     }
 
     async fn exists(&self, jid: &BareJid) -> Result<bool, eider_storage::Error> {

@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use super::commands::{Commands, Replies};
-use super::operations::{Caller, Identity, Request, authorize, host_of};
+use super::operations::{Caller, Identity, Limit, Request, authorize, host_of};
 use super::protocol::{Failure, FailureKind, Reply};
 use crate::access::Windows;
 use crate::clock;
@@ -196,9 +196,16 @@ fn entry_for(caller: &Caller, request: &Request, config: &Config) -> AuditEntry 
     };
     let (name, arguments) = (request.declaration().name, request.0.audited_arguments());
     let addresses = request.0.addresses();
-    let host = addresses
+    let mut hosts = addresses
         .iter()
-        .find_map(|address| host_of(address, config));
+        .filter_map(|address| host_of(address, config));
+    // A request for another tenant's host must not show that tenant who sent it.
+    let host = match &caller.hosts {
+        Limit::All => hosts.next(),
+        Limit::Only(own) => hosts
+            .find(|host| caller.hosts.allows(host))
+            .or(own.first().map(String::as_str)),
+    };
     AuditEntry {
         host: host.map(str::to_owned),
         ..entry(caller.name(), front_end, caller.peer, name, arguments)
@@ -283,19 +290,39 @@ pub(super) async fn run(
     let _ = replies.send(last).await;
 }
 
-/// The id below which entries are too old or too many. Age counts only if the time can be trusted.
+/// The id below which entries are too old. Age counts only if the time can be trusted.
+pub(super) fn oldest_to_keep(config: &Config, now: Option<Timestamp>) -> String {
+    let seconds = u64::from(config.admin.audit_days) * 86_400;
+    now.map(|now| id_at(now.minus_seconds(seconds)))
+        .unwrap_or_default()
+}
+
+/// Deletes the entries beyond `admin.audit_entries`, in steps with a pause, and returns their number. The hosts with the most
+/// entries lose their oldest, so that no tenant can push another one's out.
 ///
 /// # Errors
-/// If the query fails.
-pub(super) async fn oldest_to_keep(
+/// If a query fails.
+pub(super) async fn trim(
     storage: &dyn Storage,
     config: &Config,
-    now: Option<Timestamp>,
-) -> Result<String, Error> {
-    let seconds = u64::from(config.admin.audit_days) * 86_400;
-    let by_age = now.map(|now| id_at(now.minus_seconds(seconds)));
-    let by_number = storage.audit_boundary(config.admin.audit_entries).await?;
-    Ok(by_age.max(by_number).unwrap_or_default())
+    step: u32,
+    pause: Duration,
+) -> Result<u64, Error> {
+    let mut counts = storage.audit_counts().await?;
+    counts.sort_by_key(|(_, count)| *count);
+    let (mut room, mut dropped) = (i64::from(config.admin.audit_entries), 0);
+    for (at, (host, count)) in counts.iter().enumerate() {
+        let kept = (room / (counts.len() - at) as i64).min(*count);
+        room -= kept;
+        let mut excess = count - kept;
+        while excess > 0 {
+            let rows = excess.min(i64::from(step));
+            dropped += storage.audit_drop(host.as_deref(), rows as u32).await?;
+            excess -= rows;
+            sleep(pause).await;
+        }
+    }
+    Ok(dropped)
 }
 
 #[cfg(test)]
@@ -311,24 +338,15 @@ mod tests {
         assert!(entry.arguments.len() < 5_000 && entry.arguments.contains("a court order"));
     }
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn entries_expire_only_if_the_time_is_known() {
-        let data_directory =
-            std::env::temp_dir().join(format!("eider-audit-{}", std::process::id()));
-        std::fs::create_dir_all(&data_directory).unwrap();
-        let config = Config {
-            data_directory,
-            ..Config::default()
-        };
-        let storage = eider_storage::open(&config.storage_config()).await.unwrap();
+    #[test]
+    fn entries_expire_only_if_the_time_is_known() {
+        let config = Config::default();
         let entry = entry("anna".to_owned(), "api", None, "test", Value::Null);
         for (days, is_kept) in [(None, true), (Some(364), true), (Some(366), false)] {
             let now = days.map(|days| crate::admin::grant::later(entry.at, days * 86_400));
-            let oldest = oldest_to_keep(&*storage, &config, now).await.unwrap();
+            let oldest = oldest_to_keep(&config, now);
             assert_eq!(entry.id >= oldest, is_kept, "{days:?}");
         }
-        storage.close().await;
-        std::fs::remove_dir_all(&config.data_directory).unwrap();
     }
 
     #[test]

@@ -14,7 +14,7 @@ use crate::random;
 
 /// How long a link can be used.
 pub const VALID_SECONDS: u32 = 10 * 60;
-/// Beyond this number of unused links, the oldest becomes invalid.
+/// Beyond this number of unused links for one host, or for the whole server, the oldest of them becomes invalid.
 const LINKS_MAX: usize = 1_000;
 
 /// What a link logs in to.
@@ -28,6 +28,13 @@ pub struct Link {
     pub token: Option<String>,
     /// When the link expires.
     pub expires: Timestamp,
+}
+
+impl Link {
+    /// When it was created.
+    pub fn created(&self) -> Timestamp {
+        self.expires.minus_seconds(VALID_SECONDS.into())
+    }
 }
 
 /// The unused links of this process.
@@ -44,9 +51,12 @@ impl ConsoleLinks {
     pub fn add(&self, link: Link) -> String {
         let secret = random::token::<32>(&SystemRandom::new());
         let mut unused = self.unused.lock();
-        if unused.len() >= LINKS_MAX {
-            let oldest = unused.values().map(|link| link.expires).min();
-            unused.retain(|_, link| Some(link.expires) != oldest);
+        unused.retain(|_, other| other.expires > link.created());
+        let is_own = |other: &Link| other.grant.hosts.first() == link.grant.hosts.first();
+        let own = unused.values().filter(|other| is_own(other));
+        if own.clone().count() >= LINKS_MAX {
+            let oldest = own.map(|other| other.expires).min();
+            unused.retain(|_, other| !is_own(other) || Some(other.expires) != oldest);
         }
         unused.insert(hash(&secret), link);
         secret
@@ -74,7 +84,17 @@ mod tests {
                 expires: Timestamp(expires as i64),
             })
         };
+        let of_host = links.add(Link {
+            grant: Grant {
+                scopes: Vec::new(),
+                hosts: vec!["one.example".to_owned()],
+            },
+            created_by: String::new(),
+            token: None,
+            expires: Timestamp(1),
+        });
         let secrets: Vec<_> = (1..=LINKS_MAX + 1).map(add).collect();
+        assert!(links.take(&of_host, Timestamp(0)).is_some());
         assert!(links.take(&secrets[0], Timestamp(0)).is_none());
         assert!(links.take(&secrets[1], Timestamp(2)).is_none());
         assert!(links.take(&secrets[2], Timestamp(2)).is_some());

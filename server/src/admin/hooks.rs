@@ -9,6 +9,7 @@ use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use super::accounts::date;
+use super::namespace::{self, Name};
 use super::operations::Context;
 use super::operations::hooks::HookAdd;
 use super::protocol::{Failure, FailureKind, Password};
@@ -22,13 +23,13 @@ use crate::random;
 
 /// The most added hooks of one host, and of the server itself.
 const PER_HOST_MAX: usize = 8;
-/// The most added hooks of all hosts together.
+/// The most added hooks of all hosts together. It never refuses the server's own hooks, or a host's first one.
 const ADDED_MAX: usize = 256;
 
 /// A hook and its state on all members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct HookInfo {
-    /// Its name.
+    /// Its name, followed by `@` and its host if the list has another hook of that name.
     pub name: String,
     /// Whether the configuration file defines it. If not, it was added at run time and can be removed.
     pub configured: bool,
@@ -70,17 +71,38 @@ pub struct HookTested {
     pub milliseconds: u64,
 }
 
-pub(super) fn missing(name: &str) -> Failure {
+fn missing(name: &str) -> Failure {
     Failure::new(FailureKind::NotFound, format!("there is no hook {name}")).hint("eider hook list")
 }
 
 /// All hooks, or those that were added for a host. Configured hooks belong to the operator, whichever hosts they name.
-pub(super) fn visible(context: &Context, host: Option<&str>) -> Result<Vec<Arc<Running>>, Failure> {
+fn visible(context: &Context, host: Option<&str>) -> Result<Vec<Arc<Running>>, Failure> {
     let mut all = context.live()?.hooks.all();
     if let Some(host) = host {
         all.retain(|one| one.definition.limits.is_some() && one.definition.hook.hosts == [host]);
     }
     Ok(all)
+}
+
+fn names(all: &[Arc<Running>]) -> Vec<Name<'_>> {
+    let definitions = all.iter().map(|one| &one.definition);
+    definitions
+        .map(|one| match one.limits {
+            Some(_) => Name::new(&one.hook.name, &one.hook.hosts),
+            None => Name::new(&one.hook.name, &[]),
+        })
+        .collect()
+}
+
+/// The running hook of this name, among all or among those of a host.
+pub(super) fn find(
+    context: &Context,
+    name: &str,
+    host: Option<&str>,
+) -> Result<Arc<Running>, Failure> {
+    let all = visible(context, host)?;
+    let at = namespace::find(&names(&all), name)?.ok_or_else(|| missing(name))?;
+    Ok(all[at].clone())
 }
 
 /// The states on the other members, which first read the added hooks again if `reload` is set.
@@ -104,7 +126,8 @@ pub(super) async fn list(context: &Context, host: Option<&str>) -> Result<Vec<Ho
     states.extend(all.iter().map(|one| one.state()));
     let infos = all
         .iter()
-        .map(|one| info(one, &states, backlogs.as_deref()));
+        .zip(namespace::labels(&names(&all)))
+        .map(|(one, name)| info(name, one, &states, backlogs.as_deref()));
     Ok(infos.collect())
 }
 
@@ -115,7 +138,12 @@ fn origin(url: &str) -> String {
     format!("{scheme}://{authority}")
 }
 
-fn info(running: &Running, states: &[HookState], backlogs: Option<&[HookBacklog]>) -> HookInfo {
+fn info(
+    name: String,
+    running: &Running,
+    states: &[HookState],
+    backlogs: Option<&[HookBacklog]>,
+) -> HookInfo {
     let (hook, queue) = (&running.definition.hook, &running.definition.queue);
     let states = || states.iter().filter(|state| state.queue == *queue);
     let stored = backlogs.and_then(|all| all.iter().find(|backlog| backlog.queue == *queue));
@@ -125,7 +153,7 @@ fn info(running: &Running, states: &[HookState], backlogs: Option<&[HookBacklog]
     let url = hook.url.as_deref().map(origin);
     let target = url.or(jid).or(hook.command.first().cloned());
     HookInfo {
-        name: hook.name.clone(),
+        name,
         configured: running.definition.limits.is_none(),
         target: target.unwrap_or_default(),
         hosts: hook.hosts.clone(),
@@ -195,20 +223,30 @@ fn prepare(context: &Context, new: HookAdd) -> Result<Added, Failure> {
 }
 
 pub(super) async fn add(context: &Context, new: HookAdd) -> Result<HookAdded, Failure> {
-    let (live, added) = (context.live()?, prepare(context, new)?);
+    let (live, mut added) = (context.live()?, prepare(context, new)?);
     if live.accounts.sessions.peers.has_older_member() {
         let what = "hooks cannot be added until all cluster members are upgraded";
         return Err(Failure::new(FailureKind::Failed, what));
     }
     let (name, secret) = (added.name.clone(), added.secret.clone().map(Password));
-    let is_configured = context.config.hooks.iter().any(|hook| hook.name == name);
     let stored = live.hooks.change(context.storage(), |all| {
-        if is_configured || all.iter().any(|other| other.name == name) {
+        let configured = context
+            .config
+            .hooks
+            .iter()
+            .map(|one| Name::new(&one.name, &[]));
+        let others = all.iter().map(|one| Name::new(&one.name, &one.hosts));
+        let taken = Vec::from_iter(others.chain(configured));
+        let Some(unique) = Name::new(&name, &added.hosts).unique_among(&taken) else {
             let what = format!("the hook {name} already exists");
             return Err(Failure::new(FailureKind::Exists, what).hint("choose another name"));
-        }
-        let of_host = all.iter().filter(|other| other.hosts == added.hosts);
-        if of_host.count() >= PER_HOST_MAX || all.len() >= ADDED_MAX {
+        };
+        added.name = unique;
+        let own = all
+            .iter()
+            .filter(|other| other.hosts == added.hosts)
+            .count();
+        if own >= PER_HOST_MAX || (all.len() >= ADDED_MAX && own > 0 && !added.hosts.is_empty()) {
             let what = format!(
                 "at most {PER_HOST_MAX} hooks can be added for a host, and {ADDED_MAX} in total"
             );
@@ -229,11 +267,21 @@ pub(super) async fn remove(
 ) -> Result<(), Failure> {
     let hooks = &context.live()?.hooks;
     let removed = hooks.change(context.storage(), |all| {
-        let is_meant =
-            |one: &Added| one.name == name && host.is_none_or(|host| one.hosts == [host]);
-        match all.iter().position(is_meant) {
-            Some(at) => Ok(all.remove(at).queue),
-            None if host.is_none() && context.config.hooks.iter().any(|hook| hook.name == name) => {
+        let is_configured =
+            host.is_none() && context.config.hooks.iter().any(|hook| hook.name == name);
+        // The name of a configured hook does not stand for the hook of a host that has chosen it too.
+        let is_meant = |one: &Added| {
+            host.is_none_or(|host| one.hosts == [host]) && (!is_configured || one.name == name)
+        };
+        let places = Vec::from_iter((0..all.len()).filter(|at| is_meant(&all[*at])));
+        let names = Vec::from_iter(
+            places
+                .iter()
+                .map(|at| Name::new(&all[*at].name, &all[*at].hosts)),
+        );
+        match namespace::find(&names, name)? {
+            Some(at) => Ok(all.remove(places[at]).queue),
+            None if is_configured => {
                 let what = format!("the hook {name} is defined in the configuration");
                 Err(Failure::new(FailureKind::Usage, what)
                     .hint("remove it there, then run `eider reload`"))

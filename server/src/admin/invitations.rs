@@ -129,6 +129,8 @@ fn failure(error: Error) -> Failure {
             "an account with this name already exists",
         )
         .hint("for a forgotten password, run: eider user reset ACCOUNT"),
+        Error::NameHasRights => Failure::new(FailureKind::Exists, what)
+            .hint("take it out of `admins` and other options, or pass the rights on with: eider user release ACCOUNT"),
         Error::NotAllowed => Failure::new(FailureKind::Failed, "invitations are off for this host")
             .hint("set invitations = \"admins\" in its [[hosts]] section; a host with an account source has none"),
         _ => Failure::new(FailureKind::Failed, what),

@@ -261,10 +261,10 @@ async fn sweep_audit(
     config: &Config,
     now: Option<Timestamp>,
 ) -> Result<u64, Error> {
-    let (mut rows, before) = (0, super::audit::oldest_to_keep(storage, config, now).await?);
+    let (mut rows, before) = (0, super::audit::oldest_to_keep(config, now));
     loop {
         match storage.audit_sweep(&before, ROWS_PER_STEP).await? {
-            0 => return Ok(rows),
+            0 => return Ok(rows + super::audit::trim(storage, config, ROWS_PER_STEP, PAUSE).await?),
             swept => rows += swept,
         }
         tokio::time::sleep(PAUSE).await;

@@ -32,6 +32,7 @@ pub mod invitations;
 pub mod log;
 pub mod maintenance;
 pub mod metrics;
+mod namespace;
 pub mod operations;
 pub mod paging;
 pub mod protocol;

@@ -13,7 +13,7 @@ use super::password::PasswordSource;
 use super::request::ask;
 use super::{Global, invite, output, session};
 use crate::admin::account_status::TrustLevel;
-use crate::admin::operations::invitations::InvitationReset;
+use crate::admin::operations::invitations::{InvitationReset, UserRelease};
 use crate::admin::operations::retraction::RoomRetract;
 use crate::admin::operations::users::{
     UserAdd, UserEnable, UserPasswd, UserRemove, UserSet, UserShow,
@@ -62,6 +62,13 @@ pub enum User {
     ///
     /// This deletes what `eider user remove` does. In addition, the account is erased again if a backup that has it is restored.
     Erase(erase::Erase),
+    /// Release the name of a removed account, so that it can be registered again
+    ///
+    /// Contacts and rooms on other servers may take its next owner for the previous one.
+    Release {
+        /// The removed account, for example anna@example.org
+        account: String,
+    },
     /// List accounts
     ///
     /// A TIME is an age such as 2h or 30d, or a time in UTC such as 2026-03-01 or 2026-03-01T12:00:00Z.
@@ -136,6 +143,7 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
         User::Reset { account, valid_for } => reset(global, account, valid_for).await,
         User::Remove { accounts, retract } => remove(global, accounts, retract).await,
         User::Erase(erase) => erase::run(global, erase).await,
+        User::Release { account } => release(global, account).await,
         User::List(list) => list::run(global, *list).await,
         User::Set {
             account,
@@ -176,6 +184,16 @@ async fn reset(global: &Global, account: String, valid: Option<Duration>) -> Res
         valid_seconds: valid.map(|time| time.as_secs()),
     };
     invite::create(global, request).await
+}
+
+async fn release(global: &Global, account: String) -> Result<(), Failure> {
+    let request = UserRelease {
+        account: account.clone(),
+    };
+    let released = ask(global, request).await?;
+    report(global, &released, || {
+        format!("the name {account} was released")
+    })
 }
 
 async fn set(global: &Global, request: UserSet) -> Result<(), Failure> {

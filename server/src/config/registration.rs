@@ -9,7 +9,7 @@ section! {
         pub enabled: bool = true,
         /// Maximum accounts registered per hour from one IP address (IPv6: one /64). 0 means no limit.
         pub accounts_per_address_per_hour: u32 = 5,
-        /// Maximum accounts registered per hour from all addresses together. 0 means no limit.
+        /// Maximum accounts registered per hour on each host, from all addresses together. 0 means no limit.
         pub accounts_per_hour: u32 = 1_000,
         /// Deprecated form of `accounts_per_address_per_hour`, in which 0 allows no registrations.
         pub per_address_per_hour: Option<u32> = None,

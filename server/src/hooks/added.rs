@@ -1,9 +1,10 @@
-//! Hooks that were added at run time. They are stored as one list in the database, which only the keeper changes.
+//! Hooks that were added at run time. They are stored as one list in the database.
 
 use eider_storage::{Error, Storage};
 use serde::{Deserialize, Serialize};
 
-use super::Hooks;
+use super::{Hooks, discard};
+use crate::cluster::peers::messages;
 use crate::config::{Hook, HookEventKind, HookFallback, HookFilter, Secret};
 
 /// The database entry with the list.
@@ -47,7 +48,11 @@ async fn read(storage: &dyn Storage) -> Result<Vec<Added>, Error> {
     let Some(bytes) = storage.meta_get(KEY).await? else {
         return Ok(Vec::new());
     };
-    serde_json::from_slice(&bytes).map_err(|error| {
+    parse(&bytes)
+}
+
+fn parse(bytes: &[u8]) -> Result<Vec<Added>, Error> {
+    serde_json::from_slice(bytes).map_err(|error| {
         Error::Corrupt(format!(
             "the stored list of hooks cannot be parsed: {error}"
         ))
@@ -66,7 +71,7 @@ pub(super) async fn read_or_none(storage: &dyn Storage) -> Result<Vec<Added>, Er
 }
 
 impl Hooks {
-    /// Changes the stored list and applies it on this member, which must be the keeper unless no server is running.
+    /// Changes the stored list and applies it on this member.
     ///
     /// # Errors
     /// That of `edit`, or of the database.
@@ -79,14 +84,46 @@ impl Hooks {
             Some(shared) => Some(shared.turn.lock().await),
             None => None,
         };
-        let mut added = read(storage).await?;
+        let before = storage.meta_init(KEY, b"[]").await?;
+        let mut added = parse(&before)?;
         let result = edit(&mut added)?;
         let bytes = serde_json::to_vec(&added).expect("texts and numbers");
-        storage.meta_set(KEY, &bytes).await?;
+        if !storage.meta_swap(KEY, &before, &bytes).await? {
+            let why = "another member is changing the hooks at the same time; try again";
+            return Err(Error::Unavailable(why.into()).into());
+        }
         if let Some(shared) = &self.0 {
             *shared.added.lock() = added;
             shared.apply();
         }
         Ok(result)
+    }
+
+    /// Removes the added hooks that send to an account, so that a later account of that name does not get their events.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn remove_target(&self, storage: &dyn Storage, account: &str) -> Result<(), Error> {
+        let is_meant = |one: &Added| one.jid.as_deref() == Some(account);
+        if !read_or_none(storage).await?.iter().any(is_meant) {
+            return Ok(());
+        }
+        let removed = self.change(storage, |all| {
+            Ok::<Vec<Added>, Error>(all.extract_if(.., |one| is_meant(one)).collect())
+        });
+        let removed = removed.await?;
+        if let Some(shared) = &self.0 {
+            let message = messages::HookStates { reload: true };
+            shared.peers.ask_all_once_upgraded(&message).await;
+        }
+        for hook in removed {
+            discard(storage, &hook.queue).await;
+            tracing::warn!(
+                hook = hook.name,
+                account,
+                "hook removed because the account that gets its events is removed"
+            );
+        }
+        Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! The notifications: which hooks get each one, and its JSON. docs/hooks.md describes the same fields.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use eider_storage::{Error, HookEvent, Report, Storage, Transfer};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -88,6 +89,22 @@ fn is_reported(stanza: &Stanza, is_stored: bool) -> bool {
     !stanza.is_error() && (is_stored || stanza.has("body", ns::CLIENT))
 }
 
+/// Whether one of a message's `parties` is a hook's JID, so that a copy for `own` could start a loop with a bot that answers.
+///
+/// A hook that was added for one host counts only for that host's hooks, or it could hide any user from the others. Replies to
+/// copies are the exception: they go to a domain.
+fn may_loop(own: &Definition, running: &[Arc<Running>], parties: &[&Jid]) -> bool {
+    let is_reply = matches!(parties, [_, to] if to.is_domain());
+    running.iter().map(|one| &one.definition).any(|other| {
+        let counts = is_reply
+            || other.hook.hosts.is_empty()
+            || other.hook.hosts == own.hook.hosts
+            || (other.limits.is_none() && own.limits.is_none());
+        let jid = other.hook.jid.as_deref();
+        counts && parties.iter().any(|party| jid == Some(party.bare_str()))
+    })
+}
+
 impl Hooks {
     /// The events for a message that has passed the recipient's rules. Commit them with the message if it is stored, and then
     /// pass them to [`Hooks::delivered`].
@@ -111,15 +128,13 @@ impl Hooks {
         let (hosts, is_offline) = (hosts_of(&config, [from, to]), is_offline());
         let running = shared.running.read();
         let all = running.iter().map(|running| &running.definition);
-        // Copies of what a hook's JID sends or gets would let a bot that answers start a loop.
-        let mut jids = all
-            .clone()
-            .filter_map(|definition| definition.hook.jid.as_deref());
-        let may_loop = is_copy || jids.any(|jid| jid == from.bare_str() || jid == to.bare_str());
-        let wanting = all.filter(|Definition { hook, .. }| {
+        let wanting = all.filter(|own| {
+            let hook = &own.hook;
             let is_wanted = hook.events.contains(&Message)
                 || (is_offline && hook.events.contains(&OfflineMessage));
-            is_wanted && hook.covers(&hosts) && !(may_loop && hook.jid.is_some())
+            is_wanted
+                && hook.covers(&hosts)
+                && (hook.jid.is_none() || !(is_copy || may_loop(own, &running, &[from, to])))
         });
         for_each(wanting, || {
             let mut data = describe(stanza);
@@ -146,12 +161,11 @@ impl Hooks {
         let hosts = hosts_of(&config, [&address, &address]);
         let running = shared.running.read();
         let all = running.iter().map(|running| &running.definition);
-        let mut jids = all
-            .clone()
-            .filter_map(|definition| definition.hook.jid.as_deref());
-        let may_loop = jids.any(|jid| jid == sender.bare_str());
-        let wanting = all.filter(|Definition { hook, .. }| {
-            hook.events.contains(&kind) && hook.covers(&hosts) && !(may_loop && hook.jid.is_some())
+        let wanting = all.filter(|own| {
+            let hook = &own.hook;
+            hook.events.contains(&kind)
+                && hook.covers(&hosts)
+                && (hook.jid.is_none() || !may_loop(own, &running, &[sender]))
         });
         for_each(wanting, || {
             let mut data = describe(stanza);

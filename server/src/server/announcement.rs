@@ -6,6 +6,7 @@ use std::time::Duration;
 use eider_xmpp::jid::BareJid;
 
 use super::core::Core;
+use crate::account::changes::{Account, Mark};
 use crate::account::invitations::{Kind, NewInvitation};
 use crate::config::Config;
 use crate::tls;
@@ -85,6 +86,14 @@ async fn first_link(config: &Config, core: Core) -> Option<String> {
         .iter()
         .filter_map(|admin| BareJid::parse(admin).ok());
     let admin = admins.find(|admin| admin.domain() == host.name);
+    if let Some(admin) = &admin {
+        // The operator may have removed the only account to start again.
+        let account = Account::of(admin);
+        Mark::Held(&account)
+            .clear(&*core.parts.storage)
+            .await
+            .ok()?;
+    }
     let new = NewInvitation {
         kind: Kind::Account,
         host: &host.name,

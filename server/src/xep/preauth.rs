@@ -187,7 +187,7 @@ pub(super) fn stanza_error(error: &Error) -> StanzaError {
         Error::Invalid => StanzaError::new(StanzaCondition::ItemNotFound),
         Error::NotAllowed => StanzaError::new(StanzaCondition::Forbidden),
         Error::TooMany(_) => StanzaError::over("invitations").kind(ErrorType::Wait),
-        Error::NameTaken => StanzaError::new(StanzaCondition::Conflict),
+        Error::NameTaken | Error::NameHasRights => StanzaError::new(StanzaCondition::Conflict),
         Error::BadName | Error::ShortPassword(_) | Error::BadPassword(_) => {
             StanzaError::new(StanzaCondition::NotAcceptable)
         }

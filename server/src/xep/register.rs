@@ -75,18 +75,20 @@ pub struct Registration {
 #[derive(Default)]
 struct Recent {
     by_address: HashMap<IpAddr, Vec<Instant>>,
-    all: Vec<Instant>,
+    by_host: HashMap<String, Vec<Instant>>,
 }
 
 impl Recent {
     /// Notes one more unless there are too many.
-    fn admit(&mut self, address: IpAddr, config: &Config, now: Instant) -> bool {
+    fn admit(&mut self, host: &str, address: IpAddr, config: &Config, now: Instant) -> bool {
         let fresh = |made: &Instant| now.duration_since(*made) < HOUR;
-        self.all.retain(fresh);
-        self.by_address.retain(|_, made| {
+        let prune = |made: &mut Vec<Instant>| {
             made.retain(fresh);
             !made.is_empty()
-        });
+        };
+        self.by_host.retain(|_, made| prune(made));
+        self.by_address.retain(|_, made| prune(made));
+        let of_host = self.by_host.get(host).map_or(0, Vec::len);
         let of_address = self.by_address.get(&address).map_or(0, Vec::len);
         let (from_address, from_all) = (
             config.registration.from_address(),
@@ -94,7 +96,7 @@ impl Recent {
         );
         let is_over =
             |made: usize, most: Option<u32>| most.is_some_and(|most| made >= most as usize);
-        if is_over(of_address, from_address) || is_over(self.all.len(), from_all) {
+        if is_over(of_address, from_address) || is_over(of_host, from_all) {
             return false;
         }
         // What has no limit need not be counted.
@@ -102,7 +104,7 @@ impl Recent {
             self.by_address.entry(address).or_default().push(now);
         }
         if from_all.is_some() {
-            self.all.push(now);
+            self.by_host.entry(host.to_owned()).or_default().push(now);
         }
         true
     }
@@ -321,7 +323,11 @@ impl Registration {
             self.captchas.check(&host.name, &query).await?;
         }
         let address = counted_address(peer.ip());
-        if !self.recent.lock().admit(address, config, Instant::now()) {
+        if !self
+            .recent
+            .lock()
+            .admit(&host.name, address, config, Instant::now())
+        {
             let text = "too many accounts were registered recently; try again later";
             return Err(StanzaError::over("registration")
                 .kind(ErrorType::Wait)
@@ -331,8 +337,8 @@ impl Registration {
             localpart,
             host: host.name.clone(),
         };
-        let is_reserved = self.parts.invitations.reserves(&account).await;
-        if is_reserved.map_err(|error| storage_error(&error))? {
+        let is_free = self.parts.invitations.is_free(config, &jid).await;
+        if !is_free.map_err(|error| storage_error(&error))? {
             return Err(refuse(StanzaCondition::Conflict));
         }
         let hooks = &self.parts.changes.sessions.hooks;
@@ -415,11 +421,15 @@ mod tests {
         let mut recent = Recent::default();
         let (a, b) = ([192, 0, 2, 1].into(), [192, 0, 2, 2].into());
         let now = Instant::now();
-        assert!(recent.admit(a, &config, now) && recent.admit(a, &config, now));
-        assert!(!recent.admit(a, &config, now));
-        assert!(recent.admit(b, &config, now));
-        assert!(!recent.admit(b, &config, now), "over all addresses");
-        assert!(recent.admit(a, &config, now + HOUR));
+        assert!(recent.admit("one", a, &config, now) && recent.admit("one", a, &config, now));
+        assert!(!recent.admit("one", a, &config, now));
+        assert!(recent.admit("one", b, &config, now));
+        assert!(!recent.admit("one", b, &config, now), "over all addresses");
+        assert!(
+            recent.admit("two", b, &config, now),
+            "each host has its own"
+        );
+        assert!(recent.admit("one", a, &config, now + HOUR));
     }
 
     #[test]
@@ -429,11 +439,11 @@ mod tests {
         config.registration.accounts_per_address_per_hour = 0;
         config.registration.accounts_per_hour = 0;
         let mut recent = Recent::default();
-        assert!((0..2_000).all(|_| recent.admit(address, &config, now)));
+        assert!((0..2_000).all(|_| recent.admit("one", address, &config, now)));
         for (from_address, from_all) in [(Some(0), None), (None, Some(0))] {
             config.registration.per_address_per_hour = from_address;
             config.registration.per_hour = from_all;
-            assert!(!Recent::default().admit(address, &config, now));
+            assert!(!Recent::default().admit("one", address, &config, now));
         }
     }
 }

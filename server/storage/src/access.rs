@@ -40,6 +40,10 @@ pub trait AdminAccess {
     /// `created_by` is `token NAME` are deleted with it, and so are theirs.
     async fn token_remove(&self, host: Option<&str>, name: &str) -> Result<bool, Error>;
 
+    /// Deletes the grants that name an account which is being removed: the tokens that it has created and theirs, unused
+    /// invitations for its name, and its right to create the rooms again that it has destroyed. Returns the tokens' names.
+    async fn access_revoke(&self, host: &str, localpart: &str) -> Result<Vec<String>, Error>;
+
     /// Records that a console session has ended, and forgets those that had expired by `now`.
     async fn logout_add(
         &self,
@@ -51,6 +55,18 @@ pub trait AdminAccess {
     /// Whether a console session has been ended.
     async fn logout_exists(&self, session: &str) -> Result<bool, Error>;
 }
+
+/// The statements of [`AdminAccess::access_revoke`], which are the same on both engines.
+pub(crate) const REVOKE_TOKENS: &str = "WITH RECURSIVE family (name) AS (
+        SELECT name FROM api_token WHERE created_by = $1
+        UNION SELECT t.name FROM api_token t JOIN family f ON t.created_by = 'token ' || f.name)
+    DELETE FROM api_token WHERE name IN (SELECT name FROM family) RETURNING name";
+pub(crate) const REVOKE_INVITATIONS: &str =
+    "DELETE FROM invitation WHERE host = $1 AND localpart = $2 AND state = 0";
+/// The parameter is a space and the address. Without its time the value grants nothing, but an erasure still finds it.
+pub(crate) const REVOKE_ROOM_NAMES: &str =
+    "UPDATE meta SET value = $1 WHERE key > 'room_destroyed_by/' AND key < 'room_destroyed_by0'
+     AND substr(value, length(value) + 1 - length($1)) = $1";
 
 pub(crate) const NAME_TAKEN: Error = Error::Conflict("the token's name is taken");
 pub(crate) const TOO_MANY_TOKENS: Error = Error::Full("too many tokens");

@@ -38,9 +38,14 @@ pub trait Audit {
         limit: u32,
     ) -> Result<Vec<AuditEntry>, Error>;
 
-    /// The id of the oldest among the newest `count` entries, or `None` if there are fewer.
-    async fn audit_boundary(&self, count: u32) -> Result<Option<String>, Error>;
+    /// The number of entries of each host, and of the whole server.
+    async fn audit_counts(&self) -> Result<Vec<(Option<String>, i64)>, Error>;
+
+    /// Deletes the `count` oldest entries of a host or of the whole server, and returns their number.
+    async fn audit_drop(&self, host: Option<&str>, count: u32) -> Result<u64, Error>;
 
     /// Deletes at most `limit` entries with ids below `before`, and returns their number.
     async fn audit_sweep(&self, before: &str, limit: u32) -> Result<u64, Error>;
 }
+
+pub(crate) const COUNTS: &str = "SELECT host, count(*) FROM audit_entry GROUP BY host";

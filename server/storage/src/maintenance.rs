@@ -100,6 +100,12 @@ pub trait Maintenance {
     /// Replaces a value.
     async fn meta_set(&self, key: &str, value: &[u8]) -> Result<(), Error>;
 
+    /// Replaces a value if it is still `old`, and returns whether it was.
+    async fn meta_swap(&self, key: &str, old: &[u8], new: &[u8]) -> Result<bool, Error>;
+
+    /// Deletes a value, and returns whether it existed.
+    async fn meta_remove(&self, key: &str) -> Result<bool, Error>;
+
     /// One write-free round trip, in microseconds.
     ///
     /// # Errors

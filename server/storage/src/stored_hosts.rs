@@ -65,12 +65,13 @@ pub trait StoredHosts {
     async fn host_services(&self, host: &str, limit: u32) -> Result<Vec<String>, Error>;
 
     /// Deletes a host's invitations, groups, strangers, reports and transfers, its counter if that is 0, the reserved names of its
-    /// destroyed rooms and the pending notifications of its deleted nodes, at most `limit` of each. Returns the number of deleted rows.
+    /// removed accounts and destroyed rooms, and the pending notifications of its deleted nodes, at most `limit` of each.
+    /// Returns the number of deleted rows.
     async fn host_erase_step(&self, host: &str, limit: u32) -> Result<u64, Error>;
 }
 
 /// The statements of [`StoredHosts::host_erase_step`], for an engine's parameters and its function that finds a substring.
-pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> [String; 11] {
+pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> [String; 12] {
     let parent = |domain: &str| format!("substr({domain}, {find}({domain}, '.') + 1)");
     let (of_service, of_key) = (
         parent("service"),
@@ -107,6 +108,10 @@ pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> [String; 
         format!(
             "DELETE FROM meta WHERE key IN (SELECT key FROM meta
              WHERE key > 'room_destroyed_by/' AND key < 'room_destroyed_by0' AND {of_key} = {host} LIMIT {limit})"
+        ),
+        format!(
+            "DELETE FROM meta WHERE key IN (SELECT key FROM meta
+             WHERE key > ('name/' || {host} || '/') AND key < ('name/' || {host} || '0') LIMIT {limit})"
         ),
         format!(
             "DELETE FROM host_size WHERE host IN (SELECT host FROM host_size WHERE host = {host} AND accounts = 0 LIMIT {limit})"

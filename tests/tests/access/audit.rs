@@ -34,7 +34,7 @@ async fn changes_are_recorded_without_secrets_and_listed_by_host() -> Result<()>
         "bert",
     )?;
     let expected = [
-        "token app api user-add two.example refused",
+        "token app api user-add one.example refused",
         "token app api user-add one.example failed",
         "token app api user-add one.example done",
         "system user control-socket token-add one.example done",
@@ -62,10 +62,10 @@ async fn changes_are_recorded_without_secrets_and_listed_by_host() -> Result<()>
     };
     expect(&list("limit=9").await?, 403, "all hosts")?;
     expect(&list("host=two.example").await?, 403, "two.example")?;
-    let first = list("host=one.example&limit=2").await?.json();
-    let last = first["result"][1]["id"]
+    let first = list("host=one.example&limit=3").await?.json();
+    let last = first["result"][2]["id"]
         .as_str()
-        .context("no second entry")?;
+        .context("no third entry")?;
     let rest = list(&format!("host=one.example&after={last}"))
         .await?
         .json();
@@ -120,11 +120,13 @@ async fn the_oldest_entries_beyond_the_limit_are_deleted() -> Result<()> {
          INSERT INTO audit_entry (id, at, caller, front_end, operation, arguments)
          SELECT printf('%022x', i), i, 'somebody', 'api', 'reload', 'null' FROM n",
     )?;
+    // The oldest entry is a quiet host's, which the others must not push out.
+    database.execute_batch("UPDATE audit_entry SET host = 'quiet.example' WHERE at = 1")?;
     server.run()?;
     until(async || {
-        let sql = "SELECT count(*), min(at) FROM audit_entry";
+        let sql = "SELECT count(*), min(at) FILTER (WHERE host IS NULL) FROM audit_entry";
         let left: (i64, i64) = database.query_row(sql, [], |row| Ok((row.get(0)?, row.get(1)?)))?;
-        ensure!(left == (1_000, 602), "{left:?}");
+        ensure!(left == (1_000, 603), "{left:?}");
         Ok(())
     })
     .await

@@ -132,10 +132,11 @@ async fn an_administrator_gets_their_host_for_as_long_as_their_login_would_succe
     eider(&server, "user passwd root@one.example").await?;
     expect(&page(&server, &cookie, "/console").await?, 403, ENDED)?;
 
-    let cookie = session().await?;
+    let (cookie, idle) = (session().await?, session().await?);
     eider(&server, "user disable root@one.example").await?;
     expect(&page(&server, &cookie, "/console").await?, 403, ENDED)?;
     eider(&server, "user enable root@one.example").await?;
+    expect(&page(&server, &idle, "/console").await?, 403, ENDED)?;
     expect(&page(&server, &cookie, "/console").await?, 403, ENDED)?;
 
     let cookie = session().await?;

@@ -3,6 +3,7 @@
 mod audit;
 mod console;
 mod faults;
+mod names;
 mod tokens;
 
 use std::time::{Duration, Instant};

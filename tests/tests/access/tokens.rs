@@ -38,7 +38,7 @@ async fn a_token_has_its_scopes_and_hosts_until_it_expires_or_is_revoked() -> Re
         "Bearer",
     )?;
     for (words, error) in [
-        ("app --scope all", "already exists"),
+        ("app --scope all --host one.example", "already exists"),
         ("b --scope account:read", "is not a scope"),
     ] {
         let told = server.told(&Vec::from_iter(

@@ -1,5 +1,6 @@
 //! What holds for every kind of account source, tested with OpenLDAP.
 
+mod admins;
 mod first_contact;
 mod logout;
 mod outage;

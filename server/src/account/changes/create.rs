@@ -1,6 +1,8 @@
 //! Stores a new account.
 
-use eider_storage::{AccountOrigin, Credentials, HOST_ACCOUNTS, HookEvent, Storage, VCard};
+use eider_storage::{
+    AccountOrigin, AccountSource, Credentials, HOST_ACCOUNTS, HookEvent, Storage, VCard,
+};
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 
@@ -32,9 +34,17 @@ pub(super) async fn create(
         Some(password) => credentials(password, config.login.iterations).await?,
         None => Credentials::default(),
     };
+    let mut origin = new.origin.clone();
+    if origin.source != AccountSource::Local && account.would_inherit(storage, config).await? {
+        origin.awaits_approval = true;
+        tracing::warn!(
+            account = account.jid(),
+            "this account awaits approval, because it would get the rights of a removed one; see `eider user enable`"
+        );
+    }
     let name = (&*account.host, &*account.localpart);
     let (now, limit) = (crate::clock::timestamp(), account.host_limit(config));
-    let created = storage.account_create_within(name, &keys, &new.origin, now, limit, events);
+    let created = storage.account_create_within(name, &keys, &origin, now, limit, events);
     let id = created.await.map_err(|e| match e {
         eider_storage::Error::Conflict(_) => Error::Exists(account.jid()),
         eider_storage::Error::Full(HOST_ACCOUNTS) => Error::HostFull,

@@ -56,6 +56,7 @@ const TEXTS: &[(&str, &str, &str)] = &[
     ("user-disable", "Disable account", "The account was disabled."),
     ("user-enable", "Enable account", "The account was changed."),
     ("user-erase", "Erase account", ""),
+    ("user-release", "Release a removed name", "The name was released."),
     ("user-passwd", "Set password", "The password was changed."),
     ("user-remove", "Remove account", "The account was removed."),
     ("user-test", "Test account source", ""),

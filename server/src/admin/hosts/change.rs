@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 
 use eider_storage::{StoredHost, StoredHostState};
 use eider_xmpp::jid::prepare_domain;
+use serde_json::Value;
 
 use super::{
     HOSTS_MAX, HostChanged, HostInfo, HostState, Snapshot, erase, load, own_name, together, unknown,
 };
+use crate::account::changes::Mark;
 use crate::admin::check;
 use crate::admin::operations::{Context, FrontEnd, Limit};
 use crate::admin::protocol::{Failure, FailureKind};
@@ -94,7 +96,12 @@ pub(in crate::admin) async fn set(
     let is_open = |key: &String| {
         // An administrator may appoint others (XEP-0133 §4.29). A token must not: they would get scopes that it lacks.
         let appoints = key == "admins" && context.caller.front_end == FrontEnd::AdHoc;
-        context.caller.hosts == Limit::All || appoints || is_open_to_host_admins(key)
+        // Turning these off could undo the operator's choice.
+        let protects = matches!(
+            key.as_str(),
+            "registration_approval" | "registration_captcha"
+        ) && (options[key].as_bool() == Some(true) || options[key] == "true");
+        context.caller.hosts == Limit::All || appoints || protects || is_open_to_host_admins(key)
     };
     if let Some(key) = options.keys().find(|key| !is_open(key)) {
         let what = format!("only an administrator of the whole server may change {key}");
@@ -148,6 +155,8 @@ pub(in crate::admin) async fn remove(
     }
     erase::run(context, &name).await?;
     crate::admin::hooks::erase_host(context, &name).await?;
+    dismiss_admins(context, &name).await?;
+    Mark::HostErased(&name).set(context.storage()).await?;
     together::release(context, &name).await?;
     // A new keeper may have finished the erasure first.
     let forget = |snapshot: &Snapshot| match snapshot.row(&name) {
@@ -160,6 +169,38 @@ pub(in crate::admin) async fn remove(
     let changed = change(context, &name, &forget).await?.result;
     tracing::info!(host = name, "host erased by command");
     Ok(changed)
+}
+
+/// Takes the accounts of an erased host out of the `admins` of other stored hosts, or the domain's next owner would get those too.
+async fn dismiss_admins(context: &Context, erased: &str) -> Result<(), Failure> {
+    let snapshot = Snapshot::read(context).await?;
+    for row in &snapshot.rows {
+        let name = row.name.as_str();
+        if name == erased || snapshot.is_in_file(name) || without_admins(row, erased).is_none() {
+            continue;
+        }
+        let edit = |now: &Snapshot| -> Result<Row, Failure> {
+            let row = now.row(name).ok_or_else(|| unknown(name))?;
+            let options = without_admins(row, erased).unwrap_or_else(|| row.options.clone());
+            Ok(Some((row.state, options)))
+        };
+        change(context, name, &edit).await?;
+        tracing::info!(
+            host = name,
+            erased,
+            "the accounts of an erased host no longer administer this one"
+        );
+    }
+    Ok(())
+}
+
+/// A host's stored options without its administrators from `domain`, or `None` if it has none.
+fn without_admins(row: &StoredHost, domain: &str) -> Option<String> {
+    let mut options: Value = serde_json::from_str(&row.options).ok()?;
+    let admins = options.get_mut("admins")?.as_array_mut()?;
+    let (count, suffix) = (admins.len(), format!("@{domain}"));
+    admins.retain(|admin| !admin.as_str().is_some_and(|admin| admin.ends_with(&suffix)));
+    (admins.len() < count).then(|| options.to_string())
 }
 
 fn half_erased(name: &str) -> Failure {

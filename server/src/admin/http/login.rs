@@ -232,6 +232,7 @@ fn use_link(
     let arguments = json!({ "created_by": link.created_by, "scopes": link.grant.scopes, "hosts": link.grant.hosts });
     Ok((
         Basis::Link {
+            since: link.created().0,
             grant: link.grant,
             token: link.token,
         },
@@ -277,6 +278,8 @@ async fn use_password(
     Ok(Basis::Account {
         account: account.clone(),
         fingerprint,
+        id: Some(record.id.0),
+        since: clock::timestamp().0,
     })
 }
 

@@ -18,6 +18,7 @@ use tokio::time::timeout;
 
 use super::{Internal, Peer, check_address, unauthenticated};
 use crate::access::Subject;
+use crate::account::changes::{Account, Mark};
 use crate::admin::grant::{Grant, hash, later};
 use crate::admin::operations::{ALL_SCOPES, Caller, Identity};
 use crate::admin::protocol::Failure;
@@ -38,9 +39,24 @@ const DEGRADED_TIMEOUT: Duration = Duration::from_millis(500);
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum Basis {
     /// With a link, which the token with this id may have created.
-    Link { grant: Grant, token: Option<String> },
+    Link {
+        grant: Grant,
+        token: Option<String>,
+        /// When the link was created, in microseconds.
+        #[serde(default)]
+        since: i64,
+    },
     /// With the password that has this fingerprint. The account's hosts are determined at each request.
-    Account { account: BareJid, fingerprint: i64 },
+    Account {
+        account: BareJid,
+        fingerprint: i64,
+        /// Tells the account from a later one of the same name, even if neither has a stored password.
+        #[serde(default)]
+        id: Option<i64>,
+        /// The time of the login, in microseconds.
+        #[serde(default)]
+        since: i64,
+    },
 }
 
 /// The content of the cookie.
@@ -145,7 +161,7 @@ impl Internal {
             return Err(ended());
         }
         let (account, token, grant) = match &ticket.basis {
-            Basis::Link { grant, token } => {
+            Basis::Link { grant, token, .. } => {
                 check_address(&parts, peer)?;
                 (None, token.clone(), Some(grant.clone()))
             }
@@ -215,23 +231,38 @@ async fn has_ended(parts: &StreamParts, ticket: &Ticket, peer: Peer) -> Option<b
         return Some(true);
     }
     match &ticket.basis {
-        Basis::Link { token: None, .. } => Some(false),
         Basis::Link {
-            token: Some(id), ..
+            grant,
+            token,
+            since,
         } => {
+            for host in &grant.hosts {
+                if Mark::HostErased(host).get(&*parts.storage).await.ok()? > Some(Timestamp(*since))
+                {
+                    return Some(true);
+                }
+            }
+            let Some(id) = token else { return Some(false) };
             let token = parts.storage.token_get(id).await.ok()?;
             Some(token.is_none_or(|token| token.expires_at <= clock::timestamp()))
         }
         Basis::Account {
             account,
             fingerprint,
+            id,
+            since,
         } => {
+            let name = Account::of(account);
+            if Mark::Disabled(&name).get(&*parts.storage).await.ok()? > Some(Timestamp(*since)) {
+                return Some(true);
+            }
             let login = WebLogin {
                 parts,
                 account,
                 peer: peer.address,
             };
             match login.recheck().await {
+                Ok(record) if id.is_some_and(|id| id != record.id.0) => Some(true),
                 Ok(record) => Some(!is_same_password(&record.credentials, *fingerprint)),
                 Err(WebRefusal::Unavailable(_)) => None,
                 Err(_) => Some(true),
@@ -251,6 +282,7 @@ mod tests {
         let basis = Basis::Link {
             grant: Grant::default(),
             token: None,
+            since: 0,
         };
         let ticket = Ticket::new(basis, &config, Timestamp(0));
         let cookie = |sessions: &Sessions| {

@@ -5,7 +5,8 @@ use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Needs, Operation, Paging};
+use super::{Context, Declaration, Entry, Limit, Needs, Operation, Paging};
+use crate::account::changes::Mark;
 use crate::admin::accounts::date;
 use crate::admin::protocol::{Failure, FailureKind};
 
@@ -110,10 +111,17 @@ impl Operation for AuditList {
         // Ids are hexadecimal.
         let before = self.after.as_deref().unwrap_or("g");
         let limit = self.limit.unwrap_or(DEFAULT_ENTRIES).min(ENTRIES_MAX);
-        let entries = context
+        let mut entries = context
             .storage()
             .audit_list(host.as_deref(), before, limit)
             .await?;
+        // Only the operator reads the entries of a domain's previous owner.
+        if context.caller.hosts != Limit::All
+            && let Some(host) = &host
+            && let Some(erased) = Mark::HostErased(host).get(context.storage()).await?
+        {
+            entries.retain(|entry| entry.at > erased);
+        }
         Ok(entries.into_iter().map(AuditInfo::from).collect())
     }
 }

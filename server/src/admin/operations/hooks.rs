@@ -30,7 +30,7 @@ inputs! {
 
     /// Adds a hook to all members. `[hook_api]` in the configuration must allow its target.
     pub struct HookAdd {
-        /// A unique name of lowercase letters, digits and hyphens.
+        /// A name of lowercase letters, digits and hyphens, unique for its host.
         pub name: String,
         /// The host whose events it gets; by default, all hosts and the server itself.
         pub host: Option<String>,
@@ -146,9 +146,7 @@ impl Operation for HookTest {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let all = hooks::visible(context, self.host.as_deref())?;
-        let hook = all.iter().find(|one| one.definition.hook.name == self.name);
-        let hook = hook.ok_or_else(|| hooks::missing(&self.name))?;
+        let hook = hooks::find(context, &self.name, self.host.as_deref())?;
         let started = Instant::now();
         hook.test().await.map_err(|error| {
             let what = format!(

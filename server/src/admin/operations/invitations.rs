@@ -1,9 +1,10 @@
-//! Operations on invitations and password reset links.
+//! Operations on invitations, password reset links and the names that new users may have.
 
 use eider_xmpp::jid::BareJid;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging};
+use crate::account::changes::{Account, Mark};
 use crate::account::invitations::{Kind, NewInvitation};
 use crate::admin::invitations::{Created, InvitationInfo, info, served, validity};
 use crate::admin::paging::parse_cursor;
@@ -15,6 +16,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<InvitationReset>(),
     Entry::of::<InvitationList>(),
     Entry::of::<InvitationRevoke>(),
+    Entry::of::<UserRelease>(),
 ];
 
 inputs! {
@@ -22,7 +24,7 @@ inputs! {
     pub struct InvitationCreate {
         /// The host of the new account. The default is the inviter's host, or else the first host.
         pub host: Option<String>,
-        /// The user name, unless the invitee may choose it.
+        /// The user name, unless the invitee may choose it. An administrator's or a removed account's name needs `accounts:write`.
         pub name: Option<String>,
         /// The account that becomes a contact of the invitee.
         pub from: Option<String>,
@@ -55,6 +57,12 @@ inputs! {
         /// Only if it belongs to this host. The administrator of a host must give this.
         pub host: Option<String>,
     }
+
+    /// Releases the name of a removed account, so that it can be registered again.
+    pub struct UserRelease {
+        /// The removed account's bare JID.
+        pub account: String,
+    }
 }
 
 impl Operation for InvitationCreate {
@@ -80,6 +88,18 @@ impl Operation for InvitationCreate {
         };
         let own_host = inviter.as_ref().map(BareJid::domain);
         let host = served(self.host.as_deref().or(own_host), config)?;
+        if let Some(name) = self.name.as_deref()
+            && let Ok(jid) = BareJid::new(Some(name), &host)
+            && !context.caller.has_scope("accounts:write")
+            && Account::of(&jid)
+                .is_protected(context.storage(), config)
+                .await?
+        {
+            let what = format!(
+                "{jid} has special rights or belonged to a removed account, so its invitation requires the scope accounts:write"
+            );
+            return Err(Failure::new(FailureKind::Forbidden, what).hint("choose another name"));
+        }
         // A contact invitation's URI names only the inviter, so it cannot carry another host or a name.
         let is_contact = self.name.is_none() && own_host == Some(host.as_str());
         let new = NewInvitation {
@@ -175,6 +195,38 @@ impl Operation for InvitationRevoke {
             return Err(Failure::new(FailureKind::NotFound, what).hint("eider invite list"));
         }
         tracing::info!(id, "invitation revoked by command");
+        Ok(Count { count: 1 })
+    }
+}
+
+impl Operation for UserRelease {
+    type Output = Count;
+    const DECLARATION: Declaration =
+        Declaration::changes("accounts", "user-release").needs(Needs::Database);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.account.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (storage, account) = (context.storage(), context.account(&self.account)?);
+        if storage
+            .account_id(&account.host, &account.localpart)
+            .await?
+            .is_some()
+        {
+            let what = format!("the name {} is in use by an account", account.jid());
+            return Err(Failure::new(FailureKind::Exists, what).hint("remove the account first"));
+        }
+        if !Mark::Held(&account).clear(storage).await? {
+            let what = format!("the name {} is not held back", account.jid());
+            return Err(Failure::new(FailureKind::NotFound, what)
+                .hint("check its spelling; it may have been released already"));
+        }
         Ok(Count { count: 1 })
     }
 }

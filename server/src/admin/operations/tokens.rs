@@ -15,11 +15,17 @@ use super::{
 use crate::admin::accounts::date;
 use crate::admin::console_links::{Link, VALID_SECONDS};
 use crate::admin::grant::{Grant, hash, later};
+use crate::admin::namespace::{self, Name};
+use crate::admin::paging::slice;
 use crate::admin::protocol::{Count, Failure, FailureKind};
 use crate::clock;
+use crate::cluster::peers::FeatureLevel;
 use crate::random;
 
-const TOKENS_MAX: u32 = 1_000;
+/// The most tokens of one host, and of the whole server.
+const TOKENS_MAX: usize = 1_000;
+/// Beyond this total, only tokens for the whole server can be added.
+const TOTAL_MAX: u32 = 100_000;
 const NAME_BYTES: usize = 64;
 const YEAR_SECONDS: u32 = 365 * 86_400;
 /// Lets secret scanners recognise a token.
@@ -35,7 +41,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
 inputs! {
     /// Creates an API token. It cannot have more scopes or hosts than its creator, or outlast the token that creates it.
     pub struct TokenAdd {
-        /// A unique name of at most 64 letters, digits, dots, hyphens and underscores.
+        /// A name of at most 64 letters, digits, dots, hyphens and underscores, unique for its host.
         pub name: String,
         /// Its scopes, for example `accounts:read`. `all` and `all:read` do not include `archive:read`.
         pub scopes: Vec<String>,
@@ -78,7 +84,7 @@ inputs! {
 /// An API token, without its secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct TokenInfo {
-    /// Its name.
+    /// Its name, followed by `@` and its host if the list has another token of that name.
     pub name: String,
     /// Its scopes.
     pub scopes: Vec<String>,
@@ -92,10 +98,10 @@ pub struct TokenInfo {
     pub expires: String,
 }
 
-impl From<ApiToken> for TokenInfo {
-    fn from(token: ApiToken) -> Self {
+impl TokenInfo {
+    fn new(name: String, token: ApiToken) -> Self {
         Self {
-            name: token.name,
+            name,
             scopes: token.scopes,
             hosts: token.hosts,
             created_by: token.created_by,
@@ -136,6 +142,52 @@ fn check_name(name: &str) -> Result<(), Failure> {
         "a token's name must have 1 to {NAME_BYTES} letters, digits, dots, hyphens or underscores"
     );
     Err(Failure::new(FailureKind::Usage, what))
+}
+
+/// Checks a name from a list, which can end with a host.
+fn check_label(label: &str) -> Result<(), Failure> {
+    check_name(label.split('@').next().unwrap_or_default())
+}
+
+fn names(tokens: &[ApiToken]) -> Vec<Name<'_>> {
+    tokens
+        .iter()
+        .map(|one| Name::new(&one.name, &one.hosts))
+        .collect()
+}
+
+fn name_taken(name: &str) -> Failure {
+    let what = format!("a token with the name {name} already exists");
+    Failure::new(FailureKind::Exists, what).hint("choose another name, or remove that token first")
+}
+
+fn too_many(limit: usize) -> Failure {
+    let what = format!("the limit of {limit} tokens is reached");
+    Failure::new(FailureKind::Usage, what)
+        .hint("remove expired or unused tokens; see `eider token list`")
+}
+
+/// Checks a new token against the others of its owner, and returns the name under which to store it.
+async fn admit(context: &Context, name: &str, hosts: &[String]) -> Result<String, Failure> {
+    let all = context.storage().token_list(None, "", u32::MAX).await?;
+    if all
+        .iter()
+        .filter(|one| one.hosts.first() == hosts.first())
+        .count()
+        >= TOKENS_MAX
+    {
+        return Err(too_many(TOKENS_MAX));
+    }
+    // An older member could not revoke a token whose stored name includes the host.
+    let is_upgraded = context
+        .accounts()
+        .sessions
+        .peers
+        .all_support(FeatureLevel::V0_2);
+    let unique = Name::new(name, hosts).unique_among(&names(&all));
+    unique
+        .filter(|unique| is_upgraded || unique == name)
+        .ok_or_else(|| name_taken(name))
 }
 
 /// When a new token expires, given that its creator's rights end at `own`.
@@ -204,30 +256,28 @@ impl Operation for TokenAdd {
             "{TOKEN_PREFIX}{}",
             random::token::<32>(&SystemRandom::new())
         );
+        let name = admit(context, &self.name, &hosts).await?;
+        let total_max = if hosts.is_empty() {
+            u32::MAX
+        } else {
+            TOTAL_MAX
+        };
         let record = ApiToken {
             id: hash(&token),
-            name: self.name,
+            name,
             scopes,
             hosts,
             created_by,
             created_at: now,
             expires_at: expiry(self.valid_seconds, own_expiry, now)?,
         };
-        match context.storage().token_add(&record, TOKENS_MAX).await {
+        match context.storage().token_add(&record, total_max).await {
             Ok(()) => Ok(NewToken {
                 token,
-                info: record.into(),
+                info: TokenInfo::new(self.name, record),
             }),
-            Err(Error::Conflict(_)) => {
-                let what = format!("a token with the name {} already exists", record.name);
-                Err(Failure::new(FailureKind::Exists, what)
-                    .hint("choose another name, or remove that token first"))
-            }
-            Err(Error::Full(_)) => {
-                let what = format!("the limit of {TOKENS_MAX} tokens is reached");
-                Err(Failure::new(FailureKind::Usage, what)
-                    .hint("remove expired or unused tokens; see `eider token list`"))
-            }
+            Err(Error::Conflict(_)) => Err(name_taken(&self.name)),
+            Err(Error::Full(_)) => Err(too_many(TOTAL_MAX as usize)),
             Err(error) => Err(error.into()),
         }
     }
@@ -250,14 +300,18 @@ impl Operation for TokenList {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (host, after) = (domain(self.host)?, self.after.unwrap_or_default());
         if !after.is_empty() {
-            check_name(&after)?;
+            check_label(&after)?;
         }
-        let limit = self.limit.unwrap_or(u32::MAX);
         let tokens = context
             .storage()
-            .token_list(host.as_deref(), &after, limit)
+            .token_list(host.as_deref(), "", u32::MAX)
             .await?;
-        Ok(tokens.into_iter().map(TokenInfo::from).collect())
+        let labels = namespace::labels(&names(&tokens));
+        let infos = labels.into_iter().zip(tokens);
+        let infos: Vec<_> = infos.map(|(name, one)| TokenInfo::new(name, one)).collect();
+        Ok(slice(infos, Some(after.as_str()), self.limit, |one| {
+            &one.name
+        }))
     }
 }
 
@@ -278,17 +332,18 @@ impl Operation for TokenRemove {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        check_name(&self.name)?;
+        check_label(&self.name)?;
         let host = domain(self.host)?;
-        if !context
-            .storage()
-            .token_remove(host.as_deref(), &self.name)
-            .await?
+        let (storage, host) = (context.storage(), host.as_deref());
+        let tokens = storage.token_list(host, "", u32::MAX).await?;
+        let found = namespace::find(&names(&tokens), &self.name)?;
+        if let Some(at) = found
+            && storage.token_remove(host, &tokens[at].name).await?
         {
-            let what = format!("there is no token with the name {}", self.name);
-            return Err(Failure::new(FailureKind::NotFound, what).hint("eider token list"));
+            return Ok(Count { count: 1 });
         }
-        Ok(Count { count: 1 })
+        let what = format!("there is no token with the name {}", self.name);
+        Err(Failure::new(FailureKind::NotFound, what).hint("eider token list"))
     }
 }
 

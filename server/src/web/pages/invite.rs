@@ -67,7 +67,7 @@ pub fn explain(texts: &Texts, error: Error) -> Problem {
             texts.too_many_invitations.with("number", limit),
         ),
         Error::BadName => Problem::input(&texts.bad_name),
-        Error::NameTaken => Problem::input(&texts.name_taken),
+        Error::NameTaken | Error::NameHasRights => Problem::input(&texts.name_taken),
         Error::ShortPassword(minimum) => {
             Problem::input(texts.short_password.with("number", minimum))
         }

@@ -4,7 +4,9 @@ use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
 use super::{Postgres, get};
-use crate::access::{NAME_TAKEN, TOO_MANY_TOKENS};
+use crate::access::{
+    NAME_TAKEN, REVOKE_INVITATIONS, REVOKE_ROOM_NAMES, REVOKE_TOKENS, TOO_MANY_TOKENS,
+};
 use crate::values::{joined, split};
 use crate::{AdminAccess, ApiToken, Error, Timestamp};
 
@@ -75,6 +77,16 @@ impl AdminAccess for Postgres {
                    DELETE FROM api_token WHERE name IN (SELECT name FROM family) RETURNING id";
         let removed = self.write(sqlx::query(sql).bind(host).bind(name)).await?;
         Ok(!removed.is_empty())
+    }
+
+    async fn access_revoke(&self, host: &str, localpart: &str) -> Result<Vec<String>, Error> {
+        let jid = format!("{localpart}@{host}");
+        self.write(sqlx::query(REVOKE_INVITATIONS).bind(host).bind(localpart))
+            .await?;
+        self.write(sqlx::query(REVOKE_ROOM_NAMES).bind(format!(" {jid}").into_bytes()))
+            .await?;
+        let tokens = self.write(sqlx::query(REVOKE_TOKENS).bind(&jid)).await?;
+        tokens.iter().map(|row| get(row, 0)).collect()
     }
 
     async fn logout_add(

@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
 use super::{Postgres, get};
+use crate::audit::COUNTS;
 use crate::{Audit, AuditEntry, Error, Timestamp};
 
 fn entry(row: &PgRow) -> Result<AuditEntry, Error> {
@@ -65,14 +66,28 @@ impl Audit for Postgres {
         self.all(statement).await?.iter().map(entry).collect()
     }
 
-    async fn audit_boundary(&self, count: u32) -> Result<Option<String>, Error> {
-        let sql = "SELECT id FROM audit_entry ORDER BY id DESC OFFSET $1 - 1 LIMIT 1";
+    async fn audit_counts(&self) -> Result<Vec<(Option<String>, i64)>, Error> {
         let mut lease = self.begin_upkeep().await?;
-        let result = lease
-            .optional(sqlx::query(sql).bind(i64::from(count)))
-            .await;
-        let row = lease.end(result).await?;
-        row.as_ref().map(|row| get(row, 0)).transpose()
+        let result = lease.all(sqlx::query(COUNTS)).await;
+        let rows = lease.end(result).await?;
+        rows.iter()
+            .map(|row| Ok((get(row, 0)?, get(row, 1)?)))
+            .collect()
+    }
+
+    async fn audit_drop(&self, host: Option<&str>, count: u32) -> Result<u64, Error> {
+        // Two statements, so that each uses the index.
+        let sql = match host {
+            Some(_) => {
+                "DELETE FROM audit_entry WHERE id IN (SELECT id FROM audit_entry WHERE host = $1 ORDER BY id LIMIT $2) RETURNING 1"
+            }
+            None => {
+                "DELETE FROM audit_entry WHERE $1::text IS NULL
+                 AND id IN (SELECT id FROM audit_entry WHERE host IS NULL ORDER BY host, id LIMIT $2) RETURNING 1"
+            }
+        };
+        let statement = sqlx::query(sql).bind(host).bind(i64::from(count));
+        Ok(self.write(statement).await?.len() as u64)
     }
 
     async fn audit_sweep(&self, before: &str, limit: u32) -> Result<u64, Error> {

@@ -57,6 +57,17 @@ impl Maintenance for Postgres {
             .map(drop)
     }
 
+    async fn meta_swap(&self, key: &str, old: &[u8], new: &[u8]) -> Result<bool, Error> {
+        let sql = "UPDATE meta SET value = $3 WHERE key = $1 AND value = $2 RETURNING 1";
+        let statement = sqlx::query(sql).bind(key).bind(old).bind(new);
+        Ok(!self.write(statement).await?.is_empty())
+    }
+
+    async fn meta_remove(&self, key: &str) -> Result<bool, Error> {
+        let statement = sqlx::query("DELETE FROM meta WHERE key = $1 RETURNING 1").bind(key);
+        Ok(!self.write(statement).await?.is_empty())
+    }
+
     async fn ping(&self) -> Result<u64, Error> {
         if let Some(holder) = self.writer.taken_by() {
             return Err(Error::InUse(holder));

@@ -4,7 +4,9 @@ use async_trait::async_trait;
 use rusqlite::{Row, params};
 
 use super::{Sqlite, all, execute, optional};
-use crate::access::{NAME_TAKEN, TOO_MANY_TOKENS};
+use crate::access::{
+    NAME_TAKEN, REVOKE_INVITATIONS, REVOKE_ROOM_NAMES, REVOKE_TOKENS, TOO_MANY_TOKENS,
+};
 use crate::values::{joined, split};
 use crate::{AdminAccess, ApiToken, Error, Timestamp};
 
@@ -72,6 +74,21 @@ impl AdminAccess for Sqlite {
                    DELETE FROM api_token WHERE name IN (SELECT name FROM family)";
         self.write(move |connection| Ok(execute(connection, sql, params![host, name])? > 0))
             .await
+    }
+
+    async fn access_revoke(&self, host: &str, localpart: &str) -> Result<Vec<String>, Error> {
+        let jid = format!("{localpart}@{host}");
+        let name = [host.to_owned(), localpart.to_owned()];
+        self.write(move |connection| {
+            execute(connection, REVOKE_INVITATIONS, name)?;
+            execute(
+                connection,
+                REVOKE_ROOM_NAMES,
+                params![format!(" {jid}").into_bytes()],
+            )?;
+            all(connection, REVOKE_TOKENS, [jid], |row| row.get(0))
+        })
+        .await
     }
 
     async fn logout_add(

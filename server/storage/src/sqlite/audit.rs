@@ -3,7 +3,8 @@
 use async_trait::async_trait;
 use rusqlite::{Row, params};
 
-use super::{Sqlite, all, execute, optional};
+use super::{Sqlite, all, execute};
+use crate::audit::COUNTS;
 use crate::{Audit, AuditEntry, Error, Timestamp};
 
 fn entry(row: &Row<'_>) -> rusqlite::Result<AuditEntry> {
@@ -68,9 +69,17 @@ impl Audit for Sqlite {
             .await
     }
 
-    async fn audit_boundary(&self, count: u32) -> Result<Option<String>, Error> {
-        let sql = "SELECT id FROM audit_entry ORDER BY id DESC LIMIT 1 OFFSET ?1 - 1";
-        self.read_page(move |connection| optional(connection, sql, [count], |row| row.get(0)))
+    async fn audit_counts(&self) -> Result<Vec<(Option<String>, i64)>, Error> {
+        self.read_page(|connection| {
+            all(connection, COUNTS, [], |row| Ok((row.get(0)?, row.get(1)?)))
+        })
+        .await
+    }
+
+    async fn audit_drop(&self, host: Option<&str>, count: u32) -> Result<u64, Error> {
+        let host = host.map(str::to_owned);
+        let sql = "DELETE FROM audit_entry WHERE id IN (SELECT id FROM audit_entry WHERE host IS ?1 ORDER BY id LIMIT ?2)";
+        self.write(move |connection| Ok(execute(connection, sql, params![host, count])? as u64))
             .await
     }
 

@@ -58,6 +58,17 @@ impl Maintenance for Sqlite {
             .await
     }
 
+    async fn meta_swap(&self, key: &str, old: &[u8], new: &[u8]) -> Result<bool, Error> {
+        let values = (key.to_owned(), old.to_vec(), new.to_vec());
+        let sql = "UPDATE meta SET value = ?3 WHERE key = ?1 AND value = ?2";
+        self.write(move |c| Ok(execute(c, sql, values)? > 0)).await
+    }
+
+    async fn meta_remove(&self, key: &str) -> Result<bool, Error> {
+        let (key, sql) = (key.to_owned(), "DELETE FROM meta WHERE key = ?1");
+        self.write(move |c| Ok(execute(c, sql, [key])? > 0)).await
+    }
+
     async fn ping(&self) -> Result<u64, Error> {
         let start = Instant::now();
         self.read(|c| optional(c, "SELECT 1", [], |row| row.get::<_, i64>(0)))

@@ -145,6 +145,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let test = visit.action("Test source", "user-test", &[]);
     let page = Page::new("Accounts", &format!("The users of {host}."))
         .action(visit.action("Invite", "invitation-create", &[("host", &host)]))
+        .action(visit.action("Release name", "user-release", &[]))
         .action(test.filter(|_| has_source))
         .action(visit.primary("Add account", "user-add", &[]))
         .section(Section::new("", table));

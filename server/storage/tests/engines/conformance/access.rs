@@ -1,6 +1,6 @@
 //! API tokens, console logouts and the audit log on either engine.
 
-use eider_storage::{ApiToken, AuditEntry, Error};
+use eider_storage::{ApiToken, AuditEntry, Error, InvitationRecord};
 
 use super::*;
 
@@ -100,9 +100,50 @@ pub async fn audit_entries_keep_their_first_outcome(bench: &mut Bench) {
         [entry(3, Some("one")), done]
     );
     assert_eq!(list(None, "id3", 1).await, [entry(2, None)]);
-    assert_eq!(s.audit_boundary(4).await.unwrap(), None);
-    assert_eq!(s.audit_boundary(1).await.unwrap().as_deref(), Some("id3"));
+    let mut counts = s.audit_counts().await.unwrap();
+    counts.sort();
+    assert_eq!(counts, [(None, 1), (Some("one".to_owned()), 2)]);
     assert_eq!(s.audit_sweep("id3", 1).await.unwrap(), 1);
     assert_eq!(s.audit_sweep("id3", 9).await.unwrap(), 1);
     assert_eq!(list(None, "z", 9).await, [entry(3, Some("one"))]);
+    s.audit_put(&entry(2, None)).await.unwrap();
+    s.audit_put(&entry(4, Some("one"))).await.unwrap();
+    assert_eq!(s.audit_drop(Some("one"), 1).await.unwrap(), 1);
+    assert_eq!(s.audit_drop(None, 9).await.unwrap(), 1);
+    assert_eq!(list(None, "z", 9).await, [entry(4, Some("one"))]);
+}
+
+pub async fn grants_that_name_an_account_are_revoked(bench: &mut Bench) {
+    let s = &bench.storage;
+    let inviter = account(s, "inviter").await;
+    for (name, creator) in [("a", "anna@one"), ("b", "token a"), ("c", "anna@two")] {
+        let mut created = token(name, &[]);
+        created.created_by = creator.into();
+        s.token_add(&created, 9).await.unwrap();
+    }
+    for host in ["one", "two"] {
+        let named = InvitationRecord {
+            host: host.into(),
+            localpart: Some("anna".into()),
+            ..invitations::invitation(host, inviter)
+        };
+        s.invitation_add(&named, 9).await.unwrap();
+    }
+    let mut revoked = s.access_revoke("one", "anna").await.unwrap();
+    revoked.sort();
+    assert_eq!(revoked, ["a", "b"]);
+    assert!(s.invitation_get("one").await.unwrap().is_none());
+    assert!(s.invitation_get("two").await.unwrap().is_some());
+}
+
+pub async fn values_are_swapped_removed_and_erased_with_their_host(bench: &mut Bench) {
+    let s = &bench.storage;
+    let (own, other) = ("name/one/held/a", "name/one.two/held/a");
+    s.meta_set(own, b"1").await.unwrap();
+    s.meta_set(other, b"1").await.unwrap();
+    assert!(s.meta_swap(own, b"1", b"2").await.unwrap());
+    assert!(!s.meta_swap(own, b"1", b"3").await.unwrap());
+    assert_eq!(s.host_erase_step("one", 9).await.unwrap(), 1);
+    assert!(!s.meta_remove(own).await.unwrap());
+    assert!(s.meta_remove(other).await.unwrap());
 }
