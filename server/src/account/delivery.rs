@@ -6,6 +6,7 @@ use std::sync::Arc;
 use eider_storage::AccountId;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, FullJid, Jid};
+use eider_xmpp::ns;
 use eider_xmpp::payload::{carbons, stanza_id};
 use eider_xmpp::stanza::{IqType, Kind, MessageType, Stanza, error_reply};
 
@@ -19,7 +20,7 @@ use crate::account::writer::Deliver;
 use crate::cluster::peers::messages;
 use crate::sessions::federation::Outbound;
 use crate::sessions::ledger::{Acknowledged, Holders};
-use crate::sessions::mailbox::{Delivery, Refused};
+use crate::sessions::mailbox::{Delivery, Gap, Refused};
 use crate::sessions::{Entry, SessionHandle, Sessions};
 
 /// Which of an account's resources get a message.
@@ -380,6 +381,10 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
                 taken = true;
                 leavers.extend(handle.takes_messages().then_some(handle.key));
             }
+            // An error would make a remote room remove the occupant. This client will read the room's archive instead.
+            Err(Refused::Full) if !handle.has_stream() || handle.can_hibernate() => {
+                taken |= is_from_room(stanza);
+            }
             Err(Refused::Full | Refused::Closed) => {}
         }
     }
@@ -388,11 +393,20 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
     }
     if let Some(position) = debt {
         entry.ledger.add(position, holders);
-        for session in leavers {
-            entry.ledger.leave(position, session);
+        for handle in targets.iter().filter(|one| leavers.contains(&one.key)) {
+            // Without this record, the debt is gone as soon as another session has acknowledged it.
+            let is_recorded = entry.ledger.leave(position, handle.key);
+            if !is_recorded && (entry.sessions.len() > 1 || handle.can_hibernate()) {
+                handle.mailbox.add_gap(Gap::State);
+            }
         }
     }
     taken
+}
+
+/// Whether a message is a room's broadcast, or a private message from one of its occupants.
+pub fn is_from_room(message: &Stanza) -> bool {
+    message.message_type() == MessageType::Groupchat || message.has("x", ns::MUC_USER)
 }
 
 type Targets = SmallVec<[Arc<SessionHandle>; 2]>;

@@ -204,20 +204,15 @@ pub async fn superseded(mut wire: Wire) {
     flush_and_close(wire).await;
 }
 
-/// Handles a stream whose session ended before the stream could resume it. Only a SASL2 login goes on.
+/// Handles a stream whose session ended before the stream could resume it. A client that asked for that can bind a resource.
 pub async fn resume_failed((mut wire, resume): (Wire, Resume)) {
     match resume {
-        Resume::Asked {
-            login: Some(login), ..
-        } => return drop(login.failed.send(wire)),
-        Resume::Asked { .. } => {
-            wire.send(failed(StanzaCondition::ItemNotFound).to_xml().as_bytes())
+        Resume::Asked { failed, .. } => drop(failed.send(wire)),
+        Resume::Carried(_) => {
+            wire.end(None);
+            flush_and_close(wire).await;
         }
-        Resume::Carried(_) => {}
     }
-    // Normally the client would bind now. It has to do so on a new connection, after this one closes cleanly.
-    wire.end(None);
-    flush_and_close(wire).await;
 }
 
 /// The `<failed/>` of stream management.
@@ -365,7 +360,7 @@ impl Binding {
         match Received::parse(bytes, &wire.context, wire.limits())? {
             Received::Stanza(stanza) => self.on_stanza(&stanza).await,
             Received::Other(element) if element.is("resume", ns::SM) => {
-                Ok(self.on_resume(&element))
+                Ok(self.on_resume(&element).await)
             }
             Received::Other(element) if element.is("enable", ns::SM) => {
                 self.send(
@@ -511,20 +506,13 @@ impl Binding {
     }
 
     /// Handles `<resume/>` (XEP-0198 §5).
-    fn on_resume(&mut self, element: &Element) -> Option<Outcome> {
+    async fn on_resume(&mut self, element: &Element) -> Option<Outcome> {
         let h = element.attr("h").and_then(|h| h.parse().ok());
         let (Some(previd), Some(h)) = (element.attr("previd"), h) else {
             self.send(failed(StanzaCondition::BadRequest).to_xml().as_bytes());
             return None;
         };
-        let resume = Resume::Asked {
-            previd: previd.to_owned(),
-            h,
-            login: None,
-        };
-        let outcome = self
-            .hand_over(previd, resume)
-            .or_else(|| self.not_resumed(previd));
+        let outcome = self.resume(previd, h, None).await;
         if outcome.is_none() {
             self.send(failed(StanzaCondition::ItemNotFound).to_xml().as_bytes());
         }

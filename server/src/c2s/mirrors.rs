@@ -25,6 +25,8 @@ struct Mirror {
     state: Box<str>,
     handled: u32,
     acknowledged: u32,
+    /// When the newest acknowledged stanza arrived here, in microseconds.
+    acknowledged_to: i64,
     queue: VecDeque<SavedDelivery>,
     heard: Vec<(u32, i64)>,
     paid: (i64, Vec<(i64, i64)>),
@@ -38,7 +40,10 @@ impl Mirror {
             self.heard = Vec::new();
         }
         let newly = news.acknowledged.wrapping_sub(self.acknowledged) as usize;
-        self.queue.drain(..newly.min(self.queue.len()));
+        let newest = self.queue.drain(..newly.min(self.queue.len())).next_back();
+        self.acknowledged_to = newest
+            .and_then(|one| one.at)
+            .unwrap_or(self.acknowledged_to);
         let sent = news.sent.into_iter();
         let at = Some(crate::clock::timestamp().0);
         let sent = sent.map(|(stanza, debt, copy)| SavedDelivery {
@@ -65,6 +70,7 @@ impl Mirror {
     fn saved(self) -> Option<SavedSession> {
         let mut saved: Saved = serde_json::from_str(&self.state).ok()?;
         (saved.handled, saved.acknowledged) = (self.handled, self.acknowledged);
+        saved.acknowledged_to = saved.acknowledged_to.map(|at| at.max(self.acknowledged_to));
         saved.queue = self.queue.into();
         for (seat, position) in &self.heard {
             saved.seats.0.get_mut(*seat as usize)?.heard = *position;

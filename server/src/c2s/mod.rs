@@ -1,9 +1,11 @@
 //! Client sessions: resource binding, stream management, client state indication and delivery of owed messages.
 
 pub mod anonymous;
+mod archive_check;
 pub mod bind;
 pub mod catch_up;
 pub mod inbox;
+pub mod late;
 pub mod mirrors;
 pub mod saved;
 pub mod saver;

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::sessions::SessionHandle;
 use crate::sessions::joined_rooms::Seats;
 use crate::sessions::ledger::Acknowledged;
-use crate::sessions::mailbox::Origin;
+use crate::sessions::mailbox::{Gap, Origin};
 use crate::sessions::privacy::Privacy;
 use crate::xep::stream_management::{Sent, StreamManagement};
 
@@ -23,6 +23,8 @@ use crate::xep::stream_management::{Sent, StreamManagement};
 const VERSION: u32 = 1;
 /// The format of a session with a privacy list or invisibility. An older release ends such a session, instead of revealing it.
 const VERSION_WITH_PRIVACY: u32 = 2;
+/// The format of a session with a gap. An older release ends such a session, instead of resuming it.
+const VERSION_WITH_GAP: u32 = 3;
 
 /// One session as stored.
 #[derive(Debug, Serialize, Deserialize)]
@@ -50,7 +52,7 @@ pub struct Saved {
     sent: (u64, u64),
     /// The debts that the session left in storage ([`Ledger::left_by`](crate::sessions::ledger::Ledger::left_by)).
     #[serde(default)]
-    left: Vec<(i64, bool)>,
+    pub(super) left: Vec<(i64, bool)>,
     pub(super) queue: Vec<SavedDelivery>,
     #[serde(default)]
     pub(super) seats: Seats,
@@ -75,6 +77,12 @@ pub struct Saved {
     /// Its privacy list and invisibility.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     privacy: Option<Privacy>,
+    /// Set if it has missed stanzas, and must not be resumed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    gap: Option<Gap>,
+    /// For a device with push notifications: its client has everything that was queued until then, in microseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) acknowledged_to: Option<i64>,
 }
 
 /// The longer resumption time of a device with push notifications. A restore does not restart it.
@@ -90,8 +98,9 @@ impl Hibernation {
         let seconds = handle.push.resume_seconds();
         let since = handle.about.waits_since.load(Ordering::Relaxed);
         // A session that is not resumable is saved only while its stream is carried to another member.
-        let applies = seconds > 0 && handle.about.resumable.load(Ordering::Relaxed);
-        applies.then_some(Hibernation { seconds, since })
+        handle
+            .can_hibernate()
+            .then_some(Hibernation { seconds, since })
     }
 
     /// How long the session has been disconnected.
@@ -178,7 +187,10 @@ impl Saved {
         let presence = handle.presence().zip(handle.priority());
         let privacy = handle.privacy.get().map(Arc::unwrap_or_clone);
         let is_private = |state: &Privacy| state.is_invisible || !state.items.is_empty();
-        Saved {
+        let earlier = sm
+            .restored_acknowledged_to
+            .unwrap_or(Timestamp::from_system(handle.since));
+        let mut saved = Saved {
             version: match privacy.as_ref().is_some_and(is_private) {
                 true => VERSION_WITH_PRIVACY,
                 false => VERSION,
@@ -210,6 +222,19 @@ impl Saved {
             public_rooms: handle.push.public_rooms(),
             device_password: handle.device_password(),
             privacy,
+            gap: None,
+            acknowledged_to: handle
+                .can_hibernate()
+                .then_some(sm.acknowledged_to.max(earlier).0),
+        };
+        saved.add_gap(handle.mailbox.gap_if_restored());
+        saved
+    }
+
+    /// Records a gap, if there is one.
+    pub(super) fn add_gap(&mut self, gap: Option<Gap>) {
+        if gap > self.gap {
+            (self.gap, self.version) = (gap, VERSION_WITH_GAP);
         }
     }
 
@@ -236,7 +261,7 @@ pub fn restore(
     limit_bytes: usize,
 ) -> Option<Restored> {
     let state: Saved = serde_json::from_slice(state).ok()?;
-    if state.version > VERSION_WITH_PRIVACY {
+    if state.version > VERSION_WITH_GAP {
         return None;
     }
     let full: FullJid = state.jid.parse().ok()?;
@@ -249,7 +274,8 @@ pub fn restore(
     let debts = queue.iter().filter_map(|delivery| delivery.debt).collect();
     let resume = Duration::from_secs(state.resume_seconds);
     let id = id.to_owned();
-    let sm = StreamManagement::restored(id, resume, state.handled, state.acknowledged, queue);
+    let mut sm = StreamManagement::restored(id, resume, state.handled, state.acknowledged, queue);
+    sm.restored_acknowledged_to = state.acknowledged_to.map(Timestamp);
     let mechanism = Mechanism::from_name(&state.mechanism)?;
     let (sent, has_missed) = (sm.sent, state.has_missed);
     Some(Restored {
@@ -275,6 +301,9 @@ fn handle(
     limit_bytes: usize,
 ) -> Option<Arc<SessionHandle>> {
     let handle = SessionHandle::new(full, account, None, since, limit_bytes);
+    if let Some(gap) = state.gap {
+        handle.mailbox.add_gap(gap);
+    }
     handle.set_carbons(state.carbons);
     handle.set_device_password(state.device_password);
     if let Some(hibernation) = state.hibernation {

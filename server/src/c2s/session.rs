@@ -8,6 +8,7 @@ mod deliver;
 mod end;
 mod fetch;
 mod frames;
+mod gaps;
 mod hibernation;
 mod mirror;
 mod owed;
@@ -117,6 +118,9 @@ pub struct Session {
     mirrored: Option<Box<mirror::Mirrored>>,
     /// Set after a failover, until the client resumes.
     orphaned: Option<Orphaned>,
+    gaps: gaps::Gaps,
+    /// Set while the session is disconnected and its device has push notifications.
+    sleep: Option<hibernation::Woken>,
     detached_at: Option<Instant>,
     /// How long a hibernating session had been disconnected when it was restored.
     waited: Duration,
@@ -196,6 +200,9 @@ impl Session {
         about.stream_management.store(true, Ordering::Relaxed);
         about.resumable.store(true, Ordering::Relaxed);
         session.wait();
+        if restored.mirrored.is_some() {
+            session.check_archive();
+        }
         session.begin_mirror();
         // Messages that arrived during the shutdown are owed, but are not in the saved queue.
         session.start_catch_up();
@@ -256,6 +263,8 @@ impl Session {
             parting: None,
             mirrored: None,
             orphaned: None,
+            gaps: gaps::Gaps::default(),
+            sleep: None,
             detached_at: Some(now),
             waited: Duration::ZERO,
             paused_until: None,
@@ -312,6 +321,7 @@ impl Session {
                 Session::poll_inbox,
                 Session::poll_mail,
                 Session::poll_owed,
+                Session::poll_gaps,
                 Session::poll_write,
             ] {
                 match step(self, cx) {
@@ -383,6 +393,7 @@ impl Session {
         self.request_acknowledgement();
         if mail.missed.any() {
             self.parts.presence.make_good(&self.handle, mail.missed);
+            self.handle.changed();
         }
         self.obey_all(controls)
     }

@@ -40,19 +40,13 @@ pub enum Resume {
         previd: String,
         /// How many of our stanzas the client has handled.
         h: u32,
-        /// Set if the request was part of a SASL2 login.
-        login: Option<PendingLogin>,
+        /// Set if the request was part of a SASL2 login (XEP-0198 §9.2). It becomes `<success/>` if the session is resumed.
+        inline: Option<Box<Inline>>,
+        /// Takes the stream back if the session is not resumed, so that it can bind a resource.
+        failed: oneshot::Sender<Wire>,
     },
     /// Both come from the session's last home, and the client knows nothing of that.
     Carried(GoesOn),
-}
-
-/// A SASL2 login that waits for the result of its resumption (XEP-0198 §9.2).
-pub struct PendingLogin {
-    /// Becomes `<success/>` if the session is resumed.
-    pub inline: Box<Inline>,
-    /// Takes the stream back otherwise, so that it can bind a resource.
-    pub failed: oneshot::Sender<Wire>,
 }
 
 /// The details of a [`Control::Part`] command, which prepares a session for the move of its slot.

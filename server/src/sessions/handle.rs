@@ -280,6 +280,11 @@ impl SessionHandle {
         self.about.waits_until.load(Ordering::Relaxed) == 0
     }
 
+    /// Whether the session is resumable and its device has push notifications, so that it hibernates when it is disconnected.
+    pub fn can_hibernate(&self) -> bool {
+        self.push.resume_seconds() > 0 && self.about.resumable.load(Ordering::Relaxed)
+    }
+
     /// Whether the client is connected and has not reported that it is inactive (XEP-0352).
     pub fn is_awake(&self) -> bool {
         self.has_stream() && !self.about.inactive.load(Ordering::Relaxed)

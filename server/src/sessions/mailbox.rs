@@ -3,10 +3,13 @@
 //! It is a deque behind a lock instead of a channel, so that the session can take everything at once and send many stanzas in one
 //! write.
 
+mod delivery;
+mod gap;
 mod pacing;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll};
 
 use eider_xmpp::jid::Jid;
@@ -21,6 +24,9 @@ use crate::cluster::slots::Run;
 use crate::sessions::control::Control;
 use crate::sessions::outlet::Outlet;
 
+pub use delivery::{Delivery, Origin};
+pub use gap::Gap;
+
 /// The memory that a queued stanza needs in addition to its bytes: the queue slot and the shared index.
 pub const STANZA_OVERHEAD_BYTES: usize = 192;
 
@@ -29,90 +35,6 @@ const TAKEN_BYTES: usize = 32 * 1024;
 
 /// The maximum number of resources whose dropped unavailable presence is remembered.
 pub const GONE_MAX: usize = 256;
-
-/// Why a stanza is sent to this session. It decides what happens if the mailbox is full, or if the session ends before delivering
-/// the stanza (docs/invariants.md, "When a session ends").
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Origin {
-    /// Sent by someone to this resource or its account.
-    Direct,
-    /// A copy that the server made (presence, carbon or notification). It can be dropped without an error.
-    Copy,
-    /// A stanza from a room to an occupant. If it does not fit, the room removes the occupant, so that the client rejoins instead
-    /// of missing it.
-    Room,
-    /// A push about the account's own changes. If it does not fit, the session ends, because its client would show stale data.
-    /// Pushes may use twice the limit, so stanzas from others cannot crowd them out.
-    Push,
-    /// An answer to the session's own request. Answers are counted separately, so others cannot crowd them out. Instead, the
-    /// session starts no new request until its client has taken the last answer.
-    Answer,
-}
-
-/// One stanza on its way to a client.
-#[derive(Debug, Clone)]
-pub struct Delivery {
-    /// The stanza as it will be written.
-    pub stanza: Stanza,
-    /// Position of the account's delivery debt that this delivery serves.
-    pub debt: Option<i64>,
-    /// Decides what happens if the stanza cannot be delivered.
-    pub origin: Origin,
-    /// The position in the sending room's archive, or 0 if there is none.
-    pub position: i64,
-}
-
-impl Delivery {
-    /// A stanza someone sent, without a delivery debt.
-    pub fn direct(stanza: Stanza) -> Delivery {
-        Delivery {
-            stanza,
-            debt: None,
-            origin: Origin::Direct,
-            position: 0,
-        }
-    }
-
-    /// A stanza that the server generated.
-    pub fn copy(stanza: Stanza) -> Delivery {
-        Delivery {
-            stanza,
-            debt: None,
-            origin: Origin::Copy,
-            position: 0,
-        }
-    }
-
-    /// A stanza from a room to an occupant, at this position in the room's archive.
-    pub fn room(stanza: Stanza, position: i64) -> Delivery {
-        Delivery {
-            origin: Origin::Room,
-            position,
-            ..Delivery::copy(stanza)
-        }
-    }
-
-    /// An answer to the session's own request.
-    pub fn answer(stanza: Stanza) -> Delivery {
-        Delivery {
-            origin: Origin::Answer,
-            ..Delivery::copy(stanza)
-        }
-    }
-
-    /// A push about a change to the session's own account.
-    pub fn push(stanza: Stanza) -> Delivery {
-        Delivery {
-            origin: Origin::Push,
-            ..Delivery::copy(stanza)
-        }
-    }
-
-    /// The bytes that this delivery counts against a queue's limit.
-    pub fn cost_bytes(&self) -> usize {
-        self.stanza.as_bytes().len() + STANZA_OVERHEAD_BYTES
-    }
-}
 
 /// Why a stanza was not queued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -200,6 +122,11 @@ struct Inner {
     held_bytes: usize,
     limit_bytes: usize,
     closed: bool,
+    /// Set by [`Mailbox::close_for_restart`].
+    keeps_late: bool,
+    /// Set by [`Mailbox::set_asleep`].
+    is_asleep: bool,
+    gap: Option<Gap>,
     overflowed: bool,
     /// Owed messages are left in storage until the session has read all of them.
     behind: bool,
@@ -215,14 +142,18 @@ struct Inner {
 impl Inner {
     fn push(&mut self, delivery: Delivery) -> Result<(), Refused> {
         if self.closed {
-            return Err(Refused::Closed);
+            self.admit_late(&delivery)?;
         }
         let cost = delivery.cost_bytes();
         let limit = match delivery.origin {
             Origin::Push => self.limit_bytes.saturating_mul(2),
             Origin::Direct | Origin::Copy | Origin::Room | Origin::Answer => self.limit_bytes,
         };
-        let fits = delivery.origin == Origin::Answer || self.has_room(cost, limit);
+        let fits = delivery.origin == Origin::Answer
+            || (self.has_room(cost, limit) && (delivery.position == 0 || self.takes_archived()));
+        if !fits {
+            self.note_dropped(&delivery);
+        }
         match (delivery.debt, delivery.origin) {
             (Some(position), Origin::Direct) if self.behind || !fits => Err(self.leave(position)),
             _ if fits => {
@@ -236,8 +167,13 @@ impl Inner {
                 self.mail.stanzas.push_back(Queued::Stanza(delivery));
                 Ok(())
             }
+            _ if self.drops_silently(&delivery) => {
+                self.gap = Some(Gap::Messages);
+                self.refuse();
+                Ok(())
+            }
             (_, Origin::Push) => {
-                if !std::mem::replace(&mut self.overflowed, true) {
+                if !self.is_asleep && !std::mem::replace(&mut self.overflowed, true) {
                     self.mail.controls.push(Control::Overflow);
                 }
                 Err(self.refuse())
@@ -253,6 +189,11 @@ impl Inner {
     fn has_room(&self, cost: usize, limit: usize) -> bool {
         let used = self.queued_bytes + self.held_bytes;
         used == 0 || used + cost <= limit
+    }
+
+    /// A room can send archived messages later, so they leave a quarter of the queue to stanzas that would be lost.
+    fn takes_archived(&self) -> bool {
+        self.has_room(0, self.limit_bytes / 4 * 3)
     }
 
     /// Records what is needed to make up for a dropped copy later.
@@ -309,6 +250,7 @@ pub struct Mailbox {
     inner: Mutex<Inner>,
     waker: AtomicWaker,
     room: Notify,
+    has_new_gap: AtomicBool,
     /// Set for a federated user or a remote session. Stanzas are then forwarded instead of queued.
     outlet: Option<Arc<dyn Outlet>>,
 }
@@ -324,6 +266,9 @@ impl Mailbox {
             held_bytes: 0,
             limit_bytes,
             closed: false,
+            keeps_late: false,
+            is_asleep: false,
+            gap: None,
             overflowed: false,
             behind: false,
             left: false,
@@ -336,6 +281,7 @@ impl Mailbox {
             inner: Mutex::new(inner),
             waker: AtomicWaker::new(),
             room: Notify::new(),
+            has_new_gap: AtomicBool::new(false),
             outlet: None,
         }
     }
@@ -369,7 +315,11 @@ impl Mailbox {
         }
         let mut inner = self.inner.lock();
         let waiting = inner.mail.stanzas.len() + inner.mail.controls.len();
+        let before = (inner.gap, inner.missed);
         let result = inner.push(delivery);
+        if (inner.gap, inner.missed) != before {
+            self.announce_gap();
+        }
         let news = inner.mail.stanzas.len() + inner.mail.controls.len() > waiting;
         drop(inner);
         if news {
@@ -387,10 +337,16 @@ impl Mailbox {
             return self.push(delivery);
         }
         let mut inner = self.inner.lock();
+        if inner.drops_silently(&delivery) {
+            drop(inner);
+            return self.push(delivery);
+        }
+        let is_archived = delivery.position > 0;
         let limit = std::mem::replace(&mut inner.limit_bytes, usize::MAX);
         let pushed = inner.push(delivery);
         inner.limit_bytes = limit;
-        let is_full = inner.queued_bytes + inner.held_bytes.max(inner.answer_bytes) >= limit;
+        let is_full = inner.queued_bytes + inner.held_bytes.max(inner.answer_bytes) >= limit
+            || (is_archived && !inner.takes_archived());
         drop(inner);
         self.waker.wake();
         pushed.and(if is_full { Err(Refused::Full) } else { Ok(()) })
@@ -573,8 +529,18 @@ impl Mailbox {
 
     /// Closes the mailbox, and returns what the session never took.
     pub fn close(&self) -> Mail {
+        self.shut(false)
+    }
+
+    /// Like [`Mailbox::close`], for a session that is saved in a shutdown. Stanzas that would be lost are still queued, until
+    /// a final `close` returns them.
+    pub fn close_for_restart(&self) -> Mail {
+        self.shut(true)
+    }
+
+    fn shut(&self, keeps_late: bool) -> Mail {
         let mut inner = self.inner.lock();
-        inner.closed = true;
+        (inner.closed, inner.keeps_late) = (true, keeps_late);
         let mail = std::mem::take(&mut inner.mail);
         drop(inner);
         self.room.notify_waiters();

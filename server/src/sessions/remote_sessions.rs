@@ -85,7 +85,10 @@ impl Outlet for ToHome {
         self.mailboxes.iter().for_each(Mailboxes::flush);
     }
 
-    fn put(&self, delivery: Delivery) -> Result<(), Refused> {
+    fn put(&self, mut delivery: Delivery) -> Result<(), Refused> {
+        if delivery.origin == Origin::Room && !delivery.is_repeated_by_room() {
+            delivery.origin = Origin::Copy;
+        }
         let mailboxes = self.mailboxes.as_ref();
         let mailboxes = mailboxes.filter(|_| self.lost.get().is_none());
         let mailboxes = mailboxes.ok_or(Refused::Closed)?;

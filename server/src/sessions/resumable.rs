@@ -106,6 +106,11 @@ impl Resumables {
             .cloned()
     }
 
+    /// All sessions, by id.
+    pub fn all(&self) -> HashMap<String, Arc<SessionHandle>> {
+        self.sessions.lock().clone()
+    }
+
     /// The session has ended.
     pub fn remove(&self, id: &str) {
         self.sessions.lock().remove(id);

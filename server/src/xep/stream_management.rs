@@ -53,20 +53,10 @@ impl Sent {
         self.bytes.len() + STANZA_OVERHEAD_BYTES
     }
 
-    /// The stanza as it is resent. A message or presence gets a `<delay/>` from `host` unless it has one (XEP-0198 §4), so that a
-    /// phone does not ring for an old call.
+    /// The stanza as it is resent, with its original time.
     pub fn delayed(&self, host: &str) -> Option<Stanza> {
         let stanza = Stanza::parse_stored(self.bytes.clone()).ok()?;
-        if stanza.kind() == Kind::Iq || stanza.is_error() || stanza.has("delay", ns::DELAY) {
-            return Some(stanza);
-        }
-        let delay = Delay {
-            unix_micros: self.at.0,
-            from: Jid::parse(host).ok(),
-            reason: Some("Resent".to_owned()),
-        };
-        let delay = delay.fragment();
-        Some(stanza.rewrite().append(&delay).build())
+        Some(with_delay(stanza, self.at, host))
     }
 
     /// The stanza, where its client has not taken it; what was written reads again.
@@ -76,8 +66,24 @@ impl Sent {
             debt: self.debt,
             origin: self.origin,
             position: 0,
+            held_since: None,
         })
     }
+}
+
+/// Gives a message or presence a `<delay/>` from `host` unless it has one (XEP-0198 §4), so that a phone does not ring for an old
+/// call.
+pub fn with_delay(stanza: Stanza, at: Timestamp, host: &str) -> Stanza {
+    if stanza.kind() == Kind::Iq || stanza.is_error() || stanza.has("delay", ns::DELAY) {
+        return stanza;
+    }
+    let delay = Delay {
+        unix_micros: at.0,
+        from: Jid::parse(host).ok(),
+        reason: Some("Resent".to_owned()),
+    };
+    let delay = delay.fragment();
+    stanza.rewrite().append(&delay).build()
 }
 
 impl From<Delivery> for Sent {
@@ -106,6 +112,8 @@ pub struct StreamManagement {
     pub acknowledged: u32,
     /// When the newest acknowledged stanza was queued.
     pub acknowledged_to: Timestamp,
+    /// The same from before the session was restored, if that is known. A mirror's estimate can be slightly too late.
+    pub restored_acknowledged_to: Option<Timestamp>,
     /// When the client last resumed.
     pub resumed_at: Timestamp,
     queue: VecDeque<Sent>,
@@ -128,6 +136,7 @@ impl StreamManagement {
             sent: 0,
             acknowledged: 0,
             acknowledged_to: Timestamp(0),
+            restored_acknowledged_to: None,
             resumed_at: Timestamp(0),
             queue: VecDeque::new(),
             queue_bytes: 0,

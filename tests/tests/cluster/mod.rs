@@ -6,6 +6,7 @@ mod copies;
 mod degraded;
 mod domains;
 mod forwarded;
+mod gaps;
 mod homes;
 mod partitions;
 mod presence;

@@ -88,7 +88,7 @@ const EVENTS: [&str; 6] = [
     "<message type='chat' to='{message}'><body>Good night</body></message>",
 ];
 
-async fn play(run: &mut Run<'_>, text: &str) -> Result<()> {
+pub(super) async fn play(run: &mut Run<'_>, text: &str) -> Result<()> {
     for step in &parse::parse("push", text)?[0].steps {
         let done = steps::step(run, step).await;
         done.with_context(|| step.words.join(" "))?;
@@ -131,7 +131,7 @@ async fn connect_app_server(run: &mut Run<'_>) -> Result<Client> {
     app_server.context("no app server")
 }
 
-async fn until_killed(server: &Server) -> Result<()> {
+pub(super) async fn until_killed(server: &Server) -> Result<()> {
     let began = Instant::now();
     while !server.is_killed()? {
         ensure!(began.elapsed() < FAILOVER, "the kill point was not reached");

@@ -14,7 +14,7 @@ use super::{Binding, Outcome, failed};
 use crate::config::{Config, Feature, Host};
 use crate::random;
 use crate::sessions::SessionHandle;
-use crate::sessions::control::{Control, PendingLogin, Resume};
+use crate::sessions::control::{Control, Resume};
 use crate::stream::{BindRequest, Inline, Kick};
 use crate::tasks::to_its_end;
 use crate::xep::archive;
@@ -25,7 +25,7 @@ impl Binding {
         let mut inline = self.inline.take()?;
         match inline.resume.take() {
             Some((previd, Some(h))) => {
-                if let Some(outcome) = self.resume_inline(&previd, h, inline.clone()).await {
+                if let Some(outcome) = self.resume(&previd, h, Some(inline.clone())).await {
                     return Some(outcome);
                 }
                 inline.add(&failed(StanzaCondition::ItemNotFound));
@@ -56,17 +56,18 @@ impl Binding {
     }
 
     /// Passes the stream to its session. Returns `None` if the resumption failed and the stream is back.
-    async fn resume_inline(
+    pub(super) async fn resume(
         &mut self,
         previd: &str,
         h: u32,
-        inline: Box<Inline>,
+        inline: Option<Box<Inline>>,
     ) -> Option<Outcome> {
         let (failed, returned) = oneshot::channel();
         let resume = Resume::Asked {
             previd: previd.to_owned(),
             h,
-            login: Some(PendingLogin { inline, failed }),
+            inline,
+            failed,
         };
         match self.hand_over(previd, resume) {
             Some(Outcome::HandedOver) => match returned.await {

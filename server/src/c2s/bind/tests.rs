@@ -1,6 +1,6 @@
 //! XEP-0198 §5: tests of races with the end of a session.
 //!
-//! A stream that tries to resume a session just as it ends gets an answer, whichever comes first. The presence of a session that
+//! A stream that tries to resume a session just as it ends can still bind, whichever comes first. The presence of a session that
 //! replaces another is seen after the old session's end.
 
 use std::sync::Arc;
@@ -70,11 +70,13 @@ async fn meets(resume_first: bool, end: impl Fn() -> Control) {
     let core = core(&server).await;
     let (handle, previd) = session_that_waits(&mut server, &core).await;
     assert_eq!(handle.account, Some::<AccountId>(server.account));
-    let (mut client, authenticated) = log_in(&mut server).await;
+    let (_client, authenticated) = log_in(&mut server).await;
+    let (failed, returned) = tokio::sync::oneshot::channel();
     let resume = Resume::Asked {
         previd,
         h: 0,
-        login: None,
+        inline: None,
+        failed,
     };
     let resume = Control::Resume(Box::new((wire(authenticated), resume)));
     let mut orders = vec![end(), resume];
@@ -84,12 +86,7 @@ async fn meets(resume_first: bool, end: impl Fn() -> Control) {
     for order in orders {
         assert!(handle.mailbox.control(order).is_ok(), "it still waits");
     }
-    let told = client.rest().await;
-    assert!(
-        told.starts_with("<failed") && told.contains("<item-not-found"),
-        "{told}"
-    );
-    assert!(told.ends_with("</stream:stream>"), "{told}");
+    assert!(returned.await.is_ok(), "the stream returns to its binding");
     handle.ended().cancelled().await;
     assert!(core.parts.sessions.all().is_empty());
 }

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use eider_storage::Timestamp;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{Kind, Stanza};
 use tokio::time::{Instant, timeout};
@@ -17,9 +18,12 @@ use crate::sessions::mailbox::{Delivery, Origin, Queued};
 use crate::stream::wire::{WRITE_HIGH_BYTES, Wire};
 use crate::trace::Direction;
 use crate::xep::error_codes;
+use crate::xep::stream_management::with_delay;
 
 /// The delay before an acknowledgement is requested, if too few stanzas were sent to request one at once.
 const REQUEST_AFTER: Duration = Duration::from_secs(2);
+/// A stanza that was held back for this long gets its original time, even if its client stayed connected.
+const LATE_SECONDS: u64 = 10;
 
 impl Session {
     /// Whether so much output is pending that new stanzas must stay in their queues.
@@ -80,7 +84,7 @@ impl Session {
         if !self.client_state.is_inactive() {
             return self.put(delivery);
         }
-        for delivery in self.client_state.pass(delivery) {
+        for delivery in self.hold_or_release(delivery) {
             self.put(delivery);
         }
     }
@@ -91,6 +95,9 @@ impl Session {
             && !(self.handle).with_seats(|seats| seats.hear(room.bare_str(), delivery.position))
         {
             return;
+        }
+        if let Some(since) = delivery.held_since.filter(|since| self.is_late(*since)) {
+            delivery.stanza = with_delay(delivery.stanza, since, self.handle.bare.domain());
         }
         if delivery.stanza.is_error()
             && self.parts.config.borrow().compatibility.legacy_error_codes
@@ -122,6 +129,15 @@ impl Session {
             (None, None) => {}
         }
         self.note_progress();
+    }
+
+    /// Whether a stanza that has been held back since this time needs a `<delay/>`.
+    fn is_late(&self, since: Timestamp) -> bool {
+        // The stream of a session that is moving to another member is only set aside.
+        let is_away = self.wire.is_none() && self.parting.is_none();
+        let seconds = if is_away { 1 } else { LATE_SECONDS };
+        self.sm.as_ref().is_some_and(|sm| since < sm.resumed_at)
+            || since <= crate::clock::timestamp().minus_seconds(seconds)
     }
 
     /// Pays a debt as soon as the output that is queued now has reached the client's socket.

@@ -9,13 +9,14 @@ use eider_xmpp::error::{StreamCondition, StreamError};
 use tokio::time::Instant;
 
 use super::{Session, SessionParts};
+use crate::account::delivery::is_from_room;
 use crate::c2s::bind;
 use crate::c2s::saved::Saved;
 use crate::cluster::peers::messages::{self, Moving};
 use crate::sessions::SessionHandle;
 use crate::sessions::control::Control;
 use crate::sessions::ledger::Acknowledged;
-use crate::sessions::mailbox::{Delivery, Mail, Queued};
+use crate::sessions::mailbox::{Delivery, Gap, Mail, Queued};
 use crate::stream::Kick;
 use crate::xep::stream_management::Sent;
 
@@ -181,7 +182,14 @@ impl Session {
             self.put(delivery);
         }
         let behind_owed = std::mem::take(&mut self.behind_owed);
-        let mail = self.handle.mailbox.close();
+        if self.gaps.check.is_some() {
+            self.handle.mailbox.add_gap(Gap::State);
+        }
+        let mail = if self.parts.draining.is_cancelled() {
+            self.handle.mailbox.close_for_restart()
+        } else {
+            self.handle.mailbox.close()
+        };
         self.obey_all(mail.controls);
         // A debt that follows unread owed messages stays in storage, so that the restored session reads all in order.
         let mut catching_up = self.catch_up.is_some();
@@ -324,6 +332,10 @@ async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut untaken: V
     // Unpaid debts are owed again. Without stream management, these are the messages that were not written.
     if parts.sessions.remove(handle, write_paid(parts, handle)) {
         parts.catch_up.settled(handle.bare.as_str());
+    }
+    if handle.mailbox.gap().is_some() {
+        // The client is about to join its rooms again, and an error from its address could make a room remove it.
+        untaken.retain(|delivery| !is_from_room(&delivery.stanza));
     }
     for delivery in &untaken {
         parts.router.undelivered(delivery);

@@ -8,7 +8,46 @@ use tokio::time::Instant;
 
 use super::Session;
 
+/// The reasons for which the device has been woken since its session was disconnected.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Woken {
+    is_half_full: bool,
+    has_gap: bool,
+    expires_soon: bool,
+}
+
 impl Session {
+    /// Wakes a disconnected device while it can still resume, and again if it has missed something.
+    pub(super) fn watch_sleep(&mut self) {
+        let detached_at = self.detached_at.filter(|_| self.handle.can_hibernate());
+        if detached_at.is_some() != self.sleep.is_some() {
+            self.handle.mailbox.set_asleep(detached_at.is_some());
+            self.sleep = detached_at.map(|_| Woken::default());
+        }
+        let Some((detached_at, before)) = detached_at.zip(self.sleep) else {
+            return;
+        };
+        let reminder_at = self.reminder_at(detached_at);
+        let woken = Woken {
+            is_half_full: before.is_half_full
+                || self.all_held_bytes() >= self.limits.queue_bytes / 2,
+            has_gap: self.gaps.known.is_some(),
+            expires_soon: reminder_at <= Instant::now(),
+        };
+        if !woken.expires_soon {
+            self.wake_at(reminder_at);
+        }
+        if woken != before && self.pending_resume.is_none() {
+            self.sleep = Some(woken);
+            self.parts.presence.push.wake_silently(&self.handle);
+        }
+    }
+
+    /// When three quarters of the resumption time have passed.
+    fn reminder_at(&self, detached_at: Instant) -> Instant {
+        detached_at + (self.resume_time() / 4 * 3).saturating_sub(self.waited)
+    }
+
     /// The time from the disconnection until the session expires.
     pub(super) fn resume_time(&self) -> Duration {
         let Some(sm) = &self.sm else {

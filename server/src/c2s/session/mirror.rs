@@ -14,7 +14,7 @@ use crate::c2s::saved::{self, Orphaned, Saved};
 use crate::cluster::peers::messages::{self, MirrorNews};
 use crate::cluster::peers::{Haste, Heir};
 use crate::cluster::slots::{NOBODY, Run, Slot};
-use crate::sessions::mailbox::Missed;
+use crate::sessions::mailbox::{Gap, Missed};
 
 /// How often to check whether an unreachable successor is reachable again.
 const RETRY: Duration = Duration::from_secs(1);
@@ -220,6 +220,7 @@ impl Session {
         if is_whole || version != mirrored.version {
             let mut saved = Saved::of(handle, sm, self.identity.mechanism.as_str());
             saved.has_missed = self.orphaned.is_some_and(|orphaned| orphaned.has_missed);
+            saved.add_gap(self.gaps.is_mirror_incomplete.then_some(Gap::State));
             let json = serde_json::to_string(&saved).ok()?;
             state = Some((mirrored.slot, sm.id.clone()?, handle.account?.0, json));
             heard.clear();

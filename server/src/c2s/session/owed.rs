@@ -52,7 +52,8 @@ impl Session {
     }
 
     /// Queues a live stanza that must not overtake the owed messages.
-    pub(super) fn put_behind_owed(&mut self, delivery: Delivery) {
+    pub(super) fn put_behind_owed(&mut self, mut delivery: Delivery) {
+        delivery.held_since = Some(crate::clock::timestamp());
         let has_begun =
             |all: &CatchUp| all.cursor > 0 || all.reading.is_some() || all.page.is_some();
         if self.wire.is_some() || self.catch_up.as_deref().is_none_or(has_begun) {

@@ -7,12 +7,14 @@ use eider_xmpp::element::Element;
 use eider_xmpp::error::StreamError;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::{Move, Session, SessionEnd, deliver, frames};
 use crate::c2s::bind;
 use crate::sessions::SessionHandle;
-use crate::sessions::control::{PendingLogin, Resume};
+use crate::sessions::control::Resume;
+use crate::stream::Inline;
 use crate::stream::wire::Wire;
 use crate::xep::stream_management::Sent;
 
@@ -59,30 +61,51 @@ impl Session {
                 self.pending_resume = Some(resume);
                 return Move::End(SessionEnd::Lost("mirror behind its client"));
             }
-            (wire, Resume::Asked { previd, h, login }) => self.resume(wire, previd, h, login),
+            (_, Resume::Asked { .. }) if self.handle.mailbox.gap().is_some() => {
+                self.pending_resume = Some(resume);
+                return Move::End(SessionEnd::Lost("missed stanzas"));
+            }
+            (
+                wire,
+                Resume::Asked {
+                    previd,
+                    h,
+                    inline,
+                    failed,
+                },
+            ) => self.resume(wire, previd, h, inline, failed),
             (wire, Resume::Carried(how)) => self.take_carried(wire, how),
         }
         Move::Some
     }
 
-    fn resume(&mut self, mut wire: Wire, previd: String, h: u32, login: Option<PendingLogin>) {
+    fn resume(
+        &mut self,
+        mut wire: Wire,
+        previd: String,
+        h: u32,
+        inline: Option<Box<Inline>>,
+        failed: oneshot::Sender<Wire>,
+    ) {
         if let Some(earlier) = self.detach() {
             tokio::spawn(bind::superseded(*earlier));
         }
         let Some(sm) = self.sm.as_mut() else {
-            return refuse_or_return(wire, None, login);
+            return drop(failed.send(wire));
         };
         let paid = match sm.acknowledge(h) {
             Ok(paid) => paid,
             Err(error) => {
-                if login.is_none() {
-                    self.parts.metrics.resumption_failures.inc();
-                }
                 if self.detached_at.is_none() {
                     self.wait();
                 }
+                // A SASL2 login goes on to bind a resource.
+                if inline.is_some() {
+                    return drop(failed.send(wire));
+                }
+                self.parts.metrics.resumption_failures.inc();
                 let error = frames::handled_too_high(error.h, error.send_count);
-                return refuse_or_return(wire, Some(error), login);
+                return refuse(wire, Some(error));
             }
         };
         sm.new_stream();
@@ -90,10 +113,8 @@ impl Session {
         let resumed = Element::new("resumed", ns::SM)
             .with_attr("previd", previd.as_str())
             .with_attr("h", sm.handled.to_string());
-        let answer = match login {
-            Some(login) => login
-                .inline
-                .success(self.handle.full.as_str(), Some(&resumed)),
+        let answer = match inline {
+            Some(inline) => inline.success(self.handle.full.as_str(), Some(&resumed)),
             None => resumed.to_xml(),
         };
         wire.send(answer.as_bytes());
@@ -123,6 +144,7 @@ impl Session {
         (self.acknowledge_at, self.acknowledge_by) = (None, None);
         self.parts.metrics.sessions_waiting.dec();
         self.waited = Duration::ZERO;
+        self.watch_sleep();
         self.set_waiting(0, 0);
         self.note_waiting_changed();
         self.note_progress();
@@ -142,14 +164,6 @@ pub(super) fn resend<'a>(
             Ok(stanza) => deliver::write(wire, to, &stanza),
             Err(_) => wire.send(&sent.bytes),
         }
-    }
-}
-
-/// Like [`refuse`], but returns the stream of a SASL2 login, which goes on to bind a resource.
-fn refuse_or_return(wire: Wire, error: Option<StreamError>, login: Option<PendingLogin>) {
-    match login {
-        Some(login) => drop(login.failed.send(wire)),
-        None => refuse(wire, error),
     }
 }
 

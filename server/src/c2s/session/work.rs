@@ -30,7 +30,7 @@ impl Session {
                 Move::End(end) => return Move::End(end),
             }
         }
-        if self.inbox.is_empty() && self.pending_resume.is_some() {
+        if self.inbox.is_empty() && self.pending_resume.is_some() && self.gaps.check.is_none() {
             if let Move::End(end) = self.take_over() {
                 return Move::End(end);
             }

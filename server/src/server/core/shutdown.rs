@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 
 use super::Core;
+use crate::c2s::late::save_late_stanzas;
 use crate::server::session_transfer::ended_all;
 use crate::sessions::SessionHandle;
 
@@ -16,6 +17,8 @@ const PEER_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 const MARKER_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a shutdown waits for each of the rooms, the pubsub services and the streams to remote servers.
 const SERVICE_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a shutdown waits until the stanzas that arrived for saved sessions have been stored.
+const LATE_SAVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Core {
     /// Ends all sessions within `grace`. Resumable sessions are saved, so that they can be resumed after the restart.
@@ -40,6 +43,12 @@ impl Core {
         let _ = tokio::time::timeout(MARKER_FLUSH_TIMEOUT, self.parts.presence.push.flush()).await;
         self.parts.sessions.peers.flush(PEER_FLUSH_TIMEOUT).await;
         self.close_outbound().await;
+        let late = tokio::time::timeout(LATE_SAVE_TIMEOUT, save_late_stanzas(&self.parts));
+        if !matches!(late.await, Ok(Ok(()))) {
+            tracing::warn!(
+                "cannot save the stanzas that arrived during the shutdown: the database is unavailable"
+            );
+        }
     }
 
     /// Closes the streams to remote servers and components. This comes last, because ending sessions and rooms still use them.

@@ -1,0 +1,153 @@
+//! Records that a session has missed stanzas that nothing will send again. Such a session cannot be resumed: only a new login
+//! makes its client read the archives and join its rooms again.
+
+use std::sync::atomic::Ordering;
+
+use eider_xmpp::element::Element;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza};
+use serde::{Deserialize, Serialize};
+
+use super::{Delivery, Inner, Mailbox, Origin, Refused};
+
+/// What a session has missed, in order of severity. The names are saved with the session.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Gap {
+    /// The client's state may be stale, for example a room's occupant list. A connected client can continue.
+    State,
+    /// A message, a contact request, or the user's own removal from a room.
+    Messages,
+}
+
+impl Delivery {
+    /// The gap that dropping this stanza leaves. `None` if it is sent again later, or has no meaning later.
+    pub fn gap_if_dropped(&self) -> Option<Gap> {
+        let stanza = &self.stanza;
+        match (stanza.kind(), self.origin) {
+            (_, Origin::Push) => Some(Gap::State),
+            (Kind::Iq, _) => None,
+            (Kind::Message, Origin::Direct) if self.debt.is_some() => None,
+            _ if self.is_repeated_by_room() => None,
+            (Kind::Presence, _) => presence_gap(stanza),
+            (Kind::Message, Origin::Copy) if is_replaced_by_last_item(stanza) => None,
+            (Kind::Message, _) => has_content(stanza).then_some(Gap::Messages),
+        }
+    }
+
+    /// Whether this is from a local room, which makes up for it if it is refused. It does not do so for private messages.
+    pub fn is_repeated_by_room(&self) -> bool {
+        self.origin == Origin::Room
+            && (self.position > 0
+                || self.stanza.kind() != Kind::Message
+                || self.stanza.message_type() == MessageType::Groupchat)
+    }
+}
+
+/// The availability of contacts is sent again, but that of a remote room's occupants is not.
+fn presence_gap(presence: &Stanza) -> Option<Gap> {
+    if presence.presence_type() == Ok(PresenceType::Subscribe) {
+        return Some(Gap::Messages);
+    }
+    let x = presence.child("x", ns::MUC_USER)?;
+    let is_own = x.children().any(|child| child.attr("code") == Some("110"));
+    let has_left = is_own && presence.presence_type() == Ok(PresenceType::Unavailable);
+    Some(if has_left { Gap::Messages } else { Gap::State })
+}
+
+/// Whether this is a PEP notification of a node whose last item is its whole state.
+fn is_replaced_by_last_item(message: &Stanza) -> bool {
+    let Some(event) = message.child("event", ns::PUBSUB_EVENT) else {
+        return false;
+    };
+    let node = event.first_child().and_then(|items| items.attr("node"));
+    message.from().is_some_and(|from| !from.is_domain())
+        && !matches!(node, Some(ns::BOOKMARKS | ns::DISPLAYED))
+}
+
+/// Whether a message is more than a chat state, or the carbon copy of one. Unknown payloads count as content.
+fn has_content(message: &Stanza) -> bool {
+    message.children().any(|child| {
+        if child.ns != ns::CARBONS {
+            return is_content(&child.ns, child.name);
+        }
+        let carbon = child.element();
+        let copied = carbon.children().flat_map(Element::children);
+        let mut parts = copied.flat_map(Element::children);
+        parts.any(|part| is_content(part.ns(), part.name()))
+    })
+}
+
+fn is_content(namespace: &str, name: &str) -> bool {
+    name != "thread"
+        && !matches!(
+            namespace,
+            ns::CHAT_STATES | ns::HINTS | ns::STANZA_ID | ns::OCCUPANT_ID
+        )
+}
+
+impl Inner {
+    /// Records the gap that a stanza leaves because it does not fit.
+    pub(super) fn note_dropped(&mut self, delivery: &Delivery) {
+        if self.gap != Some(Gap::Messages) {
+            self.gap = self.gap.max(delivery.gap_if_dropped());
+        }
+    }
+
+    /// Whether a local room is not told that this stanza does not fit. A room without an archive would remove the occupant, and
+    /// thereby end its notifications.
+    pub(super) fn drops_silently(&self, delivery: &Delivery) -> bool {
+        self.is_asleep
+            && delivery.origin == Origin::Room
+            && (delivery.position == 0 || self.gap.is_some())
+    }
+
+    /// Handles a stanza for a closed mailbox. `Ok` means that it is queued as usual, for [`Mailbox::close_for_restart`].
+    pub(super) fn admit_late(&mut self, delivery: &Delivery) -> Result<(), Refused> {
+        let is_direct_message =
+            delivery.origin == Origin::Direct && delivery.stanza.kind() == Kind::Message;
+        if !self.keeps_late || !(is_direct_message || delivery.gap_if_dropped().is_some()) {
+            return Err(Refused::Closed);
+        }
+        // Owed messages stay in storage, from where the restored session reads them in order.
+        self.behind = true;
+        Ok(())
+    }
+}
+
+impl Mailbox {
+    /// What the session has missed.
+    pub fn gap(&self) -> Option<Gap> {
+        self.inner.lock().gap
+    }
+
+    /// The gap that the session has once it is restored. Its saved form does not list the presence that is still to be resent.
+    pub fn gap_if_restored(&self) -> Option<Gap> {
+        let inner = self.inner.lock();
+        inner.gap.max(inner.missed.any().then_some(Gap::State))
+    }
+
+    /// Records a gap that arose outside the mailbox.
+    pub fn add_gap(&self, gap: Gap) {
+        let mut inner = self.inner.lock();
+        if inner.gap < Some(gap) {
+            inner.gap = Some(gap);
+            self.announce_gap();
+        }
+    }
+
+    /// Called under the lock, so that the session learns of the gap before it can write a later stanza.
+    pub(super) fn announce_gap(&self) {
+        self.has_new_gap.store(true, Ordering::Release);
+        self.waker.wake();
+    }
+
+    /// Whether [`Mailbox::gap`] or [`Mailbox::gap_if_restored`] has grown since the last call. It takes no lock.
+    pub fn take_new_gap(&self) -> bool {
+        self.has_new_gap.load(Ordering::Acquire) && self.has_new_gap.swap(false, Ordering::AcqRel)
+    }
+
+    /// Records whether the session is disconnected and its device has push notifications.
+    pub fn set_asleep(&self, is_asleep: bool) {
+        self.inner.lock().is_asleep = is_asleep;
+    }
+}

@@ -1,0 +1,91 @@
+//! After a failover, a sleeping device resumes only if it has missed nothing.
+
+use std::collections::BTreeMap;
+
+use anyhow::Result;
+use eider_tests::harness::Cluster;
+use eider_tests::harness::postgres::Postgres;
+use eider_tests::scripts::run::{Exchange, PASSWORD, Run};
+use tokio::task::block_in_place;
+
+use super::homes::at_home;
+use super::push::{play, until_killed};
+
+const CONFIG: &str = "limits = { stanza_bytes = 65536, session_queue_bytes = 65536 }\n[federation]\n\
+                      [[components]]\nname = 'push.localhost'\nsecret = 'pencil'\n";
+const ACCOUNTS: [&str; 3] = ["romeo", "juliet", "nurse"];
+/// The home dies at the fourth message for Juliet, between its commit and its carbon copy.
+const KILL_POINT: &str = "push-due:4";
+
+const BEFORE: &str = "
+define sleeps $who
+    $who logs in with sm, carbons
+    $who sends
+        <iq type='set' id='e'><enable xmlns='urn:xmpp:push:0' jid='push.localhost' node='phone'/></iq>
+    $who finds
+        <iq type='result' id='e'/>
+    $who drops
+nurse/phone logs in with sm
+nurse/phone drops
+romeo/desktop logs in
+romeo/desktop sends 3 times
+    <message type='headline' to='{nurse}'><body>{repeat 30000 x}</body></message>
+everyone settles
+sleeps romeo/phone
+sleeps juliet/phone
+romeo/desktop sends 3 times
+    <message type='chat' to='{juliet}'><body>Good night</body></message>
+everyone settles
+romeo/desktop sends
+    <message type='chat' to='{juliet}' id='last'><body>Good night</body></message>
+";
+
+const AFTER: &str = "
+romeo/desktop drops
+juliet/back resumes juliet/phone
+juliet/back finds
+    <message type='chat' id='last'>...</message>
+define is-refused $name
+    $name/back logs in with until authenticated
+    $name/back sends
+        <resume xmlns='urn:xmpp:sm:3' previd='{$name/phone.sm}' h='{$name/phone.h}'/>
+    $name/back gets
+        <failed xmlns='urn:xmpp:sm:3'>...</failed>
+is-refused romeo
+is-refused nurse
+";
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_mirror_that_lacks_a_message_is_not_resumed() -> Result<()> {
+    let database = Postgres::start(&["fsync=off", "max_connections=300"])?;
+    let cluster = Cluster::plan(database.into(), 3, CONFIG)?;
+    for member in &cluster.members {
+        member.kill_at(KILL_POINT);
+    }
+    block_in_place(|| cluster.run(&[0, 1, 2]).and_then(|()| cluster.agreed()))?;
+    block_in_place(|| cluster.spread().and_then(|_| cluster.stands_a_death()))?;
+    let keeper = cluster.agreed()?;
+    let home = cluster.other_than(keeper);
+    let servers = [&*cluster.members[keeper]];
+    let users = at_home(&cluster, home, ACCOUNTS.len()).await?;
+    servers[0].add_accounts(&users, PASSWORD).await?;
+    let mut run = Run {
+        servers: &servers,
+        remote: None,
+        way: Default::default(),
+        turns: 0,
+        values: [("host".to_owned(), "localhost".to_owned())].into(),
+        clients: BTreeMap::new(),
+        exchange: Exchange::default(),
+    };
+    for (name, user) in ACCOUNTS.into_iter().zip(users) {
+        run.values
+            .insert(name.to_owned(), format!("{user}@localhost"));
+        run.values.insert(format!("{name}.user"), user);
+    }
+    play(&mut run, BEFORE).await?;
+    until_killed(&cluster.members[home]).await?;
+    cluster.members[home].kill();
+    block_in_place(|| cluster.agreed().and_then(|_| cluster.spread()))?;
+    play(&mut run, AFTER).await
+}
