@@ -90,6 +90,29 @@ fn nothing_is_lost_on_the_way_to_another_server() {
 }
 
 #[test]
+fn a_sleeping_phone_that_resumes_has_missed_nothing() {
+    block_on(lossless(&[
+        "--phones",
+        "--rate=20",
+        "--hits=0",
+        "--blind=0",
+        "--power-cuts=0",
+        "--drains=3",
+    ]));
+}
+
+#[test]
+fn a_sleeping_phone_that_resumes_in_a_cluster_has_missed_nothing() {
+    block_on(lossless(&[
+        "--phones",
+        "--members=3",
+        "--rate=20",
+        "--blind=1",
+        "--only=home killed",
+    ]));
+}
+
+#[test]
 fn nothing_is_lost_for_a_hook() {
     block_on(lossless(&[
         "--hooks",

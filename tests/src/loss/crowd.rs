@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use super::catch_up::CatchUp;
 use super::channel::{self, Doors, Manner};
 use super::contacts::{self, Comparison, Contacts};
+use super::phones;
 use super::receiver::{Habit, Receiver};
 use super::record::{Record, Way};
 use super::rooms::{self, Rooms};
@@ -34,9 +35,12 @@ const TALKS: Duration = Duration::from_secs(60);
 /// Additional time at the start for each client of `--waiting`.
 const LOGIN: Duration = Duration::from_secs(1);
 
-/// All accounts; the last are in rooms.
+/// All accounts; the last are those in rooms, and then those of the phones.
 pub fn accounts(options: &Options) -> u32 {
-    chatting(options) + contacts::accounts(options) + rooms::accounts(options)
+    chatting(options)
+        + contacts::accounts(options)
+        + rooms::accounts(options)
+        + phones::accounts(options)
 }
 
 /// Whether an account is at the other server, where there is one: one sender, and all but the first of those who receive.
@@ -225,6 +229,7 @@ impl Crowd {
             accounts: self.accounts,
             rooms,
             presence,
+            phones: Vec::new(),
         })
     }
 }

@@ -15,6 +15,8 @@ use super::channel::Doors;
 use super::crowd::{self, Crowd};
 use super::delay::{self, Proxies};
 use super::hooks::Hooks;
+use super::noisy_room;
+use super::phones::Phones;
 use super::remote::{self, Remote};
 use super::run::Options;
 use super::verdict::Verdict;
@@ -94,7 +96,15 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
     let (mut remote, hooks) = (Remote::start(options).await?, Hooks::start(options).await?);
     let mut sections = remote.as_ref().map(Remote::config).unwrap_or_default();
     sections.extend(hooks.iter().map(|hooks| hooks.section.as_str()));
+    if options.phones {
+        // With this section, the harness opens a listener for components on each member.
+        sections += &format!("[federation]\n{}", noisy_room::section());
+    }
     let cluster = start(options, &sections)?;
+    let members = cluster.members.iter();
+    let components = members
+        .filter_map(|one| Some((one.address, one.component_port?)))
+        .collect();
     let proxies = match options.delays {
         Some(_) => Some(Proxies::start(&cluster).await?),
         None => None,
@@ -109,6 +119,7 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
             .filter_map(|member| member.server_address());
         doors = remote.connect(here.collect(), doors).await?;
     }
+    let phones = Phones::begin(options, &doors, components).await?;
     let crowd = Crowd::begin(options, &doors).await?;
     let mut met = 0;
     for (moment, times) in moments.iter().copied() {
@@ -134,7 +145,9 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
         };
         crowd.talks().await?;
     }
-    let seen = crowd.end().await?;
+    let phones = Phones::end(phones).await?;
+    let mut seen = crowd.end().await?;
+    seen.phones = phones;
     if let Some(hooks) = &hooks {
         hooks.wait(&seen).await;
     }

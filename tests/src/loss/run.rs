@@ -12,6 +12,8 @@ use tokio::time::{Instant, MissedTickBehavior};
 use super::channel::Doors;
 use super::crowd::{self, Crowd};
 use super::hooks::Hooks;
+use super::noisy_room;
+use super::phones::Phones;
 use super::powercut::PowerCut;
 use super::remote::{self, Remote};
 use super::verdict::Verdict;
@@ -131,6 +133,9 @@ pub struct Options {
     /// Some are also in rooms, and talk there.
     #[arg(long, conflicts_with_all = ["no_archive", "address"], default_value_if("upgrade", "true", "true"))]
     pub rooms: bool,
+    /// Adds sleeping phones with push notifications, a second device and a noisy room. A phone that resumes may miss nothing.
+    #[arg(long, conflicts_with_all = ["remote", "address", "upgrade", "hooks", "no_archive"])]
+    pub phones: bool,
     /// So many rooms.
     #[arg(long, default_value_t = rooms::ROOMS)]
     pub room_count: u32,
@@ -403,6 +408,10 @@ async fn one(
     if let Some(hooks) = &hooks {
         server.configure(&hooks.section).await?;
     }
+    let mut components = Vec::new();
+    if options.phones {
+        components.push(noisy_room::configure(&mut server).await?);
+    }
     let clients = server.clients();
     let address = clients.endpoint.address;
     let mut doors = Doors::new(clients, vec![address]);
@@ -413,6 +422,7 @@ async fn one(
             .connect(vec![(address.ip(), port).into()], doors)
             .await?;
     }
+    let phones = Phones::begin(options, &doors, components).await?;
     let crowd = Crowd::begin(options, &doors).await?;
     let mut killed = 0;
     for (moment, times) in moments.iter().copied() {
@@ -434,7 +444,9 @@ async fn one(
             _ => kill_blindly(&mut server, times, random).await?,
         };
     }
-    let seen = crowd.end().await?;
+    let phones = Phones::end(phones).await?;
+    let mut seen = crowd.end().await?;
+    seen.phones = phones;
     if let Some(hooks) = &hooks {
         hooks.wait(&seen).await;
     }

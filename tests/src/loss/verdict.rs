@@ -153,6 +153,8 @@ pub struct Seen {
     pub rooms: Option<Heard>,
     /// The check of presence and occupant lists.
     pub presence: Comparison,
+    /// The guarantees that were broken for sleeping phones.
+    pub phones: Vec<String>,
 }
 
 /// What the archives have. `far`: the storage of the other server, where there is one.
@@ -188,6 +190,7 @@ pub async fn verdict(
         accounts,
         rooms,
         presence,
+        phones,
     } = seen;
     let sent = record.all_sent();
     let received = record.all_received();
@@ -199,6 +202,9 @@ pub async fn verdict(
         ..Verdict::default()
     };
     verdict.count(record);
+    for finding in phones {
+        verdict.undelivered += verdict.find(finding.clone());
+    }
     for (account, resource, message) in record.all_repeated() {
         verdict.find(format!(
             "again at account {account}, resource {resource}: {message:?}"
