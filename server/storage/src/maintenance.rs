@@ -6,6 +6,9 @@ use async_trait::async_trait;
 
 use crate::{AccountId, Error, Timestamp};
 
+/// The most steps of removing archives that share one transaction of a sweep. A small archive takes two.
+pub(crate) const SWEEP_REMOVAL_STEPS: u32 = 32;
+
 /// What `eider check` wants to know of a database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Description {
@@ -138,8 +141,8 @@ pub trait Maintenance {
     /// To be called at the start and daily.
     async fn prepare_ahead(&self, now: Timestamp) -> Result<(), Error>;
 
-    /// Goes on with what removals left, in bounded steps; drops resend keys older than `resend_keys_before`.
-    /// Answers how many rows went; 0: nothing left to do.
+    /// Deletes some of what removed accounts, rooms and nodes have left, and of the resend keys and reservations of room names
+    /// that are older than `resend_keys_before`. Returns the number of deleted rows, which is 0 only if nothing is left.
     async fn sweep(&self, resend_keys_before: Timestamp) -> Result<u64, Error>;
 
     /// Every account's key after `after`, for walks in bounded steps.

@@ -12,6 +12,7 @@ use super::pool::Lease;
 use super::pubsub_changes::remove_node_step;
 use super::statement::month_of;
 use super::{Postgres, get, lock, members, scalar, tables};
+use crate::maintenance::SWEEP_REMOVAL_STEPS;
 use crate::{
     AccountId, Description, Error, Maintenance, PoolState, Progress, TableCount, Timestamp,
     UpkeepTurn,
@@ -213,6 +214,7 @@ async fn sweep(lease: &mut Lease, resend_keys_before: Timestamp) -> Result<u64, 
                 .bind(SWEEP_STEP_ROWS),
         )
         .await?;
+    gone += sweep_archives(lease).await?;
     let sql = "WITH d AS (DELETE FROM message WHERE (id, month) IN
                (SELECT id, month FROM message WHERE owners <= 0 LIMIT $1) RETURNING id),
                t AS (DELETE FROM message_text t USING d WHERE t.message = d.id)
@@ -221,9 +223,31 @@ async fn sweep(lease: &mut Lease, resend_keys_before: Timestamp) -> Result<u64, 
         .optional(sqlx::query(sql).bind(SWEEP_STEP_ROWS))
         .await?;
     gone += scalar::<i64>(swept)?.unwrap_or(0) as u64;
-    let sql = "SELECT id FROM removed_account ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED";
-    if let Some(id) = scalar(lease.optional(sqlx::query(sql)).await?)? {
-        gone += remove_step(lease, AccountId(id)).await?;
+    gone += remove_node_step(lease, None).await?;
+    // These have no index, so they run last instead of in every step.
+    if gone == 0 {
+        for sql in crate::rooms::SWEEP_GONE {
+            let statement = sqlx::query(sql).bind(resend_keys_before.0);
+            gone += lease.execute(statement).await?;
+        }
     }
-    Ok(gone + remove_node_step(lease, None).await?)
+    Ok(gone)
+}
+
+/// Deletes a part of the archives of removed accounts and rooms.
+async fn sweep_archives(lease: &mut Lease) -> Result<u64, Error> {
+    // With `SKIP LOCKED`, an archive that another sweep is still deleting would count as gone.
+    let sql = "SELECT id FROM removed_account ORDER BY id LIMIT 1 FOR UPDATE";
+    let mut gone = 0;
+    for _ in 0..SWEEP_REMOVAL_STEPS {
+        let Some(id) = scalar::<i64>(lease.optional(sqlx::query(sql)).await?)? else {
+            break;
+        };
+        // An owner's last step deletes only its row in `removed_account`.
+        gone += remove_step(lease, AccountId(id)).await?.max(1);
+        if gone >= SWEEP_STEP_ROWS.unsigned_abs() {
+            break;
+        }
+    }
+    Ok(gone)
 }

@@ -10,6 +10,7 @@ use super::accounts::remove_step;
 use super::pubsub_changes::remove_node_step;
 use super::{Sqlite, all, error, execute, migrate, optional, tables};
 use crate::backup_file::BackupFile;
+use crate::maintenance::SWEEP_REMOVAL_STEPS;
 use crate::meter::Meter;
 use crate::{
     AccountId, Description, Error, Finding, Maintenance, PoolState, Progress, TableCount,
@@ -18,7 +19,7 @@ use crate::{
 
 /// Pages copied by an online backup before others get their turn.
 const BACKUP_STEP_PAGES: std::ffi::c_int = 512;
-/// Resend keys deleted in one transaction.
+/// Rows of one kind deleted in one transaction of a sweep.
 const SWEEP_STEP_ROWS: u32 = 1000;
 const SWEEP_RESEND_KEYS: &str = "DELETE FROM resend_key WHERE (account, at, key) IN
      (SELECT account, at, key FROM resend_key WHERE at < ?1 LIMIT ?2)";
@@ -130,16 +131,14 @@ impl Maintenance for Sqlite {
             )? as u64;
             let sql = "DELETE FROM resend_key_log WHERE at < ?1";
             gone += execute(connection, sql, [resend_keys_before.0])? as u64;
-            let removed: Option<i64> = optional(
-                connection,
-                "SELECT id FROM removed_account LIMIT 1",
-                [],
-                |row| row.get(0),
-            )?;
-            if let Some(id) = removed {
-                gone += remove_step(connection, AccountId(id))?;
+            gone += sweep_archives(connection)? + remove_node_step(connection, None)?;
+            // These have no index, so they run last instead of in every step.
+            if gone == 0 {
+                for sql in crate::rooms::SWEEP_GONE {
+                    gone += execute(connection, sql, [resend_keys_before.0])? as u64;
+                }
             }
-            Ok(gone + remove_node_step(connection, None)?)
+            Ok(gone)
         })
         .await
     }
@@ -173,6 +172,22 @@ impl Maintenance for Sqlite {
         self.archive.close().await;
         self.writer.close().await;
     }
+}
+
+/// Deletes a part of the archives of removed accounts and rooms.
+fn sweep_archives(connection: &Connection) -> Result<u64, Error> {
+    let (sql, mut gone) = ("SELECT id FROM removed_account LIMIT 1", 0);
+    for _ in 0..SWEEP_REMOVAL_STEPS {
+        let Some(id) = optional(connection, sql, [], |row| row.get::<_, i64>(0))? else {
+            break;
+        };
+        // An owner's last step deletes only its row in `removed_account`.
+        gone += remove_step(connection, AccountId(id))?.max(1);
+        if gone >= u64::from(SWEEP_STEP_ROWS) {
+            break;
+        }
+    }
+    Ok(gone)
 }
 
 fn settings(connection: &Connection) -> Result<(String, i64), Error> {

@@ -100,6 +100,33 @@ pub async fn room_life(bench: &mut Bench) {
     assert_eq!(found.rows, []);
 }
 
+pub async fn a_sweep_reaches_every_destroyed_room(bench: &mut Bench) {
+    let s = &bench.storage;
+    for number in 0..40 {
+        let room = make(s, &format!("room{number}"), "alice@example.org").await;
+        if number % 2 == 1 {
+            let rows = vec![row(room, 0, "alice@example.org", ARCHIVED, at(0))];
+            s.archive_commit(single("minutes", rows)).await.unwrap();
+        }
+        let gone = RoomGone {
+            until: at(number),
+            address: None,
+            reason: None,
+            owner: Some("alice@example.org".into()),
+        };
+        s.room_destroy(room, Some(&gone)).await.unwrap();
+    }
+    while s.sweep(at(39)).await.unwrap() > 0 {}
+    let counts = s.counts(&|_, _| {}).await.unwrap();
+    let rows = |table: &str| counts.iter().find(|one| one.table == table).unwrap().rows;
+    let left = ["archive", "message", "removed_account", "room_gone"].map(rows);
+    assert_eq!(left, [0, 0, 0, 1]);
+    for (name, is_kept) in [("room38", false), ("room39", true)] {
+        let key = format!("room_destroyed_by/{name}@{SERVICE}");
+        assert_eq!(s.meta_get(&key).await.unwrap().is_some(), is_kept);
+    }
+}
+
 fn occupant(jid: &str) -> RoomOccupant {
     RoomOccupant {
         jid: jid.into(),
