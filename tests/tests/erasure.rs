@@ -1,5 +1,7 @@
 //! `eider user erase`: what is left in the database, and what a restore brings back.
 
+mod search;
+
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 

@@ -22,8 +22,6 @@ use crate::muc::Rooms;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The accounts that are read at once in the search after a restore.
 const PAGE: u32 = 1_000;
-/// Steps in which PostgreSQL deletes the text of messages at once. Background maintenance deletes the rest.
-const SWEEP_STEPS: usize = 1_000;
 
 /// The rooms in which an account's messages are erased.
 #[derive(
@@ -97,13 +95,18 @@ impl Eraser {
             };
             messages = retraction.run(None, true).await?;
         }
+        // Also before the removal, which merges deleted words out of SQLite's search index.
+        self.delete_leftovers(account).await?;
         let existed = self.change(config, account, Change::Remove).await?;
-        for _ in 0..SWEEP_STEPS {
-            if self.storage.sweep(Timestamp::default()).await? == 0 {
-                break;
-            }
-        }
+        self.delete_leftovers(account).await?;
         Ok((existed, messages))
+    }
+
+    /// The sweep runs to its end, because the archive of any destroyed room may have messages of the account.
+    async fn delete_leftovers(&self, account: &Account) -> Result<(), Failure> {
+        self.storage.erasure_forget(&account.jid()).await?;
+        while self.storage.sweep(Timestamp::default()).await? > 0 {}
+        Ok(())
     }
 
     /// Returns false if there is no such account.

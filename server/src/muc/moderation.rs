@@ -20,7 +20,7 @@ use crate::account::writer::Stored;
 use crate::errors::storage_error;
 
 /// Corrections of a message are looked for among so many that its sender has said after it, and so many bytes of them.
-const CORRECTED_WITHIN: u32 = 1_000;
+pub(super) const CORRECTED_WITHIN: u32 = 1_000;
 const CORRECTED_WITHIN_BYTES: u64 = 1 << 20;
 
 /// A message that takes another one back.

@@ -1,4 +1,4 @@
-//! The list of erased accounts, and the removal of a sender's address from a room's archive.
+//! The list of erased accounts, and the removal of their addresses from rows that they do not own.
 
 use async_trait::async_trait;
 
@@ -29,4 +29,34 @@ pub trait Erasures {
         instead: &str,
         up_to: Position,
     ) -> Result<(), Error>;
+
+    /// Deletes the server's own records of a bare JID that do not go with its account. This reads several tables without an index.
+    async fn erasure_forget(&self, account: &str) -> Result<(), Error>;
+}
+
+/// The statements of [`Erasures::erasure_forget`]. `jid` is the engine's parameter, and `bytes` converts a text expression.
+pub(crate) fn forget_statements(jid: &str, bytes: fn(&str) -> String) -> [String; 7] {
+    // The value is `UNTIL JID`.
+    let ending = bytes(&format!("' ' || {jid}"));
+    let destroyed = format!(
+        "FROM meta WHERE key > 'room_destroyed_by/' AND key < 'room_destroyed_by0'
+         AND substr(value, length(value) - length({ending}) + 1) = {ending}"
+    );
+    let (address, empty) = (bytes(jid), bytes("''"));
+    [
+        format!(
+            "UPDATE room_gone SET reason = NULL WHERE 'room_destroyed_by/' || name || '@' || service IN (SELECT key {destroyed})"
+        ),
+        format!("DELETE {destroyed}"),
+        // The row stays, or the next start would create the account again.
+        format!(
+            "UPDATE meta SET value = {empty} WHERE key = 'first_account' AND value = {address}"
+        ),
+        format!("DELETE FROM invitation WHERE localpart || '@' || host = {jid} OR contact = {jid}"),
+        format!("DELETE FROM pending_request WHERE sender = {jid}"),
+        format!("DELETE FROM stranger WHERE jid = {jid}"),
+        format!(
+            "DELETE FROM room_occupant WHERE jid = {jid} OR substr(jid, 1, length({jid}) + 1) = {jid} || '/'"
+        ),
+    ]
 }

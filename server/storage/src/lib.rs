@@ -94,6 +94,7 @@ pub use meter::PERMILLE;
 pub use metric_history::{MetricRow, MetricRows};
 pub use missing_keys::{KeyGap, MissingKeys};
 pub use outbox::{Outbox, OutboxCleared, OutboxKept, OutboxRow};
+pub use packing::stanza_of;
 pub use password::Password;
 pub use postgres::members::{Founded, Members};
 pub use preferences::{ArchiveDefault, ArchivePreferences, BlockList, Preferences, VCard};

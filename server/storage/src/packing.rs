@@ -195,7 +195,10 @@ fn pack_base64(rest: &[u8], out: &mut Vec<u8>) -> Option<usize> {
 }
 
 /// The stanza of a row, whose `unpacked_size` is set if it is packed.
-pub(crate) fn stanza_of(stored: Vec<u8>, unpacked_size: Option<i32>) -> Result<Bytes, Error> {
+///
+/// # Errors
+/// If a packed stanza is damaged.
+pub fn stanza_of(stored: Vec<u8>, unpacked_size: Option<i32>) -> Result<Bytes, Error> {
     let Some(size) = unpacked_size else {
         return Ok(stored.into());
     };

@@ -17,9 +17,12 @@ const GONE: [&str; 4] = [
     "its room memberships and pubsub subscriptions, and the rooms and nodes that only it could use",
 ];
 /// What no erasure deletes.
-const REMAINS: [&str; 8] = [
+const REMAINS: [&str; 11] = [
     "its messages in other people's archives, and its address in their rosters and block lists",
-    "room subjects that it has set, and its posts in pubsub nodes that others use",
+    "what other people have written to it or about it, such as quotations and mentions",
+    "subjects, settings and ban reasons that it has set in rooms, and its posts and settings in pubsub nodes that others use",
+    "what it has set up as an administrator, such as a welcome message",
+    "its messages in the rooms of hosts that have been removed but not erased",
     "after an import: room messages that came without their sender's address, and its address in the import's records of contacts and rooms",
     "abuse reports, file transfer records, the audit log (including this erasure) and the server's log",
     "messages and hook events that still wait to be sent",
@@ -78,6 +81,10 @@ impl Operation for UserErase {
             rooms: context.live().ok().map(|live| live.rooms.clone()),
         };
         let (existed, done) = eraser.erase(&context.config, &account, scope).await?;
+        if let Ok(live) = context.live() {
+            // Shared groups keep the name until they have removed the contact from their members' rosters.
+            live.groups.settle().await;
+        }
         tracing::info!(account = account.jid(), "account erased by command");
         let (mut gone, mut remains) = (Vec::new(), Vec::new());
         if existed {

@@ -1,8 +1,10 @@
 //! Erased accounts on PostgreSQL.
 
 use async_trait::async_trait;
+use sqlx::AssertSqlSafe;
 
 use super::{Postgres, get};
+use crate::erasures::forget_statements;
 use crate::{AccountId, Erasures, Error, Position};
 
 #[async_trait]
@@ -50,5 +52,15 @@ impl Erasures for Postgres {
             .bind(instead)
             .bind(up_to.0);
         self.write(statement).await.map(drop)
+    }
+
+    async fn erasure_forget(&self, account: &str) -> Result<(), Error> {
+        for sql in forget_statements("$1", |text| format!("convert_to({text}, 'UTF8')")) {
+            let mut lease = self.begin_upkeep().await?;
+            let statement = sqlx::query(AssertSqlSafe(sql)).bind(account);
+            let result = lease.execute(statement).await;
+            lease.end(result).await?;
+        }
+        Ok(())
     }
 }

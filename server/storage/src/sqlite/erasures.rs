@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use rusqlite::params;
 
 use super::{Sqlite, all, execute};
+use crate::erasures::forget_statements;
 use crate::{AccountId, Erasures, Error, Position};
 
 #[async_trait]
@@ -53,5 +54,13 @@ impl Erasures for Sqlite {
                    WHERE owner = ?1 AND peer = ?2 AND pos <= ?4";
         self.write(move |c| execute(c, sql, params![room.0, sender, instead, up_to.0]).map(drop))
             .await
+    }
+
+    async fn erasure_forget(&self, account: &str) -> Result<(), Error> {
+        for sql in forget_statements("?1", |text| format!("CAST({text} AS BLOB)")) {
+            let account = account.to_owned();
+            self.write(move |c| execute(c, &sql, [account])).await?;
+        }
+        Ok(())
     }
 }

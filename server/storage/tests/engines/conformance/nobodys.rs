@@ -5,6 +5,7 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("account_create", "makes one"),
     ("account_create_within", "makes one"),
     ("erasure_add", "the server's own"),
+    ("erasure_forget", "the server's own"),
     ("erasure_list", "the server's own"),
     ("erasure_finish", "the server's own"),
     ("erasure_replace_sender", "the server's own"),

@@ -1,0 +1,187 @@
+//! Searches every row of every table for a person who has used the server in every role (`life.script`), and was then erased.
+//! Only the rows in `remains.toml` may match.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use eider_tests::harness::postgres::Postgres;
+use eider_tests::harness::{Kind, Server, repository};
+use eider_tests::scripts::client::{Client, PATIENCE, Way};
+use eider_tests::scripts::run::PASSWORD;
+use eider_tests::scripts::{self, parse};
+use rusqlite::types::ValueRef;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::commands::run;
+use crate::uploads::bench::{Browser, slot};
+
+const USER: &str = "philomela-0";
+/// Her user name, nickname, resource and text.
+const TRACES: [&str; 4] = ["philomela", "nightingale", "tapestry", "unmistakable"];
+
+#[derive(Deserialize)]
+struct Expected {
+    used: Vec<String>,
+    remains: Vec<Remains>,
+}
+
+#[derive(Deserialize)]
+struct Remains {
+    manual: String,
+    /// An SQL condition for each `table` or `table.column`.
+    rows: BTreeMap<String, String>,
+}
+
+type Row = BTreeMap<String, Vec<u8>>;
+
+enum Database {
+    Sqlite(rusqlite::Connection),
+    Postgres(Box<Postgres>),
+}
+
+fn sqlite_rows(connection: &rusqlite::Connection, query: &str) -> Result<Vec<Row>> {
+    let mut statement = connection.prepare(query)?;
+    let names = Vec::from_iter(statement.column_names().into_iter().map(str::to_owned));
+    let (mut found, mut all) = (statement.query([])?, Vec::new());
+    while let Some(values) = found.next()? {
+        let mut row = Row::new();
+        for (index, name) in names.iter().enumerate() {
+            let bytes = match values.get_ref(index)? {
+                ValueRef::Text(bytes) | ValueRef::Blob(bytes) => bytes.to_vec(),
+                ValueRef::Integer(number) => number.to_string().into_bytes(),
+                ValueRef::Null | ValueRef::Real(_) => continue,
+            };
+            row.insert(name.clone(), bytes);
+        }
+        all.push(row);
+    }
+    Ok(all)
+}
+
+fn postgres_row(json: &str) -> Result<Row> {
+    let mut row = Row::new();
+    for (name, value) in serde_json::from_str::<BTreeMap<String, Value>>(json)? {
+        let bytes: Vec<u8> = match value {
+            Value::Null => continue,
+            Value::String(text) if text.starts_with("\\x") => (2..text.len())
+                .step_by(2)
+                .map(|at| u8::from_str_radix(&text[at..at + 2], 16))
+                .collect::<Result<Vec<u8>, _>>()?,
+            Value::String(text) => text.into_bytes(),
+            other => other.to_string().into_bytes(),
+        };
+        row.insert(name, bytes);
+    }
+    Ok(row)
+}
+
+impl Database {
+    fn rows(&self, query: &str) -> Result<Vec<Row>> {
+        match self {
+            Self::Sqlite(connection) => sqlite_rows(connection, query),
+            Self::Postgres(server) => {
+                let json = server.sql("eider", &format!("SELECT to_jsonb(t) FROM ({query}) t"))?;
+                json.lines().map(postgres_row).collect()
+            }
+        }
+    }
+
+    /// The values with a trace that `remains` does not cover, as `table.column: value`.
+    fn search(&self, remains: &[Remains]) -> Result<BTreeSet<String>> {
+        let tables = self.rows(match self {
+            Self::Sqlite(_) => "SELECT name FROM sqlite_schema WHERE type = 'table'",
+            Self::Postgres(_) => {
+                "SELECT relname AS name FROM pg_class
+                 WHERE relkind IN ('r', 'p') AND NOT relispartition AND relnamespace = 'public'::regnamespace"
+            }
+        })?;
+        let mut found = BTreeSet::new();
+        for table in tables {
+            let table = String::from_utf8_lossy(&table["name"]).into_owned();
+            let mut columns = "*".to_owned();
+            for (place, condition) in remains.iter().flat_map(|one| &one.rows) {
+                if place.split('.').next() == Some(table.as_str()) {
+                    columns += &format!(", CASE WHEN {condition} THEN 1 END AS \"keep {place}\"");
+                }
+            }
+            for mut row in self.rows(&format!("SELECT {columns} FROM {table}"))? {
+                if row.contains_key("unpacked_size") {
+                    let packed = row.remove("own_bytes").context("no packed stanza")?;
+                    let stanza = eider_storage::stanza_of(packed, Some(0))?;
+                    row.insert("unpacked".to_owned(), stanza.to_vec());
+                }
+                for (column, bytes) in &row {
+                    let text = String::from_utf8_lossy(bytes).to_lowercase();
+                    if TRACES.iter().any(|trace| text.contains(*trace))
+                        && !row.contains_key(&format!("keep {table}"))
+                        && !row.contains_key(&format!("keep {table}.{column}"))
+                    {
+                        found.insert(format!("{table}.{column}: {text}"));
+                    }
+                }
+            }
+        }
+        Ok(found)
+    }
+}
+
+async fn erase_and_search(postgres: Option<Postgres>) -> Result<()> {
+    let directory = repository().join("tests/tests/erasure");
+    let script = parse::load(&directory.join("life.script"))?.remove(0);
+    let mut expected: Expected =
+        toml::from_str(&std::fs::read_to_string(directory.join("remains.toml"))?)?;
+    let manual = std::fs::read_to_string(repository().join("docs/erasure.md"))?;
+    let (_, listed) = manual.split_once("## What remains").context("no list")?;
+    for one in &expected.remains {
+        ensure!(listed.contains(&one.manual), "not listed: {}", one.manual);
+    }
+    let mut config = script.config.clone();
+    if let Some(postgres) = &postgres {
+        let url = postgres.database("eider")?;
+        config += &format!("\n[storage]\nengine = 'postgres'\ndsn = '{url}'");
+        expected.used.push("archive.unpacked".to_owned());
+    }
+    let server = Server::start(Kind::Eider, &config)?;
+    let file = server.directory.join("data/eider.sqlite");
+    let database = match postgres {
+        Some(postgres) => Database::Postgres(Box::new(postgres)),
+        None => Database::Sqlite(rusqlite::Connection::open(file)?),
+    };
+    scripts::run::run(&script, &server, 0).await?;
+    let mut client = Client::log_in(Way::Direct, &server, (USER, PASSWORD), "tapestry2").await?;
+    let upload = slot(&mut client, "unmistakable.jpg", 3, "image/jpeg").await?;
+    Browser::new(&server, None)?
+        .exchange(&upload, b"jpg")
+        .await?;
+
+    let before = database.search(&[])?;
+    let mut unused = expected.used;
+    unused.retain(|place| !before.iter().any(|one| one.starts_with(place.as_str())));
+    ensure!(unused.is_empty(), "nothing to erase in {unused:?}");
+    let erase = format!("user erase {USER}@localhost --room-messages");
+    run(&server, &erase, "").await?;
+    let erased = Instant::now();
+    loop {
+        let is_late = erased.elapsed() > 2 * PATIENCE;
+        let left = database.search(&expected.remains)?;
+        if left.is_empty() {
+            return Ok(());
+        }
+        // Files are deleted in the background.
+        let only_files = left.iter().all(|one| one.starts_with("upload."));
+        ensure!(only_files && !is_late, "{left:#?}");
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_listed_data_remains_on_sqlite() -> Result<()> {
+    erase_and_search(None).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_listed_data_remains_on_postgresql() -> Result<()> {
+    erase_and_search(Some(Postgres::start(&["fsync=off"])?)).await
+}
