@@ -56,7 +56,8 @@ impl AccountChanges {
         let now = crate::clock::timestamp();
         let found = self.storage.room_find(room.domain(), name, now).await?;
         let is_there = |known: &[RoomAffiliation], new: &RoomAffiliation| {
-            new.affiliation == "none" || known.contains(new)
+            let is_unlisted = known.iter().all(|one| one.jid != new.jid);
+            known.contains(new) || (new.affiliation == "none" && is_unlisted)
         };
         if let Some(RoomFound::Room(found, known, _)) = found
             && found.settings.config == settings.config

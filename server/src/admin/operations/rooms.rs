@@ -213,6 +213,9 @@ impl Operation for RoomDestroy {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let room = rooms::named(&self.room, &context.config)?;
+        if let Some(to) = &self.to {
+            crate::admin::acting::address(to)?;
+        }
         let info = rooms::show(context.storage(), &room).await?;
         context
             .accounts()
