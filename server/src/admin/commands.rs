@@ -10,6 +10,7 @@ use futures_util::future::BoxFuture;
 use serde_json::Value;
 use tokio::sync::mpsc;
 
+use super::address;
 use super::alerts::Board;
 use super::audit::{self, Backlog};
 use super::console_links::ConsoleLinks;
@@ -219,6 +220,7 @@ pub type Replies = mpsc::Sender<Reply>;
 impl Commands {
     /// Authorizes and audits a request, runs or forwards it, and sends every reply, including the last. All front ends enter here.
     pub async fn run(self: &Arc<Self>, caller: Caller, request: Request, replies: &Replies) {
+        let request = address::normalise(request);
         // The member that forwards a request has recorded it.
         if !request.declaration().is_audited || matches!(caller.identity, Identity::Member) {
             return self.dispatch(caller, request, replies).await;
@@ -265,7 +267,16 @@ impl Commands {
             caller,
             replies: replies.clone(),
         };
-        let result = request.0.invoke(&context).await;
+        let hosts = address::queried_hosts(&request);
+        let result = request.0.invoke(&context).await.and_then(|value| {
+            // Only an empty list is refused, because records such as the audit log outlive their host.
+            if value.as_array().is_some_and(Vec::is_empty) {
+                for host in &hosts {
+                    context.require_host(host)?;
+                }
+            }
+            Ok(value)
+        });
         // The caller may be gone.
         let _ = replies.send(Reply::end(result)).await;
     }

@@ -6,6 +6,7 @@ pub mod account_status;
 pub mod accounts;
 mod acting;
 pub mod ad_hoc;
+pub mod address;
 pub mod alerts;
 pub mod api;
 pub mod audit;

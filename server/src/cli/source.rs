@@ -20,6 +20,8 @@ pub async fn test(
         true => Some(from.read(&account)?),
         false => None,
     };
+    // Without a server, the request is not dispatched.
+    let account = crate::admin::address::normal_form(&account);
     let test = UserTest { account, password };
     let tested: UserTested = match ask(global, test.clone()).await {
         Err(failure) if failure.kind == FailureKind::NotRunning && !global.remote.is_set() => {

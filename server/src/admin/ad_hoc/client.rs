@@ -9,6 +9,7 @@ use eider_xmpp::payload::data_forms::Form;
 use parking_lot::Mutex;
 
 use super::ACCOUNTS;
+use crate::admin::address;
 use crate::admin::commands::{Answers, Commands};
 use crate::admin::operations::{Caller, Operation};
 use crate::admin::protocol::{Failure, FailureKind, Reply};
@@ -123,7 +124,7 @@ impl Submission<'_> {
     /// Parses the address of a user of the host.
     pub(super) fn user(&self, text: &str) -> Result<Jid, Outcome> {
         let host = self.request.to.domain();
-        let jid = Jid::parse(text.trim()).ok();
+        let jid = address::parse(text);
         jid.filter(|jid| jid.localpart().is_some() && jid.domain() == host)
             .ok_or_else(|| Outcome::Failed(format!("{text} is not an account on {host}")))
     }

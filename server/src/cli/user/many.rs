@@ -29,7 +29,7 @@ fn read_names() -> Result<Vec<String>, Failure> {
         return Err(Failure::usage("standard input is longer than 16 MiB"));
     }
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-    let name = |line: &str| match BareJid::parse(line) {
+    let name = |line: &str| match BareJid::parse(&crate::admin::address::normal_form(line)) {
         Ok(jid) if jid.localpart().is_some() => Ok(line.to_owned()),
         _ => Err(Failure::usage(format!(
             "{line:?} is not an account address; nothing was changed"
