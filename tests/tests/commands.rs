@@ -1,5 +1,7 @@
 //! Administrative commands on one server: paging, durability, work without the database, and restart and shutdown.
 
+mod conventions;
+
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};

@@ -110,7 +110,10 @@ async fn to_stdout(global: &Global, backup: &Backup) -> Result<(), Failure> {
     let stdout = io::stdout().as_fd().try_clone_to_owned();
     let stdout = stdout.map_err(|e| cannot_write(&backup.file, &e))?;
     let summary = write(global, backup, stdout.into()).await?;
-    eprintln!("eider: backup written and verified: {}", summary.totals());
+    output::note(format_args!(
+        "eider: backup written and verified: {}",
+        summary.totals()
+    ));
     Ok(())
 }
 

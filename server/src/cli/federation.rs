@@ -124,7 +124,7 @@ fn print_steps(global: &Global, steps: &[Step]) -> Result<(), Failure> {
             true => output::json(step),
             false => {
                 let mark = if step.ok { "ok  " } else { "FAIL" };
-                output::line(format_args!("{mark}  {:7} {}", step.what, step.found));
+                output::one_line(format_args!("{mark}  {:7} {}", step.what, step.found));
                 if let Some(remedy) = &step.remedy {
                     output::line(format_args!("      fix:    {remedy}"));
                 }

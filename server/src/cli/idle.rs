@@ -14,7 +14,7 @@ pub fn run() -> Result<(), Failure> {
     let wait = async {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
-        eprintln!("eider: idle; the server is not running");
+        super::output::note("eider: idle; the server is not running");
         tokio::select! {
             _ = terminate.recv() => io::Result::Ok(()),
             _ = interrupt.recv() => Ok(()),

@@ -133,7 +133,7 @@ fn print_qr_code(text: &str) {
         false => ("", ""),
     };
     for line in code.render::<Dense1x2>().build().lines() {
-        output::line(format_args!("{colours}{line}{reset}"));
+        output::text(format_args!("{colours}{line}{reset}\n"));
     }
 }
 

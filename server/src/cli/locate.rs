@@ -83,10 +83,10 @@ pub async fn require_database(config: &Config) -> Result<(), Failure> {
 pub async fn announce_if_new(config: &Config) -> Result<(), Failure> {
     if !eider_storage::exists(&config.storage_config()).await? {
         config.ignored().iter().for_each(output::warn);
-        eprintln!(
+        output::note(format_args!(
             "eider: creating a new database {}",
             database_location(config)
-        );
+        ));
     }
     Ok(())
 }

@@ -175,16 +175,17 @@ impl Global {
 
 /// Prints a failure with its hint, and returns the exit code.
 pub fn exit(global: &Global, result: Result<(), Failure>) -> ExitCode {
-    let Err(failure) = result else {
+    let Err(failure) = result.and_then(|()| output::written()) else {
         return ExitCode::SUCCESS;
     };
     if global.json {
         let line = serde_json::json!({ "failure": failure });
         output::line(format_args!("{line}"));
-    } else {
-        eprintln!("eider: {failure}");
+    }
+    if !global.json || output::is_closed() {
+        output::note(format_args!("eider: {failure}"));
         if let Some(hint) = &failure.hint {
-            eprintln!("  hint: {hint}");
+            output::note(format_args!("  hint: {hint}"));
         }
     }
     ExitCode::from(failure.kind.exit_code())

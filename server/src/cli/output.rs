@@ -1,35 +1,89 @@
 //! Output of commands: tables and lines for people, JSON for scripts, and warnings and progress on standard error.
 
 use std::fmt::Display;
-use std::io::{IsTerminal, Write};
+use std::io::{self, IsTerminal, Write};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
 use super::Global;
+use crate::admin::protocol::{Failure, FailureKind};
 
-/// Prints a text. Exits quietly if the output is closed, as in `eider user list | head`.
+/// The first error of standard output. Nothing is written after it, so the output has no gaps.
+static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();
+
+/// Prints a text unchanged. If that fails, the command continues its work, and [`written`] reports the error.
 pub fn text(text: impl Display) {
-    if write!(std::io::stdout(), "{text}").is_err() {
-        std::process::exit(0);
+    let mut out = io::stdout().lock();
+    if !is_closed()
+        && let Err(error) = write!(out, "{text}").and_then(|()| out.flush())
+    {
+        let _ = WRITE_ERROR.set(error);
     }
 }
 
-/// Prints a line.
+/// Whether a write to standard output has failed.
+pub(super) fn is_closed() -> bool {
+    WRITE_ERROR.get().is_some()
+}
+
+/// Fails if output was lost. A reader that has seen enough, as in `eider user list | head`, is not a failure.
+pub(super) fn written() -> Result<(), Failure> {
+    match WRITE_ERROR.get() {
+        Some(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            let what = format!("cannot write to standard output: {error}");
+            let hint = "any changes have been made, so check them before you repeat the command";
+            Err(Failure::new(FailureKind::Failed, what).hint(hint))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Whether a character can control a terminal, or reorder the rest of a line.
+pub(super) fn is_unsafe(c: char) -> bool {
+    c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Escapes the unsafe characters other than `kept`. It uses the notation of JSON, so a line of JSON keeps its value.
+fn escaped(text: &str, kept: &[char]) -> String {
+    let mut out = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c {
+            _ if !is_unsafe(c) || kept.contains(&c) => out.push(c),
+            '\n' => out.push_str("\\n"),
+            _ => out.push_str(&format!("\\u{:04x}", u32::from(c))),
+        }
+    }
+    out
+}
+
+/// Prints one or more lines, with control characters other than line feeds and tabs escaped.
 pub fn line(line: impl Display) {
-    text(format_args!("{line}\n"));
+    text(escaped(&format!("{line}\n"), &['\n', '\t']));
+}
+
+/// Prints exactly one line, so that text from a user or a remote server cannot imitate another.
+pub(super) fn one_line(text: impl Display) {
+    line(escaped(&text.to_string(), &[]));
+}
+
+/// Like [`line()`], but on standard error. Unlike `eprintln!`, it does not panic if that is closed.
+pub(super) fn note(note: impl Display) {
+    let text = escaped(&format!("{note}\n"), &['\n', '\t']);
+    let _ = io::stderr().write_all(text.as_bytes());
 }
 
 /// Prints a warning on standard error, so that it does not mix with output that scripts parse.
 pub fn warn(warning: impl Display) {
-    eprintln!("eider: warning: {warning}");
+    note(format_args!("eider: warning: {warning}"));
 }
 
 /// Prints a value as one line of JSON.
 pub fn json(value: &impl Serialize) {
     match serde_json::to_string(value) {
         Ok(text) => line(text),
-        Err(e) => eprintln!("eider: {e}"),
+        Err(e) => drop(WRITE_ERROR.set(e.into())),
     }
 }
 
@@ -42,6 +96,8 @@ pub fn table(heading: &[&str], rows: &[Vec<String>], none: &str) {
 }
 
 fn table_text(heading: &[&str], rows: &[Vec<String>]) -> String {
+    let escape = |row: &Vec<String>| Vec::from_iter(row.iter().map(|cell| escaped(cell, &[])));
+    let rows: Vec<Vec<String>> = rows.iter().map(escape).collect();
     let width = |i: usize| {
         let cells = rows
             .iter()
@@ -58,7 +114,7 @@ fn table_text(heading: &[&str], rows: &[Vec<String>]) -> String {
         format!("{}\n", padded.join("  ").trim_end())
     };
     let mut text = aligned(&mut heading.iter().copied());
-    for row in rows {
+    for row in &rows {
         text.push_str(&aligned(&mut row.iter().map(String::as_str)));
     }
     text
@@ -133,7 +189,7 @@ impl Progress {
     /// Clears the changing line.
     pub fn end(&self) {
         if self.terminal && self.last_update.is_some() {
-            eprint!("\r\x1b[K");
+            let _ = write!(io::stderr(), "\r\x1b[K");
         }
     }
 }

@@ -56,7 +56,10 @@ impl ProgressBar {
                 self.bar.message(),
                 output::seconds(self.bar.eta().as_secs()),
             );
-            eprintln!("{what}: {}%, {left} left", done.saturating_mul(100) / total);
+            output::note(format_args!(
+                "{what}: {}%, {left} left",
+                done.saturating_mul(100) / total
+            ));
         }
     }
 }

@@ -95,7 +95,7 @@ pub async fn run(global: &Global, command: Pubsub) -> Result<(), Failure> {
             let info: NodeInfo = ask(global, request).await?;
             match global.json {
                 true => output::json(&info),
-                false => output::line(format_args!("{} was deleted", info.node)),
+                false => output::one_line(format_args!("{} was deleted", info.node)),
             }
         }
     }
@@ -121,8 +121,8 @@ fn show(global: &Global, info: &NodeInfo) {
         return output::json(info);
     }
     output::line(format_args!("service        {}", info.service));
-    output::line(format_args!("node           {}", info.node));
-    output::line(format_args!("title          {}", info.title));
+    output::one_line(format_args!("node           {}", info.node));
+    output::one_line(format_args!("title          {}", info.title));
     output::line(format_args!("created        {}", info.created));
     output::line(format_args!("subscriptions  {}", info.subscriptions));
     for (what, jids) in [

@@ -66,10 +66,10 @@ async fn keep_erasures(global: &Global, config: &Config) -> Result<(), Failure> 
     let list = config.data_directory.join(erasure::list::FILE);
     if !list.exists() {
         if !global.json {
-            eprintln!(
+            output::note(format_args!(
                 "eider: if you have erased accounts since this backup, copy the previous data directory's list to {}",
                 list.display()
-            );
+            ));
         }
         return Ok(());
     }

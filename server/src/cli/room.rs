@@ -240,7 +240,7 @@ fn show(global: &Global, info: &RoomInfo) {
         return output::json(info);
     }
     output::line(format_args!("room     {}", info.room));
-    output::line(format_args!("name     {}", info.name));
+    output::one_line(format_args!("name     {}", info.name));
     output::line(format_args!("created  {}", info.created));
     for (what, jids) in [
         ("owners ", &info.owners),

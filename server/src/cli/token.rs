@@ -75,10 +75,10 @@ pub async fn run(global: &Global, command: Token) -> Result<(), Failure> {
             } else {
                 // Only the token goes to standard output, so that it can be redirected to a file.
                 output::line(&new.token);
-                eprintln!(
+                output::note(format_args!(
                     "The token expires at {}, and cannot be shown again.",
                     new.info.expires
-                );
+                ));
             }
         }
         Token::List { host } => {

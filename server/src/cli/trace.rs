@@ -1,5 +1,7 @@
 //! `eider trace`: prints the headers of an account's incoming and outgoing stanzas until it is interrupted.
 
+use tokio_util::sync::CancellationToken;
+
 use super::request::ask_with;
 use super::{Global, output};
 use crate::admin::accounts::date;
@@ -14,18 +16,20 @@ use crate::trace::{Direction, TraceEvent};
 /// Where no server runs or there is no such account.
 pub async fn run(global: &Global, account: String) -> Result<(), Failure> {
     if !global.json {
-        eprintln!("tracing {account}; press Ctrl-C to stop");
+        output::note(format_args!("tracing {account}; press Ctrl-C to stop"));
     }
-    let json = global.json;
-    ask_with(global, Request::new(Trace { account }), |reply| {
-        if let Reply::Event { event } = reply {
-            match json {
-                true => output::json(&event),
-                false => output::line(format_args!("{}", line(&event))),
-            }
+    let closed = CancellationToken::new();
+    let following = ask_with(global, Request::new(Trace { account }), |reply| {
+        match reply {
+            Reply::Event { event } if global.json => output::json(&event),
+            Reply::Event { event } => output::one_line(line(&event)),
+            _ => {}
         }
-    })
-    .await?;
+        if output::is_closed() {
+            closed.cancel();
+        }
+    });
+    closed.run_until_cancelled(following).await.transpose()?;
     Ok(())
 }
 

@@ -34,7 +34,7 @@ pub async fn run(global: &Global, command: Vcard) -> Result<(), Failure> {
             let vcard = ask(global, VcardShow { account }).await?;
             match global.json {
                 true => output::json(&vcard),
-                false => output::line(&vcard.xml),
+                false => output::line(with_references(&vcard.xml)),
             }
         }
         Vcard::Set { account, xml } => {
@@ -46,4 +46,17 @@ pub async fn run(global: &Global, command: Vcard) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+/// Escapes control characters in the notation of XML, so that `eider vcard set` reads the same vCard.
+fn with_references(xml: &str) -> String {
+    let mut out = String::with_capacity(xml.len());
+    for c in xml.replace("\r\n", "\n").chars() {
+        if output::is_unsafe(c) && !matches!(c, '\n' | '\t') {
+            out.push_str(&format!("&#{};", u32::from(c)));
+        } else {
+            out.push(c);
+        }
+    }
+    out
 }
