@@ -1,5 +1,7 @@
 //! `eider import` as an administrator runs it: the report, bad input, a second pass, a crash, and a cluster.
 
+mod guesses;
+
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::{Duration, Instant};

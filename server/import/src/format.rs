@@ -10,16 +10,21 @@ use crate::{Error, Place, Progress, Sink, Source, ejabberd, files, openfire, pro
 const DEPTH_MAX: usize = 3;
 
 /// The tables by which a database is recognised.
-const TABLES: [(&str, Format); 8] = [
+const TABLES: [(&str, Format); 7] = [
     ("prosody", Format::Prosody),
     ("prosodyarchive", Format::Prosody),
     ("metronome", Format::Prosody),
-    ("users", Format::Ejabberd),
     ("rosterusers", Format::Ejabberd),
     ("archive_prefs", Format::Ejabberd),
     ("muc_room", Format::Ejabberd),
     ("ofuser", Format::Openfire),
 ];
+
+/// Other applications have such tables too, so they count only without any of [`TABLES`]. The reader checks their columns.
+const AMBIGUOUS_TABLES: [&str; 3] = ["users", "archive", "spool"];
+
+/// The starts of Mnesia's text dump, and of the Erlang disk log that a backup is.
+const MNESIA_STARTS: [&[u8]; 2] = [b"{tables,", b"\x01\x02\x03\x04"];
 
 /// The readers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -116,21 +121,32 @@ pub fn recognise(path: &Path) -> Result<Recognised, Error> {
     let first = start.iter().find(|byte| byte.is_ascii_graphic());
     if first == Some(&b'<') {
         return found(Format::Xep0227, metadata.len());
+    } else if MNESIA_STARTS.iter().any(|magic| start.starts_with(magic)) {
+        return Err(refused(
+            "this is a backup or dump of ejabberd's Mnesia database; export that with `ejabberdctl export2sql HOST FILE`",
+        ));
     } else if !dump::is_dump(path) {
         return Err(refused(
             "this is not an SQL dump, an SQLite database or an XEP-0227 file; for Prosody, name its data directory",
         ));
     }
-    let table = Dump::open(path)?.find_table(&TABLES.map(|(name, _)| name))?;
-    match TABLES
+    let unknown =
+        || refused("this database has none of the tables of Prosody, ejabberd or Openfire");
+    found(database_format(path)?.ok_or_else(unknown)?, metadata.len())
+}
+
+fn database_format(path: &Path) -> Result<Option<Format>, Error> {
+    let dump = Dump::open(path)?;
+    let table = dump.find_table(&TABLES.map(|(name, _)| name))?;
+    if let Some((_, format)) = TABLES
         .iter()
         .find(|(name, _)| Some(*name) == table.as_deref())
     {
-        Some((_, format)) => found(*format, metadata.len()),
-        None => Err(refused(
-            "this database has none of the tables of Prosody, ejabberd or Openfire",
-        )),
+        return Ok(Some(*format));
     }
+    Ok(dump
+        .find_table(&AMBIGUOUS_TABLES)?
+        .map(|_| Format::Ejabberd))
 }
 
 /// What a directory holds. The numbers are the sizes of files.

@@ -116,6 +116,12 @@ pub struct Account {
     pub created_at: Option<i64>,
 }
 
+impl Account {
+    pub fn has_credentials(&self) -> bool {
+        self.password.is_some() || !self.keys.is_empty()
+    }
+}
+
 /// SCRAM keys (RFC 5802 §3). See [`crate::values::key`] for their encodings.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Keys {

@@ -20,6 +20,8 @@ pub struct Source {
     pub uploads: Option<PathBuf>,
     /// The value of `--upload-url`: how the old server's upload URLs start. Only its path counts.
     pub upload_url: Option<String>,
+    /// Whether the command reads other paths too.
+    pub is_one_of_several: bool,
     pub progress: Progress,
 }
 
@@ -113,6 +115,17 @@ pub trait Sink {
         reason: &str,
     ) -> Result<(), Error> {
         self.skip(place, &owner.host, kind, reason)
+    }
+
+    /// Declares that the source has all of an owner's or a host's data of these kinds, even if it has no such record. A later
+    /// pass may then remove what is absent. For [`Kind::Account`], it means that the source would show a disabled account.
+    fn covers(&mut self, _owner: &Owner, _kinds: &[Kind]) -> Result<(), Error> {
+        Ok(())
+    }
+
+    /// Declares, after an owner's records, that they may be an excerpt. Only [`Sink::covers`] then allows removals.
+    fn excerpt(&mut self, _owner: &Owner) -> Result<(), Error> {
+        Ok(())
     }
 
     /// Reports something that loses no record, such as an unknown field. Equal texts are printed once, with their number.

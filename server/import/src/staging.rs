@@ -4,6 +4,7 @@
 
 mod batches;
 mod checks;
+mod coverage;
 mod report;
 
 use std::collections::BTreeMap;
@@ -26,7 +27,8 @@ const COUNTS_MAX: usize = 200_000;
 
 /// `owner.head` is its account or room record, and `spelling` the name under which that was found. `record.key` and
 /// `record.digest` are fingerprints of [`Record::key`] and of the whole record. `unread` has the kinds that were not
-/// read completely; an empty host or name stands for all. Nothing is ever committed.
+/// read completely; an empty host or name stands for all. `present` has each owner's kinds by source, and `covered` those that
+/// a source has completely. Nothing is ever committed.
 const SCHEMA: &str = "
     PRAGMA temp_store = FILE;
     PRAGMA page_size = 16384;
@@ -41,11 +43,13 @@ const SCHEMA: &str = "
         file INTEGER, line INTEGER, json TEXT);
     CREATE TABLE member (owner INTEGER, key INTEGER, name TEXT, PRIMARY KEY (owner, key, name)) WITHOUT ROWID;
     CREATE TABLE unread (host TEXT, name TEXT, kind INTEGER, PRIMARY KEY (host, name, kind)) WITHOUT ROWID;
-    CREATE TABLE file (id INTEGER PRIMARY KEY, path TEXT);
+    CREATE TABLE present (owner INTEGER, source INTEGER, kind INTEGER, PRIMARY KEY (owner, source, kind)) WITHOUT ROWID;
+    CREATE TABLE covered (host TEXT, name TEXT, source INTEGER, kind INTEGER, PRIMARY KEY (host, name, source, kind)) WITHOUT ROWID;
+    CREATE TABLE file (id INTEGER PRIMARY KEY, path TEXT, source INTEGER);
     CREATE TABLE skip (host TEXT, kind INTEGER, count INTEGER, file INTEGER, line INTEGER, reason TEXT);
     CREATE TABLE warning (text TEXT UNIQUE, count INTEGER, file INTEGER, line INTEGER);";
 
-/// The records of one source, and what has become of them.
+/// The records of all sources, and what has become of them.
 pub struct Staging {
     db: Connection,
     /// Other hosts are left out.
@@ -53,6 +57,9 @@ pub struct Staging {
     /// Consecutive records mostly have the same owner and file.
     last_owner: Option<(Owner, i64, String)>,
     last_file: Option<(PathBuf, i64)>,
+    last_kind: Option<(i64, i64, u8)>,
+    /// The number of the source that is being read.
+    source: i64,
     counts: BTreeMap<(String, Kind), Counts>,
 }
 
@@ -98,8 +105,16 @@ impl Staging {
             only_host: only_host.map(prepared_host),
             last_owner: None,
             last_file: None,
+            last_kind: None,
+            source: 0,
             counts: BTreeMap::new(),
         })
+    }
+
+    /// The records that follow are from another path of the command.
+    pub fn next_source(&mut self) {
+        self.source += 1;
+        self.last_file = None;
     }
 
     fn run(&self, sql: &str, values: impl rusqlite::Params) -> Result<(), Error> {
@@ -123,8 +138,8 @@ impl Staging {
             return Ok((*id, line));
         }
         self.run(
-            "INSERT INTO file (path) VALUES (?)",
-            [place.file.to_string_lossy()],
+            "INSERT INTO file (path, source) VALUES (?, ?)",
+            params![place.file.to_string_lossy(), self.source],
         )?;
         let id = self.db.last_insert_rowid();
         self.last_file = Some((place.file.to_owned(), id));
@@ -165,29 +180,38 @@ impl Staging {
         Ok((id, host))
     }
 
-    /// Takes the place of the owner's earlier account or room record, with which an account is merged. Returns false if that
-    /// record had another spelling, which makes it another user's.
-    fn merge_head(&self, id: i64, name: &str, record: &mut Record) -> Result<bool, Error> {
-        let sql = "SELECT spelling, seq, json FROM owner JOIN record ON seq = head WHERE id = ?";
-        let earlier: Option<(String, i64, String)> = self
+    /// Takes the place of the owner's earlier account or room record, with which an account is merged. If the two may be
+    /// different users or rooms, neither is imported, and the reason is returned.
+    fn merge_head(
+        &self,
+        id: i64,
+        name: &str,
+        record: &mut Record,
+    ) -> Result<Option<String>, Error> {
+        let sql = "SELECT spelling, seq, json, source FROM owner JOIN record ON seq = head JOIN file ON file.id = file
+            WHERE owner.id = ?";
+        let earlier: Option<(String, i64, String, i64)> = self
             .db
             .prepare_cached(sql)?
             .query_row([id], |row| row.try_into())
             .optional()?;
-        if let Some((spelling, seq, json)) = earlier {
-            if spelling != name {
-                let problem = format!(
+        if let Some((spelling, seq, json, source)) = earlier {
+            let earlier: Record = serde_json::from_str(&json)?;
+            let problem = if spelling == name {
+                conflict(record, &earlier, source == self.source).map(str::to_owned)
+            } else {
+                Some(format!(
                     "RFC 7622 makes {spelling:?} and {name:?} the same name; rename or remove one of them"
-                );
+                ))
+            };
+            if problem.is_some() {
                 self.run(
                     "UPDATE owner SET problem = ? WHERE id = ?",
                     params![problem, id],
                 )?;
-                return Ok(false);
+                return Ok(problem);
             }
-            if let (Record::Account(account), Record::Account(earlier)) =
-                (&mut *record, serde_json::from_str(&json)?)
-            {
+            if let (Record::Account(account), Record::Account(earlier)) = (&mut *record, earlier) {
                 merge(account, earlier);
             }
             self.run("DELETE FROM record WHERE seq = ?", [seq])?;
@@ -203,7 +227,7 @@ impl Staging {
                 self.run("UPDATE owner SET hashes = 7 WHERE id = ?", [id])?;
             }
         }
-        Ok(true)
+        Ok(None)
     }
 
     fn insert(&self, id: i64, spot: Spot, record: &Record, json: &str) -> Result<(), Error> {
@@ -231,6 +255,25 @@ impl Staging {
             ],
         )
     }
+}
+
+/// Why two records with one name cannot be merged. Within a source, an account may have one record for each hash.
+fn conflict(record: &Record, earlier: &Record, is_same_source: bool) -> Option<&'static str> {
+    let (Record::Account(one), Record::Account(other)) = (record, earlier) else {
+        return (!is_same_source && record != earlier).then_some(
+            "two paths have this room with different settings; import only the current one",
+        );
+    };
+    let passwords = one.password.as_ref().zip(other.password.as_ref());
+    let mut matches = Vec::from_iter(passwords.map(|(first, second)| first == second));
+    for keys in &one.keys {
+        let same_hash = other.keys.iter().find(|known| known.hash == keys.hash);
+        matches.extend(same_hash.map(|known| known == keys));
+    }
+    let is_unproven =
+        matches.is_empty() && !is_same_source && one.has_credentials() && other.has_credentials();
+    (is_unproven || matches.contains(&false))
+        .then_some("the data has this account twice, with different passwords or keys; import only the current one")
 }
 
 fn merge(account: &mut Account, earlier: Account) {
@@ -261,13 +304,10 @@ impl Sink for Staging {
             }
         }
         let is_head = matches!(kind, Kind::Account | Kind::Room);
-        if is_head && !self.merge_head(id, &owner.name, &mut record)? {
-            let reason = format!(
-                "{:?}: RFC 7622 makes it the same name as another one",
-                owner.name
-            );
-            return self.skip(place, &host, kind, &reason);
+        if is_head && let Some(problem) = self.merge_head(id, &owner.name, &mut record)? {
+            return self.skip_of(place, owner, kind, &format!("{}: {problem}", owner.name));
         }
+        self.note_kind(id, kind)?;
         let json = match serde_json::to_string(&record) {
             Ok(json) if json.len() <= RECORD_BYTES_MAX => json,
             Ok(_) => return self.skip_of(place, owner, kind, "it is larger than 1 MiB"),
@@ -314,6 +354,19 @@ impl Sink for Staging {
         }
         let spot = self.spot(place)?;
         self.add_skip(&host, kind, spot, reason)
+    }
+
+    fn covers(&mut self, owner: &Owner, kinds: &[Kind]) -> Result<(), Error> {
+        self.cover(owner, kinds)
+    }
+
+    fn excerpt(&mut self, owner: &Owner) -> Result<(), Error> {
+        let (id, _) = self.owner_id(owner)?;
+        self.last_kind = None;
+        self.run(
+            "DELETE FROM present WHERE owner = ? AND source = ?",
+            [id, self.source],
+        )
     }
 
     fn warn(&mut self, place: Place<'_>, text: &str) -> Result<(), Error> {

@@ -200,6 +200,10 @@ impl<'a> Reader<'a> {
                     source.host.as_deref().ok_or(Error::HostNeeded)?,
                 )
             }
+            (_, "Openfire") => Err(Error::invalid(
+                document.place(),
+                "the root element is not server-data, but that of Openfire's export plugin; import Openfire's database, or export with the plugin's option for XEP-0227",
+            )),
             _ => Err(Error::invalid(
                 document.place(),
                 format!("the root element is not server-data in {}", ns::PIE),

@@ -10,24 +10,33 @@ mod merge;
 mod messages;
 mod owner;
 mod pep;
+mod removals;
 mod retractions;
 mod room;
 mod unwanted;
+
+use std::time::Duration;
 
 use eider_import::record::Record;
 use eider_storage::Error;
 
 pub use self::files::file;
 use self::owner::Owner;
+pub use self::removals::compare;
 use self::unwanted::Unwanted;
 use super::erasure::lookup::ErasedAccounts;
 use super::operations::Context;
 use super::operations::import::{ImportBatch, ImportOutcome, ImportSkip};
 use super::protocol::{Failure, FailureKind};
 use crate::account::changes::AccountChanges;
+use crate::cluster::peers::FeatureLevel;
 
 /// The limit on the records of one batch.
 const RECORDS_MAX: usize = 10_000;
+
+/// A member that has just started takes a moment to learn the versions of the others.
+const VERSION_ATTEMPTS: u32 = 10;
+const VERSION_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Why a record was not stored.
 enum Problem {
@@ -99,12 +108,33 @@ impl ImportOutcome {
 }
 
 /// An older member would deliver imported messages with two stanza-ids.
-pub(super) fn check_upgraded(accounts: &AccountChanges) -> Result<(), Failure> {
+fn check_upgraded(accounts: &AccountChanges) -> Result<(), Failure> {
     if !accounts.sessions.peers.has_older_member() {
         return Ok(());
     }
+    Err(not_upgraded())
+}
+
+fn not_upgraded() -> Failure {
     let what = "nothing can be imported until all members of the cluster are upgraded";
-    Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"))
+    Failure::new(FailureKind::Failed, what)
+        .hint("`eider cluster status` lists them; start or remove those that are down")
+}
+
+/// Checks that an import can start.
+///
+/// # Errors
+/// If a member may run version 0.1, which would delete the password of an account whose record has none.
+pub async fn start(context: &Context) -> Result<(), Failure> {
+    let accounts = context.accounts();
+    check_upgraded(&accounts)?;
+    for _ in 0..VERSION_ATTEMPTS {
+        if accounts.sessions.peers.all_support(FeatureLevel::V0_2) {
+            return Ok(());
+        }
+        tokio::time::sleep(VERSION_INTERVAL).await;
+    }
+    Err(not_upgraded())
 }
 
 /// Stores a batch at its owner's home.
@@ -161,6 +191,7 @@ async fn store(
                     // A room whose configuration is unusable has been created, but stays locked.
                     outcome.stored.retain(|stored| *stored != index);
                     outcome.skip(index, reason);
+                    removals::protect(owner, batch.pass, record).await?;
                 }
             },
         }
@@ -170,7 +201,7 @@ async fn store(
     messages::store(owner, batch.pass, messages, outcome).await?;
     retractions::apply(owner, &batch.records).await?;
     if batch.last {
-        outcome.removed = merge::remove_stale(owner, batch.pass, &batch.keep).await?;
+        removals::remove_stale(owner, batch.pass, &batch.keep, outcome).await?;
     }
     Ok(())
 }

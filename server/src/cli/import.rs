@@ -2,6 +2,7 @@
 
 mod checks;
 mod estimate;
+mod removals;
 mod report;
 mod send;
 mod target;
@@ -16,6 +17,7 @@ use eider_import::staging::{self, Staging};
 use eider_import::{Error, Source};
 use rustix::fs::{Access, access};
 
+use self::removals::Removals;
 use self::target::Target;
 use super::progress_bar::ProgressBar;
 use super::{Global, output};
@@ -31,13 +33,19 @@ const NICENESS: i32 = 10;
 #[derive(Debug, Args)]
 pub struct Import {
     /// Prosody's data directory or SQLite file, an SQL dump, Openfire's embedded database, or an XEP-0227 file or tree
-    path: PathBuf,
+    ///
+    /// Name several if the old server's data is split, for example between Mnesia and SQL.
+    #[arg(required = true)]
+    path: Vec<PathBuf>,
     /// Import only this host and its rooms; also the host of data that does not name one
     #[arg(long, value_name = "NAME")]
     host: Option<String>,
-    /// Write nothing; report what was found, and estimate time and disk space
+    /// Write nothing; report what was found and what would be removed, and estimate time and disk space
     #[arg(long)]
     dry_run: bool,
+    /// The paths have all of the old server's data: also remove earlier imports of the kinds that they lack altogether
+    #[arg(long)]
+    complete: bool,
     /// Go on even if a host with users must then stop offering a SCRAM mechanism
     #[arg(long)]
     withdraw_mechanisms: bool,
@@ -50,6 +58,17 @@ pub struct Import {
     /// How the URLs of uploaded files start, if their path is not the old server's default
     #[arg(long, value_name = "URL")]
     upload_url: Option<String>,
+}
+
+impl Import {
+    fn path_list(&self) -> String {
+        let paths: Vec<_> = self
+            .path
+            .iter()
+            .map(|path| path.to_string_lossy())
+            .collect();
+        paths.join(", ")
+    }
 }
 
 impl From<Error> for Failure {
@@ -78,7 +97,7 @@ pub async fn run(global: &Global, import: Import) -> Result<(), Failure> {
     let _ = rustix::process::nice(NICENESS);
     let (config, started) = (global.load_without_secrets()?, Instant::now());
     staging::set_directory(&temporary_directory(&config))?;
-    let mut staging = read(global, &config, &import, recognise(&import.path)?)?;
+    let mut staging = read(global, &config, &import)?;
     let reading = started.elapsed();
     report::warnings(global, &staging)?;
     let target = Target::open(global, &config, import.dry_run).await?;
@@ -88,9 +107,9 @@ pub async fn run(global: &Global, import: Import) -> Result<(), Failure> {
         import: &import,
         target: &target,
     };
-    let removed = job.run(&mut staging, reading).await;
+    let removals = job.run(&mut staging, reading).await;
     target.close().await;
-    report::finish(global, &staging, import.dry_run, removed?)
+    report::finish(global, &staging, import.dry_run, &removals?)
 }
 
 /// A container may have no writable directory but its volume.
@@ -103,13 +122,37 @@ fn temporary_directory(config: &Config) -> PathBuf {
     writable.unwrap_or(&config.data_directory).to_owned()
 }
 
-/// Reads the whole source.
-fn read(
+/// Reads all paths.
+fn read(global: &Global, config: &Config, import: &Import) -> Result<Staging, Failure> {
+    let sources: Result<Vec<_>, _> = import.path.iter().map(|path| recognise(path)).collect();
+    let mut staging = Staging::new(import.host.as_deref())?;
+    for recognised in sources? {
+        staging.next_source();
+        read_source(global, import, recognised, &mut staging)?;
+    }
+    for host in config
+        .hosts
+        .iter()
+        .filter(|host| host.source.kind.is_some())
+    {
+        staging.add_missing_accounts(&host.name, &host.source.local_accounts)?;
+    }
+    staging.finish()?;
+    if staging.records()? == 0 && staging.counts().is_empty() {
+        report::warnings(global, &staging)?;
+        let what = format!("there is nothing to import in {}", import.path_list());
+        return Err(Failure::new(FailureKind::NotFound, what)
+            .hint("check the path, and the name after --host"));
+    }
+    Ok(staging)
+}
+
+fn read_source(
     global: &Global,
-    config: &Config,
     import: &Import,
     recognised: Recognised,
-) -> Result<Staging, Failure> {
+    staging: &mut Staging,
+) -> Result<(), Error> {
     let Recognised {
         format,
         path,
@@ -125,9 +168,9 @@ fn read(
     let source = Source {
         uploads: import.uploads.clone(),
         upload_url: import.upload_url.clone(),
+        is_one_of_several: import.path.len() > 1,
         ..Source::new(path, import.host.as_deref())
     };
-    let mut staging = Staging::new(import.host.as_deref())?;
     let (mut bar, progress) = (
         ProgressBar::new(global, "Reading", bytes),
         source.progress.clone(),
@@ -139,23 +182,8 @@ fn read(
                 bar.show(progress.bytes());
             }
         });
-        format.read(&source, &mut staging)?;
-        for host in config
-            .hosts
-            .iter()
-            .filter(|host| host.source.kind.is_some())
-        {
-            staging.add_missing_accounts(&host.name, &host.source.local_accounts)?;
-        }
-        staging.finish()
-    })?;
-    if staging.records()? == 0 && staging.counts().is_empty() {
-        report::warnings(global, &staging)?;
-        let what = format!("{} holds nothing to import", source.path.display());
-        return Err(Failure::new(FailureKind::NotFound, what)
-            .hint("check the path, and the name after --host"));
-    }
-    Ok(staging)
+        format.read(&source, staging)
+    })
 }
 
 /// One run of the command, after the source has been read.
@@ -168,28 +196,25 @@ struct Job<'a> {
 }
 
 impl Job<'_> {
-    /// Returns the number of values that were removed because the old server no longer has them.
-    async fn run(self, staging: &mut Staging, reading: Duration) -> Result<u64, Failure> {
-        let missing = checks::check(self, staging).await?;
+    async fn run(self, staging: &mut Staging, reading: Duration) -> Result<Removals, Failure> {
+        checks::check(self, staging).await?;
         if self.import.dry_run {
             estimate::print(self, staging, reading)?;
-            return Ok(0);
+            return removals::predict(self, staging).await;
         }
         let start = ImportStart {
-            path: self.import.path.display().to_string(),
+            path: self.import.path_list(),
             host: self.import.host.clone(),
             recreate: self.import.recreate,
         };
         self.target.ask(start).await?;
-        send::all(self, staging, &missing)
-            .await
-            .map_err(|mut failure| {
-                let again = "run the same command again to continue";
-                failure.hint = Some(match failure.hint.take() {
-                    Some(hint) => format!("{hint}; then {again}"),
-                    None => again.to_owned(),
-                });
-                failure
-            })
+        send::all(self, staging).await.map_err(|mut failure| {
+            let again = "run the same command again to continue";
+            failure.hint = Some(match failure.hint.take() {
+                Some(hint) => format!("{hint}; then {again}"),
+                None => again.to_owned(),
+            });
+            failure
+        })
     }
 }

@@ -22,7 +22,6 @@ pub(super) enum Sign {
     Latin1,
     DoublyEncoded,
     ConsoleCodePage,
-    TableDefinedTwice,
     CachedTable,
 }
 
@@ -130,10 +129,6 @@ impl Charset {
                 Sign::ConsoleCodePage => {
                     "the text seems to be garbled by PowerShell's `>`. Make the dump again with \
                      `pg_dump --file` or `mysqldump --result-file`"
-                }
-                Sign::TableDefinedTwice => {
-                    "a table is defined twice, and the rows of both are read. If the dump has \
-                     several databases, dump only the XMPP server's"
                 }
                 Sign::CachedTable => {
                     "the script has no rows for CACHED tables. Write a complete one with HSQLDB's \

@@ -170,6 +170,15 @@ fn other_format(head: &[u8], path: &Path) -> Option<String> {
     if head.starts_with(b"PGDMP") || head.starts_with(b"toc.dat\0") {
         return Some(archive_advice(path));
     }
+    if head
+        .get(257..)
+        .is_some_and(|rest| rest.starts_with(b"ustar\0") || rest.starts_with(b"ustar  \0"))
+    {
+        return Some(format!(
+            "this is a tar archive. Unpack it with `tar -xf {}`, and import its content",
+            path.display()
+        ));
+    }
     let (_, program) = PACKERS.iter().find(|(magic, _)| head.starts_with(magic))?;
     Some(format!(
         "the file is compressed. Unpack it with `{program} {}`",

@@ -21,7 +21,7 @@ use crate::sink::{self, Place};
 use charset::Charset;
 use lexer::Dialect;
 pub use row::Row;
-use statements::Statements;
+use statements::{Namespace, Statements};
 
 /// A larger row is returned as damaged.
 pub const MAX_ROW_BYTES: usize = 16 << 20;
@@ -161,6 +161,8 @@ impl Dump {
                 path,
                 source,
                 ended: false,
+                is_imported: |_| false,
+                namespace: None,
             }),
             Err(reason) => Err(Error {
                 path,
@@ -226,9 +228,39 @@ pub struct Rows {
     path: PathBuf,
     source: Source,
     ended: bool,
+    /// See [`Rows::of_one_database`].
+    is_imported: fn(&str) -> bool,
+    /// Of the first row of an imported table.
+    namespace: Option<Namespace>,
 }
 
 impl Rows {
+    /// Makes the pass fail if the imported tables have rows in several databases or schemas. They could belong to another
+    /// application, or to another host.
+    #[must_use]
+    pub fn of_one_database(self, is_imported: fn(&str) -> bool) -> Self {
+        Self {
+            is_imported,
+            ..self
+        }
+    }
+
+    fn check_namespace(&mut self, step: Step) -> Result<Step, String> {
+        if let (Step::Row(row), Source::Text(statements)) = (&step, &self.source)
+            && (self.is_imported)(row.table())
+            && *self
+                .namespace
+                .get_or_insert_with(|| statements.namespace.clone())
+                != statements.namespace
+        {
+            return Err(format!(
+                "the table {} is in another database or schema than the rows before it. Dump only the XMPP server's database",
+                row.table()
+            ));
+        }
+        Ok(step)
+    }
+
     /// How many bytes of the file have been read. For an SQLite file this is an estimate.
     pub fn position(&self) -> u64 {
         match &self.source {
@@ -250,6 +282,7 @@ impl Rows {
             Source::Text(statements) => (statements.step(), statements.line()),
             Source::Sqlite(tables) => (tables.step(), 0),
         };
+        let step = step.and_then(|step| self.check_namespace(step));
         step.map_err(|reason| Error {
             path: self.path.clone(),
             line,

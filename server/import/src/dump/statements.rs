@@ -21,6 +21,15 @@ enum State {
     Copy(Option<Arc<Table>>),
 }
 
+/// Distinguishes tables of the same name.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(super) struct Namespace {
+    database: String,
+    schema: String,
+    /// Dumps that were joined name no database, but define their tables again.
+    redefinitions: u64,
+}
+
 pub(super) struct Statements {
     lexer: Lexer,
     state: State,
@@ -30,6 +39,8 @@ pub(super) struct Statements {
     charset: Arc<Charset>,
     defined: HashMap<String, Arc<Table>>,
     pub seen: BTreeSet<String>,
+    /// Of the table that was named last.
+    pub namespace: Namespace,
     /// The tool's first line was read, and its last line not yet.
     awaits_trailer: bool,
 }
@@ -49,6 +60,7 @@ impl Statements {
             charset,
             defined: HashMap::new(),
             seen: BTreeSet::new(),
+            namespace: Namespace::default(),
             awaits_trailer: false,
         })
     }
@@ -109,6 +121,11 @@ impl Statements {
                 "copy" => self.copy()?,
                 "create" => self.create()?,
                 "set" => self.set()?,
+                "use" => {
+                    self.lexer.required()?;
+                    self.enter_database(self.lexer.name());
+                    self.skip_statement()?;
+                }
                 "delimiter" => self.skip_routines()?,
                 // A message that `2>&1` or a terminal has put into the dump.
                 "mysqldump" | "pg_dump" | "mariadb" => {
@@ -118,7 +135,7 @@ impl Statements {
                 "alter" => self.skip_statement()?,
                 word => {
                     match word {
-                        "pragma" => self.lexer.recognise(Dialect::Sqlite, false),
+                        "pragma" => self.header(Dialect::Sqlite, false)?,
                         "begin" | "commit" if self.dialect() == Dialect::Sqlite => {
                             self.awaits_trailer = word == "begin";
                         }
@@ -132,21 +149,40 @@ impl Statements {
         Ok(Step::Other)
     }
 
+    fn enter_database(&mut self, name: String) {
+        if self.namespace.database != name {
+            self.namespace.database = name;
+            self.defined.clear();
+        }
+    }
+
+    /// Handles the first line of a tool's output. Tools escape strings differently, so one file cannot have the output of two.
+    fn header(&mut self, dialect: Dialect, backslashes: bool) -> Result<(), String> {
+        self.lexer.recognise(dialect, backslashes);
+        if self.dialect() == dialect {
+            return Ok(());
+        }
+        Err("the dump of another tool starts here. Do not join the files, but name each of them in one command".to_owned())
+    }
+
     fn comment(&mut self) -> Result<(), String> {
         let comment = self.lexer.name();
+        // psql's `\connect`.
+        if let Some(database) = comment.strip_prefix("connect ") {
+            self.enter_database(database.to_owned());
+        }
         let comment = comment.trim();
         let starts = |prefixes: &[&str]| prefixes.iter().any(|start| comment.starts_with(start));
         if starts(&["postgresql database"]) {
-            self.lexer.recognise(Dialect::Postgres, false);
+            self.header(Dialect::Postgres, false)?;
             self.awaits_trailer = !comment.ends_with("complete");
         } else if starts(&["mysql dump", "mariadb dump"]) {
-            self.lexer.recognise(Dialect::Mysql, true);
+            self.header(Dialect::Mysql, true)?;
             self.awaits_trailer = true;
         } else if starts(&["dump completed"]) {
             self.awaits_trailer = false;
         } else if starts(&["mnesia table"]) {
-            self.lexer
-                .recognise(Dialect::Ejabberd, !self.survey.plain_strings);
+            self.header(Dialect::Ejabberd, !self.survey.plain_strings)?;
         } else if starts(&["!", "m!"]) {
             self.lexer.recognise(Dialect::Mysql, true);
             if let Some((_, rest)) = comment.split_once(" set names ") {
@@ -235,10 +271,12 @@ impl Statements {
 
     /// Reads a name, drops its schema, and notes that the dump has this table.
     fn table_name(&mut self) -> Result<String, String> {
+        self.namespace.schema.clear();
         loop {
             self.lexer.required()?;
             let name = self.lexer.name();
             if self.lexer.take_symbol(b'.')? {
+                self.namespace.schema = name;
                 continue;
             }
             if !self.seen.contains(&name) {
@@ -259,9 +297,26 @@ impl Statements {
             .is_none_or(|names| names.contains(name))
     }
 
+    /// Reads these words as far as they follow. True if all do.
+    fn take_words(&mut self, words: &[&str]) -> Result<bool, String> {
+        for word in words {
+            if !self.lexer.take_word(&[*word])? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     fn create(&mut self) -> Result<(), String> {
         let is_cached = self.lexer.take_word(&["cached"])?;
-        self.lexer.take_word(&["memory", "unlogged"])?;
+        // A script of HSQLDB 1.8 has no `SET DATABASE`, and starts with one of these.
+        if is_cached
+            || self.lexer.take_word(&["memory"])?
+            || self.take_words(&["schema", "public", "authorization", "dba"])?
+        {
+            self.lexer.recognise(Dialect::Hsqldb, false);
+        }
+        self.lexer.take_word(&["unlogged"])?;
         if self.dialect() == Dialect::Sqlite && self.lexer.take_word(&["trigger"])? {
             self.skip_statement()?;
             while !self.lexer.take_word(&["end"])? {
@@ -274,7 +329,7 @@ impl Statements {
             if self.is_wanted(&name) && self.lexer.take_symbol(b'(')? {
                 let table = Arc::new(self.columns(name.clone())?);
                 if self.defined.insert(name, table).is_some() {
-                    self.charset.note(Sign::TableDefinedTwice, line);
+                    self.namespace.redefinitions += 1;
                 }
                 if is_cached {
                     self.charset.note(Sign::CachedTable, line);
@@ -349,7 +404,7 @@ impl Statements {
                 .unwrap_or_default();
             return Ok(Some(Arc::new(table)));
         }
-        // The schema tables of SQLite and HSQLDB are filled without being created.
+        // The schema tables of SQLite and HSQLDB, and some system tables of MySQL, are filled without being created.
         if defined.is_none() && self.wanted.is_none() && self.has_internal_tables() {
             return Ok(None);
         }
@@ -364,6 +419,7 @@ impl Statements {
 
     fn has_internal_tables(&self) -> bool {
         matches!(self.dialect(), Dialect::Sqlite | Dialect::Hsqldb)
+            || self.namespace.database == "mysql"
     }
 
     /// The tables in which HSQLDB records where the values of `CLOB` columns are.

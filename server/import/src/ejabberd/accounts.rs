@@ -13,6 +13,10 @@ const BANNED_PASSWORD: &str = "BANNED_ACCOUNT--";
 const BANNED_NAMESPACE: &str = "jabber:ejabberd:banned";
 /// The column `type` of a row that holds the password itself.
 const PLAIN: i64 = 1;
+/// How the password hashes of other applications start. Taken for a password, the hash itself would log in.
+const FOREIGN_HASHES: [&str; 7] = ["$2a$", "$2b$", "$2y$", "$5$", "$6$", "$argon2", "pbkdf2_"];
+/// A shorter text is not such a hash.
+const HASH_BYTES_MIN: usize = 48;
 
 impl Reader<'_> {
     /// Since 25.03, an account has a row for each hash.
@@ -30,6 +34,12 @@ impl Reader<'_> {
             account.keys.push(keys(row, iterations)?);
         } else if password.starts_with(BANNED_PASSWORD) {
             account.disabled = true;
+        } else if password.len() >= HASH_BYTES_MIN
+            && FOREIGN_HASHES
+                .iter()
+                .any(|start| password.starts_with(start))
+        {
+            return Err("its password is a hash that ejabberd does not write; check that this is ejabberd's table".into());
         } else {
             account.password = non_empty(password);
         }

@@ -88,6 +88,11 @@ impl Reader<'_> {
             }
             Ok(())
         })?;
+        if names.is_empty() {
+            return Err(
+                format!("the group {id} is for all accounts, and this file has none").into(),
+            );
+        }
         if names.len() > MEMBERS_MAX {
             return Err(format!("the group {id} has more than {MEMBERS_MAX} members").into());
         }

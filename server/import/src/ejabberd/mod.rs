@@ -23,6 +23,8 @@ use crate::held::{Held, HeldRow};
 use crate::record::{Kind, Owner, Record};
 use crate::sink::{Error, Failure, Outcome, Place, Sink, Source};
 
+const MONGOOSEIM: &str = "this is a database of MongooseIM, which Eider cannot import";
+
 pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     let held = Held::new()?;
     let mut reader = Reader {
@@ -33,7 +35,9 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         checked_tables: BTreeSet::new(),
     };
     let dump = Dump::open(&source.path)?;
-    let mut rows = dump.rows(&[])?;
+    let mut rows = dump
+        .rows(&[])?
+        .of_one_database(|name| tables::find(name).is_some());
     let mut counted = 0;
     while let Some(row) = rows.next() {
         reader.row(&row?)?;
@@ -41,6 +45,12 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         counted = counted.max(rows.position());
     }
     reader.line = 0;
+    if tables::OF_MONGOOSEIM
+        .iter()
+        .any(|name| rows.tables().contains(*name))
+    {
+        return Err(Error::invalid(reader.place(), MONGOOSEIM));
+    }
     for warning in dump.warnings() {
         reader.warn(&warning)?;
     }
@@ -77,9 +87,19 @@ impl<'a> Reader<'a> {
             return Ok(());
         };
         if self.checked_tables.insert(table.name) {
-            for column in row.columns().iter().filter(|column| !table.knows(column)) {
-                self.warn(&format!("the column {name}.{column} is unknown"))?;
-            }
+            self.check_columns(table, row.columns())?;
+        }
+        // An empty table proves nothing, because each module may use Mnesia instead. These rows also hold other kinds.
+        let covered: &[Kind] = match name {
+            "rosterusers" => &[Kind::Contact, Kind::Request],
+            "privacy_default_list" => &[Kind::Blocked, Kind::PrivacyList],
+            "private_storage" => &[Kind::Account],
+            _ => &[],
+        };
+        if !covered.is_empty()
+            && let Ok(host) = self.host(row)
+        {
+            self.sink.covers(&Owner::host(host), covered)?;
         }
         let outcome = match name {
             "users" => self.account(row),
@@ -104,6 +124,24 @@ impl<'a> Reader<'a> {
             None => Owner::account(user, self.host(row).unwrap_or_default()),
         };
         self.settle(&owner, table.kind, outcome)
+    }
+
+    fn check_columns(&mut self, table: &tables::Table, columns: &[String]) -> Result<(), Error> {
+        let name = table.name;
+        if columns.iter().any(|column| column == "pass_details") {
+            return Err(Error::invalid(self.place(), MONGOOSEIM));
+        }
+        if table.is_foreign(columns) {
+            let reason = format!(
+                "the table {name} is not ejabberd's: it has the columns {}. Dump only the XMPP server's database",
+                columns.join(", ")
+            );
+            return Err(Error::invalid(self.place(), reason));
+        }
+        for column in columns.iter().filter(|column| !table.knows(column)) {
+            self.warn(&format!("the column {name}.{column} is unknown"))?;
+        }
+        Ok(())
     }
 
     /// Reports the row if it was skipped.

@@ -45,6 +45,9 @@ pub(super) const IGNORED: &[&str] = &[
     "vcard_xupdate",
 ];
 
+/// MongooseIM shares other tables with ejabberd, but stores passwords and hosts differently.
+pub(super) const OF_MONGOOSEIM: [&str; 3] = ["mam_message", "mam_server_user", "offline_message"];
+
 const fn table(name: &'static str, kind: Kind, columns: &'static str) -> Table {
     Table {
         name,
@@ -58,6 +61,21 @@ pub(super) fn find(name: &str) -> Option<&'static Table> {
 }
 
 impl Table {
+    /// Whether a table of this name with these columns is another application's. A later ejabberd may add a few columns.
+    pub fn is_foreign(&self, columns: &[String]) -> bool {
+        let has = |names: &[&str]| {
+            names
+                .iter()
+                .all(|name| columns.iter().any(|column| column == name))
+        };
+        let unknown = columns.iter().filter(|column| !self.knows(column)).count();
+        if self.name == "users" {
+            return !has(&["username", "password"])
+                || (unknown > 0 && !has(&["serverkey", "salt", "iterationcount"]));
+        }
+        2 * unknown >= columns.len()
+    }
+
     pub fn knows(&self, column: &str) -> bool {
         COMMON_COLUMNS.contains(&column) || self.columns.split(' ').any(|known| known == column)
     }

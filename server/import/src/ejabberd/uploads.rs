@@ -43,6 +43,10 @@ impl Reader<'_> {
                 .warn("uploaded files are not imported: name ejabberd's docroot with --uploads");
         };
         root.read_dir().map_err(|error| Error::read(root, error))?;
+        if self.source.is_one_of_several && !self.checked_tables.contains("users") {
+            return self
+                .warn("this file has no accounts, so --uploads applies only to the other paths");
+        }
         self.walk(root, root, &[])
     }
 
@@ -88,6 +92,13 @@ impl Reader<'_> {
         let Some([host, user]) = preferred.or(accounts().next()) else {
             return Ok(Err(io::Error::other("its directory belongs to no account")));
         };
+        if accounts()
+            .any(|other| other != [host, user] && (preferred.is_none() || other[0] == host))
+        {
+            return Ok(Err(io::Error::other(
+                "its directory could belong to several accounts; if their hosts differ, add --host",
+            )));
+        }
         let prefix = url_path(self.source.upload_url.as_deref());
         Ok(describe(root, path).map(|(file, size, at)| {
             let upload = Upload {

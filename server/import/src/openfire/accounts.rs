@@ -71,7 +71,12 @@ impl Reader<'_> {
 
     pub(super) fn vcard(&mut self, row: &Row) -> Outcome {
         let xml = standalone(&parse(row.text("vcard")?)?);
-        self.emit(&self.user(row)?, Record::VCard { xml })
+        // A room's vCard, which has its avatar, is stored under the room's address.
+        let owner = match self.room_at(row.text("username")?)? {
+            Some((_, room)) => room,
+            None => self.user(row)?,
+        };
+        self.emit(&owner, Record::VCard { xml })
     }
 
     /// Before Openfire 4.3. Later versions keep private XML in PEP.

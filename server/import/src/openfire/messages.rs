@@ -61,7 +61,7 @@ impl Reader<'_> {
     }
 
     /// The id of the room service and the room, if this address is a local room's.
-    fn room_at(&self, jid: &str) -> Result<Option<(String, Owner)>, Failure> {
+    pub(super) fn room_at(&self, jid: &str) -> Result<Option<(String, Owner)>, Failure> {
         let (name, domain) = jid.split_once('@').unwrap_or_default();
         let subdomain = domain
             .strip_suffix(&self.host)

@@ -82,7 +82,9 @@ impl<'a> Reader<'a> {
         wanted: &[&str],
         mut visit: impl FnMut(&mut Self, &Row) -> Outcome,
     ) -> Result<BTreeSet<String>, Error> {
-        let mut rows = dump.rows(wanted)?;
+        let mut rows = dump
+            .rows(wanted)?
+            .of_one_database(|name| tables::find(name).is_some());
         let mut counted = 0;
         while let Some(row) = rows.next().transpose()? {
             self.source.progress.add(rows.position() / 2 - counted);
@@ -169,6 +171,11 @@ impl<'a> Reader<'a> {
                     "the dump has no table {table}, so it has no {}",
                     kind.label()
                 ))?;
+            }
+        }
+        for (table, kinds) in tables::COVERING {
+            if tables.contains(table) {
+                self.sink.covers(&Owner::host(&self.host), kinds)?;
             }
         }
         let log = self.source.path.with_extension("log");

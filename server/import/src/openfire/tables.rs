@@ -44,6 +44,14 @@ pub(super) const EXPECTED: [(&str, Kind); 5] = [
     ("ofPubsubItem", Kind::Item),
 ];
 
+/// Openfire stores these kinds nowhere else, so an empty table means that there are none.
+pub(super) const COVERING: [(&str, &[Kind]); 4] = [
+    ("ofuserflag", &[Kind::Account]),
+    ("ofroster", &[Kind::Contact, Kind::Request]),
+    ("ofprivacylist", &[Kind::Blocked, Kind::PrivacyList]),
+    ("ofoffline", &[Kind::Offline]),
+];
+
 /// Tables with nothing of users' own.
 pub(super) const IGNORED: &str = "ofid ofversion ofsecurityauditlog ofmucserviceprop ofpubsubdefaultconf \
     ofpubsubnodejids ofsaslauthorized ofconversation ofconparticipant ofrrds";

@@ -10,12 +10,14 @@ impl Reader<'_> {
         let known = "password salt iteration_count stored_key server_key stored_key_256 server_key_256 stored_key_384
             server_key_384 stored_key_512 server_key_512 created updated disabled disabled_meta locked";
         self.unknown_fields(at, "an account", table, known)?;
+        self.sink.covers(&at.account(), &[Kind::Account])?;
         let record = account(table).map(Record::Account);
         self.emit(at, &at.account(), Kind::Account, record)
     }
 
     pub(super) fn roster(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
         let owner = at.account();
+        self.sink.covers(&owner, &[Kind::Contact, Kind::Request])?;
         let mut requests: Vec<_> = table.metadata().get("pending").named().collect();
         for (jid, item) in table.named() {
             // Requests were kept here before 0.10, and still are in Metronome.
@@ -65,6 +67,7 @@ impl Reader<'_> {
 
     pub(super) fn block_list(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
         let owner = at.account();
+        self.sink.covers(&owner, &[Kind::Blocked])?;
         for (jid, _) in table.named() {
             let jid = jid.into_owned();
             self.sink

@@ -104,7 +104,7 @@ impl Reader<'_> {
     /// One of the two passes over the database.
     fn each_row(&mut self, dump: &Dump, tables: &[&str], read: ReadRow<'_>) -> Result<(), Error> {
         let file = dump.path();
-        let (mut rows, mut counted) = (dump.rows(tables)?, 0);
+        let (mut rows, mut counted) = (dump.rows(tables)?.of_one_database(|_| true), 0);
         let mut last = (String::new(), String::new());
         while let Some(row) = rows.next() {
             let row = row?;

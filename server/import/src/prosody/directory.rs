@@ -7,7 +7,7 @@ use eider_xmpp::datetime;
 
 use super::{At, Entry, Reader, stanzas, stores, string, time};
 use crate::lua::{self, Value};
-use crate::{Error, Place, Sink, files, values};
+use crate::{Error, Kind, Owner, Place, Sink, files, values};
 
 /// A directory with one file for each user, or the file of a host.
 pub(super) struct Store {
@@ -112,6 +112,17 @@ pub(super) fn encode(name: &str) -> String {
 }
 
 impl Reader<'_> {
+    /// Prosody deletes a file when it becomes empty, and leaves its directory.
+    pub(super) fn cover_stores(&mut self, stores: &[Store]) -> Result<(), Error> {
+        for store in stores.iter().filter(|store| store.is_directory) {
+            let kind = stores::kind(&store.name);
+            if matches!(kind, Kind::Offline | Kind::Blocked | Kind::Private) {
+                self.sink.covers(&Owner::host(&store.host), &[kind])?;
+            }
+        }
+        Ok(())
+    }
+
     pub(super) fn directory_tables(&mut self, stores: &[Store]) -> Result<(), Error> {
         self.each_file(stores, "dat", |reader, mut at, input| {
             let mut text = Vec::new();

@@ -25,10 +25,10 @@ impl Reader<'_> {
         }
     }
 
-    /// `stanza_log/DATE` has one list for each room. `from` is the real sender, and `resource` the occupant.
+    /// `stanza_log/DATE` has one list for each room. `from` is the occupant, and `resource` the real sender.
     pub(super) fn metronome_room_log(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
         for entry in table.list() {
-            let record = message(entry, entry.get("resource"), entry.get("from"));
+            let record = message(entry, entry.get("from"), entry.get("resource"));
             self.emit(at, &at.room(), Kind::Archived, record)?;
         }
         Ok(())

@@ -81,6 +81,8 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     };
     if let Some(dump) = &database {
         reader.database_tables(dump)?;
+    } else {
+        reader.cover_stores(&stores)?;
     }
     reader.directory_tables(&stores)?;
     if let Some(dump) = &database {

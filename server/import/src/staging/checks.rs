@@ -13,10 +13,11 @@ const USUAL_KINDS: [Kind; 4] = [Kind::Contact, Kind::VCard, Kind::Item, Kind::Ar
 /// with its first account, and a continued import finds nothing more to withdraw. Rooms and groups follow the accounts.
 const FINISH: &str = "
     CREATE TABLE repeated AS
-        SELECT owner, kind, key, max(seq) AS last, digest FROM record GROUP BY 1, 2, 3 HAVING count(*) > 1;
+        SELECT owner, kind, key, max(seq) AS last, digest, file FROM record GROUP BY 1, 2, 3 HAVING count(*) > 1;
     CREATE INDEX repeated_key ON repeated (owner, kind, key);
     CREATE TABLE replaced AS
-        SELECT seq, r.digest != d.digest AS differs FROM record r CROSS JOIN repeated d USING (owner, kind, key) WHERE seq < last;
+        SELECT seq, r.digest != d.digest AS differs, d.file AS later_file
+        FROM record r CROSS JOIN repeated d USING (owner, kind, key) WHERE seq < last;
     UPDATE owner SET problem = iif(is_room, 'the data has no such room', 'the data has no such account')
         WHERE head IS NULL AND problem IS NULL AND name != '';
     UPDATE owner SET rank = CASE WHEN name = '' THEN 5 WHEN is_room THEN 4
@@ -88,8 +89,14 @@ impl Staging {
     /// Ends the reading: drops repeated records, and skips those of owners that are missing, invalid or ambiguous.
     pub fn finish(&mut self) -> Result<(), Error> {
         self.db.execute_batch(FINISH)?;
+        self.cover_present_kinds()?;
         let sql = "INSERT INTO skip SELECT host, kind, 1, file, line, name || ': a later message has the same id'
             FROM replaced CROSS JOIN record USING (seq) JOIN owner ON id = owner WHERE differs AND kind IN (?, ?)";
+        self.add_skips(sql, [Kind::Archived as u8, Kind::Offline as u8])?;
+        let sql = "INSERT INTO skip SELECT host, kind, 1, file, line, name || ': a later path has another version of it'
+            FROM replaced CROSS JOIN record USING (seq) JOIN owner ON owner.id = owner
+            JOIN file one ON one.id = file JOIN file later ON later.id = later_file
+            WHERE differs AND one.source != later.source AND kind NOT IN (?, ?)";
         self.add_skips(sql, [Kind::Archived as u8, Kind::Offline as u8])?;
         self.db.execute_batch(
             "DELETE FROM record WHERE seq IN (SELECT seq FROM replaced);

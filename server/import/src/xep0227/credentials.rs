@@ -37,6 +37,11 @@ pub fn add(account: &mut Account, element: &Element) -> Result<(), String> {
     Ok(())
 }
 
+/// Whether a `user` or its child says if the account is enabled, which XEP-0227 itself cannot.
+pub fn has_status(element: &Element) -> bool {
+    element.is("account", ns::EIDER_EXPORT) || namespaced(element, "status", TIGASE_USER).is_some()
+}
+
 fn add_attributes(account: &mut Account, user: &Element) -> Result<(), String> {
     const ENABLED: [&str; 4] = ["active", "vip", "paid", "undefined_active"];
     let status = namespaced(user, "status", TIGASE_USER);

@@ -27,12 +27,14 @@ impl Reader<'_> {
         let (file, line) = (start.file.to_owned(), start.line);
         let mut account = Account::default();
         let mut problem = credentials::add(&mut account, tag).err();
+        let mut has_status = credentials::has_status(tag);
         self.children(
             document,
             &mut |reader, document, child| match (child.ns(), child.name()) {
                 (ns::PIE_SCRAM, "scram-credentials")
                 | (TIGASE_PLAIN, "plain-credentials")
                 | (ns::EIDER_EXPORT, "account") => {
+                    has_status |= credentials::has_status(&child);
                     let read = document.element(child)?;
                     let added = read.and_then(|child| credentials::add(&mut account, &child));
                     problem = problem.take().or(added.err());
@@ -46,7 +48,15 @@ impl Reader<'_> {
             let reason = format!("a credential of {name:?} is left out: {problem}");
             self.sink.skip(place, host, Kind::Other, &reason)?;
         }
-        self.sink.record(place, &owner, Record::Account(account))
+        let has_credentials = account.has_credentials();
+        self.sink.record(place, &owner, Record::Account(account))?;
+        if has_status {
+            self.sink.covers(&owner, &[Kind::Account])?;
+        } else if !has_credentials {
+            // For example a file that a client has exported.
+            self.sink.excerpt(&owner)?;
+        }
+        Ok(())
     }
 
     fn user_data(
@@ -97,6 +107,10 @@ impl Reader<'_> {
         kind: Kind,
         convert: &dyn Fn(Element) -> Result<Record, String>,
     ) -> Result<(), Error> {
+        // These elements are whole lists. Private XML is not: a client can only ask for the parts that it knows.
+        if matches!(kind, Kind::Contact | Kind::Blocked | Kind::Offline) {
+            self.sink.covers(owner, &[kind])?;
+        }
         while let Some(child) = document.child()? {
             self.convert(document, child, owner, kind, convert)?;
         }

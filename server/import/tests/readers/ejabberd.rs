@@ -377,3 +377,16 @@ fn a_skip_names_its_owner() {
     read(&source("owners", rows), &mut owners).unwrap();
     assert_eq!(owners.0, [ANNA, "ben@example.org"]);
 }
+
+#[test]
+fn an_upload_is_not_given_to_one_of_several_namesakes() {
+    let users = "insert into users(username, server_host, password) values ('anna', 'example.net', 'x'), ('anna', 'example.org', 'y');";
+    let mut source = source("namesakes", users);
+    let root = source.path.with_file_name("upload");
+    std::fs::create_dir_all(root.join("anna/secret")).unwrap();
+    std::fs::write(root.join("anna/secret/a.png"), "picture").unwrap();
+    source.uploads = Some(root);
+    assert_eq!(collect(&source).of(ANNA, Kind::Upload).len(), 1);
+    source.host = None;
+    assert!(collect(&source).skips[0].1.contains("several accounts"));
+}

@@ -195,3 +195,16 @@ fn version_4_in_the_embedded_database() {
         );
     }
 }
+
+#[test]
+fn a_room_has_its_avatar() {
+    let row = format!(
+        "INSERT INTO ofVCard (username, vcard) VALUES ('{BALL}', '<vCard xmlns=\"vcard-temp\"/>');\n"
+    );
+    let found = read_text("room-avatar", &format!("{SAMPLE}{row}"));
+    let mut cards = found
+        .records
+        .iter()
+        .filter(|(_, record)| record.kind() == Kind::VCard);
+    assert!(cards.any(|(owner, _)| owner.is_room && owner.name == "ball"));
+}

@@ -211,3 +211,23 @@ fn users_of_an_account_source_need_no_account() {
         [account(&[]), message("a", 1)]
     );
 }
+
+#[test]
+fn a_row_of_unknown_host_and_kind_prevents_all_removals() {
+    let blocked = Record::Blocked {
+        jid: "example.net".to_owned(),
+    };
+    let mut staging = staged(vec![("anna", account(&[])), ("anna", blocked)]);
+    let anna = Owner::account("anna", "example.org");
+    assert!(
+        !staging
+            .uncovered_kinds(&anna)
+            .unwrap()
+            .contains(&Kind::Blocked)
+    );
+    let file = Path::new("dump");
+    staging
+        .skip(Place { file, line: 3 }, "", Kind::Other, "bad")
+        .unwrap();
+    assert_eq!(staging.uncovered_kinds(&anna).unwrap(), Kind::ALL);
+}

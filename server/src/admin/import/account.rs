@@ -148,8 +148,8 @@ impl AccountValues {
                     .account_set_disabled(id, text.is_some(), &[])
                     .await?;
             }
-            (Key::Credentials, _) => {
-                let keys: Vec<Keys> = decode(text.unwrap_or("[]"))?;
+            (Key::Credentials, Some(text)) => {
+                let keys: Vec<Keys> = decode(text)?;
                 self.kick = self.kick.or(Some(Kick::CredentialsChanged));
                 storage
                     .account_set_keys(id, &credentials(&keys)?, &[])
@@ -188,7 +188,7 @@ impl AccountValues {
                 let last = LastActivity { at, status };
                 storage.account_set_last_activity(id, &last).await?;
             }
-            (Key::ArchivePreferences | Key::LastActivity, None) => {
+            (Key::Credentials | Key::ArchivePreferences | Key::LastActivity, None) => {
                 return Err("it cannot be removed".to_owned().into());
             }
             (key, _) => pep::put(storage, limits, self.jid.as_str(), key, text, at).await?,

@@ -17,7 +17,7 @@ use crate::config::Limits;
 use crate::export::settings;
 use crate::{clock, muc};
 
-/// The values of one record.
+/// The values of one record. One without a text is absent, and `removals.rs` decides what that means.
 pub(super) type Converted = Vec<(Key, Option<String>)>;
 
 /// A time from the old server, which cannot be in the future.
@@ -362,17 +362,36 @@ pub(super) fn values(
         _ => None,
     });
     let value = |(key, text): (Key, Option<String>)| {
-        let fingerprint = match (record, &key, &text) {
-            (Record::Account(account), Key::Credentials, Some(_)) => account.password.clone(),
+        let fingerprint = match (record, &key) {
+            (Record::Account(account), Key::Credentials) => account.password.clone(),
             _ => None,
         };
-        Value {
+        Some(Value {
             index,
             key,
-            text,
+            text: text?,
             fingerprint,
             at,
-        }
+        })
     };
-    Ok(converted.into_iter().map(value).collect())
+    Ok(converted.into_iter().filter_map(value).collect())
+}
+
+/// The key of a record that [`values`] has refused, if a later pass could remove that value.
+pub(super) fn key_of_refused(record: &Record) -> Option<Key> {
+    Some(match record {
+        Record::Account(_) => Key::Disabled,
+        Record::Room(_) => Key::Subject,
+        Record::Contact(given) => Key::Contact(prepared(&given.jid).ok()?),
+        Record::Affiliation(given) => {
+            Key::Affiliation(address(&given.jid).ok()?.bare_str().to_owned())
+        }
+        Record::VCard { .. } => Key::VCard,
+        Record::Private {
+            name, namespace, ..
+        } => Key::Private(namespace.clone(), name.clone()),
+        Record::Item(item) => Key::Item(item.node.clone(), item.id.clone()),
+        Record::PrivacyList { name, .. } => Key::PrivacyList(name.clone()),
+        _ => return None,
+    })
 }

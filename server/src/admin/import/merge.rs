@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use eider_import::Kind;
+use eider_import::record::Keys;
 use eider_storage::{Error, ImportMark, Timestamp};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -17,8 +18,6 @@ use crate::admin::operations::import::ImportOutcome;
 /// The limit on a stored key, which must fit into an index.
 const KEY_BYTES_MAX: usize = 2_500;
 const DIGEST_BYTES: usize = 16;
-/// Marks that are read at once.
-const PAGE_MARKS: u32 = 500;
 
 /// What a value is about. The JSON form is stored. Items sort before their nodes, so they are removed first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,7 +50,7 @@ pub(super) enum Key {
 }
 
 impl Key {
-    fn kind(&self) -> Kind {
+    pub fn kind(&self) -> Kind {
         match self {
             Key::Disabled | Key::Credentials => Kind::Account,
             Key::Contact(_) => Kind::Contact,
@@ -77,8 +76,8 @@ pub(super) struct Value {
     /// The index of its record.
     pub index: u32,
     pub key: Key,
-    /// In a form that is equal for equal values. `None` if there is no such value.
-    pub text: Option<String>,
+    /// In a form that is equal for equal values.
+    pub text: String,
     /// For keys that were derived from a password with a random salt, a fingerprint that changes only with the password. Its
     /// digest follows that of the text in the mark.
     pub fingerprint: Option<String>,
@@ -101,10 +100,24 @@ pub(super) fn digest_of(text: Option<&str>) -> Vec<u8> {
     })
 }
 
+/// Whether Eider still has what the last import stored. A login may have added keys for other hashes to a password, whereas a
+/// password change replaces all keys.
+fn is_as_imported(key: &Key, current: Option<&str>, imported: &[u8]) -> Result<bool, Error> {
+    let (Key::Credentials, Some(text)) = (key, current) else {
+        return Ok(digest_of(current) == imported);
+    };
+    let all: Vec<Keys> = decode(text)?;
+    Ok((1..(1_u32 << all.len())).any(|subset| {
+        let chosen = (0..all.len()).filter(|index| (subset >> index) & 1 == 1);
+        let keys: Vec<&Keys> = chosen.map(|index| &all[index]).collect();
+        digest_of(Some(&encode(&keys))) == imported
+    }))
+}
+
 /// Returns whether the value was written. `mark` is from its last import.
 async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool, Problem> {
     let (text, imported) = (
-        value.text.as_deref(),
+        Some(value.text.as_str()),
         mark.get(..DIGEST_BYTES).unwrap_or_default(),
     );
     // Removing an account ends its affiliations and the subscriptions to it. They are reported, because restoring them could
@@ -115,12 +128,12 @@ async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool
         return Ok(false);
     }
     let current = owner.get(&value.key).await?;
-    if current == value.text {
+    if current.as_deref() == text {
         return Ok(false);
     }
     // An interrupted import may have stored keys with another salt, and not their mark.
     let is_ours = value.key == Key::Credentials && owner.is_unfinished;
-    if digest_of(current.as_deref()) != imported && !is_ours {
+    if !is_as_imported(&value.key, current.as_deref(), imported)? && !is_ours {
         let reason = match value.key {
             Key::Credentials => "its password was set or changed on Eider, which keeps that one",
             _ => "it was set or changed on Eider, which keeps its own version",
@@ -166,7 +179,7 @@ pub(super) async fn values(
         let digest = match merge(owner, value, &imported).await {
             Ok(is_written) => {
                 outcome.stored.extend(is_written.then_some(value.index));
-                [digest_of(value.text.as_deref()), fingerprint].concat()
+                [digest_of(Some(&value.text)), fingerprint].concat()
             }
             Err(Problem::Skip(reason)) => {
                 outcome.skip(value.index, reason);
@@ -182,49 +195,4 @@ pub(super) async fn values(
         .map(|(key, digest)| ImportMark { key, digest });
     let marks: Vec<_> = marks.collect();
     owner.storage.import_mark(owner.id, pass, &marks).await
-}
-
-/// Removes the values that this pass has not found, unless they were changed on Eider. Returns their number.
-pub(super) async fn remove_stale(
-    owner: &mut Owner<'_>,
-    pass: i64,
-    keep: &[Kind],
-) -> Result<u32, Error> {
-    let (storage, mut after, mut removed) = (owner.storage, String::new(), 0);
-    loop {
-        let mut stale = storage
-            .import_stale(owner.id, pass, &after, PAGE_MARKS)
-            .await?;
-        let Some(last) = stale.last() else {
-            return Ok(removed);
-        };
-        after.clone_from(&last.key);
-        for mark in &mut stale {
-            let key: Key = decode(&mark.key)?;
-            if keep.contains(&key.kind()) {
-                continue;
-            }
-            let imported = std::mem::take(&mut mark.digest);
-            if let Key::Offline(id) = &key {
-                storage.import_withdraw(owner.id, id).await?;
-                owner.is_changed = true;
-                removed += 1;
-                continue;
-            }
-            let absent = Value {
-                index: 0,
-                key,
-                text: None,
-                fingerprint: None,
-                at: Timestamp::default(),
-            };
-            match merge(owner, &absent, &imported).await {
-                Ok(is_removed) => removed += u32::from(is_removed),
-                Err(Problem::Skip(_)) => {}
-                Err(Problem::Storage(error)) => return Err(error),
-            }
-        }
-        owner.flush().await?;
-        storage.import_mark(owner.id, pass, &stale).await?;
-    }
 }

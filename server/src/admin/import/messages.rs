@@ -42,7 +42,7 @@ pub(super) struct Old<'a> {
     message: &'a Message,
     is_offline: bool,
     /// Its key among the imported ids. Keys that are not stanza-ids start with a character that XML cannot carry.
-    key: String,
+    pub key: String,
 }
 
 impl<'a> Old<'a> {

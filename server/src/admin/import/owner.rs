@@ -227,6 +227,33 @@ impl<'a> Owner<'a> {
         })
     }
 
+    /// The account or room at this address, if it exists. Unlike [`Owner::open`], this writes nothing.
+    pub async fn existing(
+        context: &'a Context,
+        accounts: &'a AccountChanges,
+        address: &str,
+        is_room: bool,
+    ) -> Result<Option<Owner<'a>>, Error> {
+        let (config, storage) = (&*context.config, context.storage());
+        let Ok((jid, host)) = locate(config, address, is_room) else {
+            return Ok(None);
+        };
+        let found = find(storage, &jid, is_room).await?;
+        Ok(found.map(|(id, values)| Owner {
+            context,
+            accounts,
+            storage,
+            config,
+            host,
+            jid,
+            id,
+            values,
+            is_unfinished: false,
+            is_recreating: false,
+            is_changed: false,
+        }))
+    }
+
     /// Completes the creation of the owner, once its first values are stored.
     pub async fn finish(&mut self) -> Result<(), Error> {
         let (storage, id) = (self.storage, self.id);

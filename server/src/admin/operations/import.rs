@@ -14,12 +14,13 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ImportStart>(),
     Entry::of::<ImportBatch>(),
     Entry::of::<ImportFile>(),
+    Entry::of::<ImportCompare>(),
 ];
 
 inputs! {
     /// Records the start of an import in the audit log, and checks that the server can accept it.
     pub struct ImportStart {
-        /// The path of the data.
+        /// The paths of the data, separated by commas.
         pub path: String,
         /// The only host that is imported; by default, all that the data has.
         pub host: Option<String>,
@@ -40,7 +41,7 @@ inputs! {
         pub records: Vec<Record>,
         /// Whether this pass has now sent all of the owner's records. Those that only earlier passes had are then removed.
         pub last: bool,
-        /// The kinds that `last` does not remove, because this pass's source lacks them altogether.
+        /// The kinds that `last` does not remove, because this pass may not have all of them.
         #[schema(value_type = Vec<String>)]
         pub keep: Vec<Kind>,
         /// Whether to create the owner even if it was imported before and has been removed since.
@@ -54,6 +55,19 @@ inputs! {
         /// The file, with its absolute path on the server's machine.
         #[schema(value_type = Object)]
         pub upload: Upload,
+    }
+
+    /// Returns what a dry run needs to list the removals from one account or room. It writes nothing.
+    pub struct ImportCompare {
+        /// The bare JID of the account or room.
+        pub owner: String,
+        /// Whether it is a room.
+        pub is_room: bool,
+        /// The records whose keys are returned.
+        #[schema(value_type = Vec<Object>)]
+        pub records: Vec<Record>,
+        /// If set, a page of the removable values after this key is returned.
+        pub after: Option<String>,
     }
 }
 
@@ -72,7 +86,7 @@ impl Operation for ImportStart {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        import::check_upgraded(&context.accounts())
+        import::start(context).await
     }
 }
 
@@ -117,6 +131,48 @@ impl Operation for ImportFile {
     }
 }
 
+impl Operation for ImportCompare {
+    type Output = ImportComparison;
+    const DECLARATION: Declaration = Declaration::reads("server", "import-compare")
+        .needs(Needs::Database)
+        .control_socket_only();
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![self.owner.as_str()]
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "owner": self.owner })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        import::compare(context, self).await
+    }
+}
+
+/// The answer to [`ImportCompare`].
+#[derive(Debug, Clone, Default, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ImportComparison {
+    /// The keys of the values in the request's records.
+    pub found: Vec<String>,
+    /// The values from earlier imports that have not been changed on Eider.
+    pub removable: Vec<ImportedValue>,
+    /// The `after` of the next page, if there may be one.
+    pub next: Option<String>,
+}
+
+/// A value that an earlier import has stored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ImportedValue {
+    /// It identifies the value among those of its owner.
+    pub key: String,
+    /// Its row in the report.
+    #[schema(value_type = String)]
+    pub kind: Kind,
+    /// Its description, for example "contact anna@example.org".
+    pub label: String,
+}
+
 /// What became of the records of a request. Those that are neither stored nor skipped had been imported before.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct ImportOutcome {
@@ -124,6 +180,12 @@ pub struct ImportOutcome {
     pub stored: Vec<u32>,
     /// The number of values that were removed because the old server no longer has them.
     pub removed: u32,
+    /// The first 100 of the removed values.
+    #[serde(default)]
+    pub removals: Vec<ImportedValue>,
+    /// The number of values that only `keep` has saved from removal.
+    #[serde(default)]
+    pub kept: u32,
     /// The records that were not stored.
     pub skipped: Vec<ImportSkip>,
     /// The records that were stored with a change.

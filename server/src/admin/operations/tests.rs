@@ -113,6 +113,7 @@ certificate-renew {"request":"certificate-renew","host":"one.example"}
 import-start {"request":"import-start","path":"/a","host":"one.example","recreate":false}
 import-batch {"request":"import-batch","owner":"a@one.example","is_room":false,"pass":1,"records":[{"v_card":{"xml":"hunter2"}}],"last":true,"keep":["vcard"],"recreate":false}
 import-file {"request":"import-file","owner":"a@one.example","upload":{"url_path":"/hunter2/a","name":"a","content_type":"a/b","size":1,"at":1,"file":"/a","purpose":"ephemeral","expires_at":2}}
+import-compare {"request":"import-compare","owner":"a@one.example","is_room":false,"records":[{"v_card":{"xml":"hunter2"}}],"after":"a"}
 transfer-list {"request":"transfer-list","host":"one.example","account":"a@one.example","month":"2026-03","limit":5}
 upload-list {"request":"upload-list","account":"a@one.example","after":"1","limit":5}
 upload-delete {"request":"upload-delete","file":"hunter2","host":"one.example"}
@@ -260,6 +261,7 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "import-start",
             "import-batch",
             "import-file",
+            "import-compare",
             "upload-slot",
             "cluster-recover",
             "cluster-save",

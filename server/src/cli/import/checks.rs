@@ -1,8 +1,5 @@
 //! Compares the staged data with the server's hosts and limits, before anything is written.
 
-use std::collections::BTreeMap;
-
-use eider_import::Kind;
 use eider_import::record::Hash;
 use eider_import::staging::{Limits, Staging};
 
@@ -20,15 +17,11 @@ const MECHANISMS: [(Hash, Mechanism, &str); 3] = [
     (Hash::Sha1, Mechanism::ScramSha1, "SCRAM-SHA-1"),
 ];
 
-/// The kinds that the source lacks altogether, by host.
-pub type MissingKinds = BTreeMap<String, Vec<Kind>>;
-
 /// Skips the domains that are not served, and prints warnings about the others.
 ///
 /// # Errors
 /// If a host with users would lose a mechanism.
-pub async fn check(job: Job<'_>, staging: &mut Staging) -> Result<MissingKinds, Failure> {
-    let mut missing = MissingKinds::new();
+pub async fn check(job: Job<'_>, staging: &mut Staging) -> Result<(), Failure> {
     for (domain, is_room) in staging.domains()? {
         let host = match host_of(job, &domain, is_room).await? {
             Ok(host) => host,
@@ -41,7 +34,7 @@ pub async fn check(job: Job<'_>, staging: &mut Staging) -> Result<MissingKinds, 
         if is_room {
             continue;
         }
-        let mut kinds = staging.missing_kinds(&domain)?;
+        let kinds = staging.missing_kinds(&domain)?;
         if !kinds.is_empty() {
             let labels: Vec<_> = kinds.iter().map(|kind| kind.label()).collect();
             let labels = labels.join(", no ");
@@ -53,13 +46,8 @@ pub async fn check(job: Job<'_>, staging: &mut Staging) -> Result<MissingKinds, 
             );
         }
         check_mechanisms(job, staging, &host).await?;
-        if kinds.contains(&Kind::Item) {
-            // Removing a node would remove its items.
-            kinds.push(Kind::Node);
-        }
-        missing.insert(domain, kinds);
     }
-    Ok(missing)
+    Ok(())
 }
 
 /// The host of a domain's accounts or rooms, or the reason why there is none.
@@ -136,8 +124,9 @@ async fn check_mechanisms(job: Job<'_>, staging: &Staging, host: &Host) -> Resul
     };
     let has_users = now.as_ref().is_some_and(|now| now.has_users);
     if has_users && job.import.dry_run {
-        let what =
-            format!("{name} has accounts already; a dry run does not compare them with the data");
+        let what = format!(
+            "{name} has accounts already; a dry run also counts unchanged records as \"to import\""
+        );
         warn(job.global, &what);
     }
     // Accounts from a directory do not limit the mechanisms.

@@ -4,6 +4,7 @@ use eider_import::Kind;
 use eider_import::staging::{Note, Staging};
 use serde_json::json;
 
+use super::removals::Removals;
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::cli::{Global, output};
 use crate::text::is_printable;
@@ -74,7 +75,7 @@ fn skips(global: &Global, staging: &Staging) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Prints the report. `removed` counts the values that the old server no longer has.
+/// Prints the report.
 ///
 /// # Errors
 /// `Findings` if anything was skipped.
@@ -82,7 +83,7 @@ pub fn finish(
     global: &Global,
     staging: &Staging,
     dry_run: bool,
-    removed: u64,
+    removals: &Removals,
 ) -> Result<(), Failure> {
     warnings(global, staging)?;
     skips(global, staging)?;
@@ -106,8 +107,9 @@ pub fn finish(
         rows.push(row);
     }
     if global.json {
+        removals.print(global, dry_run);
         output::json(
-            &json!({ "total": { "dry_run": dry_run, "skipped": skipped, "removed": removed } }),
+            &json!({ "total": { "dry_run": dry_run, "skipped": skipped, "removed": removals.removed, "kept": removals.kept } }),
         );
     } else {
         let imported = if dry_run { "to import" } else { "imported" };
@@ -117,11 +119,7 @@ pub fn finish(
             &rows,
             "Nothing was found.",
         );
-        if removed > 0 {
-            output::line(format_args!(
-                "Removed because the old server no longer has them: {removed}"
-            ));
-        }
+        removals.print(global, dry_run);
         if dry_run {
             output::line("This was a dry run: nothing was written.");
         }

@@ -15,7 +15,7 @@ use eider_import::{Kind, Owner, Record};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::Job;
-use super::checks::MissingKinds;
+use super::removals::{Removals, kinds_to_keep};
 use super::target::Target;
 use crate::admin::operations::groups::{GroupAdd, GroupSet, GroupShow};
 use crate::admin::operations::import::{ImportBatch, ImportFile, ImportOutcome};
@@ -37,12 +37,8 @@ const OWNERS_AT_ONCE: usize = 4;
 /// In the progress bar, a batch of one account counts like this many records.
 const OWNER_WEIGHT: u64 = 100;
 
-/// Sends everything. Returns the number of values that the server has removed.
-pub async fn all(
-    job: Job<'_>,
-    staging: &mut Staging,
-    missing: &MissingKinds,
-) -> Result<u64, Failure> {
+/// Sends everything.
+pub async fn all(job: Job<'_>, staging: &mut Staging) -> Result<Removals, Failure> {
     let total = staging.records()? + staging.owner_count()? * OWNER_WEIGHT;
     let mut page = staging.owners(None, OWNERS_PER_PAGE)?;
     let sender = Sender {
@@ -51,7 +47,7 @@ pub async fn all(
         pass: clock::timestamp().0,
         bar: RefCell::new(ProgressBar::new(job.global, "Importing", total)),
         done: Cell::new(0),
-        removed: Cell::new(0),
+        removals: RefCell::default(),
     };
     let at_once = match job.target {
         Target::Running(_) => 1,
@@ -61,12 +57,12 @@ pub async fn all(
         for peers in page.chunk_by(Staged::has_rank_of) {
             stream::iter(peers)
                 .map(Ok)
-                .try_for_each_concurrent(at_once, |staged| sender.owner(staged, missing))
+                .try_for_each_concurrent(at_once, |staged| sender.owner(staged))
                 .await?;
         }
         page = (sender.staging.borrow()).owners(page.last(), OWNERS_PER_PAGE)?;
     }
-    Ok(sender.removed.get())
+    Ok(sender.removals.into_inner())
 }
 
 /// Replaces an account's password with keys.
@@ -93,7 +89,7 @@ fn may_pass<O: Operation>(kind: FailureKind) -> bool {
     }
 }
 
-fn address(owner: &Owner) -> String {
+pub fn address(owner: &Owner) -> String {
     format!("{}@{}", owner.name, owner.host)
 }
 
@@ -103,7 +99,7 @@ struct Sender<'a> {
     pass: i64,
     bar: RefCell<ProgressBar>,
     done: Cell<u64>,
-    removed: Cell<u64>,
+    removals: RefCell<Removals>,
 }
 
 impl Sender<'_> {
@@ -112,9 +108,8 @@ impl Sender<'_> {
         self.bar.borrow_mut().show(self.done.get());
     }
 
-    async fn owner(&self, staged: &Staged, missing: &MissingKinds) -> Result<(), Failure> {
-        let mut keep = self.staging.borrow().unread_kinds(&staged.owner)?;
-        keep.extend(missing.get(&staged.owner.host).into_iter().flatten());
+    async fn owner(&self, staged: &Staged) -> Result<(), Failure> {
+        let keep = kinds_to_keep(self.job, &self.staging.borrow(), &staged.owner)?;
         if staged.owner.name.is_empty() || self.batches(staged, &keep).await? {
             self.files_and_groups(staged).await?;
         }
@@ -172,7 +167,7 @@ impl Sender<'_> {
             _ if !account.keys.is_empty() => {}
             Ok(()) => self.staging.borrow_mut().remark(
                 origin,
-                "an account has no password; set one with `eider user passwd`",
+                "an account has no password in this data; if it is new, set one with `eider user passwd`",
             )?,
             Err(reason) => {
                 let reason = format!("{reason}; set another with `eider user passwd`");
@@ -213,8 +208,12 @@ impl Sender<'_> {
                 self.staging.borrow_mut().remark(*origin, &note.reason)?;
             }
         }
-        self.removed
-            .update(|removed| removed + u64::from(outcome.removed));
+        let mut removals = self.removals.borrow_mut();
+        removals.removed += u64::from(outcome.removed);
+        removals.kept += u64::from(outcome.kept);
+        for value in &outcome.removals {
+            removals.list(self.job.global, owner, value);
+        }
         self.advance(origins.len() as u64);
         Ok(())
     }

@@ -28,6 +28,8 @@ fn read_names() -> Result<Vec<String>, Failure> {
     if bytes as u64 > INPUT_BYTES_MAX {
         return Err(Failure::usage("standard input is longer than 16 MiB"));
     }
+    // Windows programs start a file with a byte order mark.
+    let text = text.trim_start_matches('\u{feff}');
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let name = |line: &str| match BareJid::parse(&crate::admin::address::normal_form(line)) {
         Ok(jid) if jid.localpart().is_some() => Ok(line.to_owned()),

@@ -1,0 +1,62 @@
+//! Decides which kinds of an owner's data a pass has completely, so that it may remove what is absent.
+//!
+//! A source covers a kind on a host if it has a record of that kind there, or if its reader says so. That applies only to the
+//! owners of which the same source has records.
+
+use eider_xmpp::jid::prepare_localpart;
+use rusqlite::params;
+
+use super::{Staging, prepared_host};
+use crate::record::{Kind, Owner};
+use crate::sink::Error;
+
+impl Staging {
+    pub(super) fn note_kind(&mut self, owner: i64, kind: Kind) -> Result<(), Error> {
+        let row = (owner, self.source, kind as u8);
+        if self.last_kind.replace(row) == Some(row) {
+            return Ok(());
+        }
+        self.run("INSERT OR IGNORE INTO present VALUES (?, ?, ?)", row)
+    }
+
+    pub(super) fn cover(&self, owner: &Owner, kinds: &[Kind]) -> Result<(), Error> {
+        let host = prepared_host(&owner.host);
+        let name = prepare_localpart(&owner.name).unwrap_or(owner.name.as_str().into());
+        let sql = "INSERT OR IGNORE INTO covered VALUES (?, ?, ?, ?)";
+        for kind in kinds {
+            self.run(sql, params![host, name, self.source, *kind as u8])?;
+        }
+        Ok(())
+    }
+
+    /// An account record is no evidence, because not every format can say that an account is disabled.
+    pub(super) fn cover_present_kinds(&self) -> Result<(), Error> {
+        let sql = "INSERT OR IGNORE INTO covered SELECT host, '', source, kind FROM present JOIN owner ON id = owner WHERE kind != ?";
+        self.run(sql, [Kind::Account as u8])
+    }
+
+    /// The kinds that no source covers for this owner. Earlier imports of them must stay.
+    pub fn uncovered_kinds(&self, owner: &Owner) -> Result<Vec<Kind>, Error> {
+        let sql = "SELECT kind FROM covered WHERE host = ?1 AND name = ?2
+            UNION SELECT kind FROM covered WHERE host = ?1 AND name = '' AND source IN (
+                SELECT source FROM owner JOIN present ON owner = id WHERE host = ?1 AND is_room = ?3 AND name = ?2)";
+        let mut query = self.db.prepare_cached(sql)?;
+        let rows = query.query_map(params![owner.host, owner.name, owner.is_room], |row| {
+            Ok(Kind::ALL[usize::from(row.get::<_, u8>(0)?)])
+        })?;
+        let mut covered = rows.collect::<Result<Vec<_>, _>>()?;
+        // A row of which neither host nor kind could be read may have been anything.
+        let sql = "SELECT count(*) FROM unread WHERE host = '' AND kind = ?";
+        if self.number(sql, [Kind::Other as u8])? > 0 {
+            covered.clear();
+        }
+        if !covered.contains(&Kind::Item) {
+            // The items that stay need their nodes.
+            covered.retain(|kind| *kind != Kind::Node);
+        }
+        Ok(Kind::ALL
+            .into_iter()
+            .filter(|kind| !covered.contains(kind))
+            .collect())
+    }
+}

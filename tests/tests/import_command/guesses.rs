@@ -1,0 +1,273 @@
+//! `eider import` removes, merges and invents nothing on a guess: partial files, several paths, and foreign tables.
+
+use anyhow::{Result, ensure};
+use eider_tests::harness::{Kind, Server};
+use eider_tests::scripts::client::{Client, Way};
+
+use super::{OLD_KEYS, Report, database, document, import};
+use crate::commands::run;
+
+const HOST: [&str; 2] = ["--host", "localhost"];
+const BLOCKED: &str =
+    "<blocklist xmlns='urn:xmpp:blocking'><item jid='pest@example.net'/></blocklist>";
+const OFFLINE: &str = "<offline-messages><message xmlns='jabber:client' from='zoe@example.net/a' type='chat'><body>unread</body>\
+    <stanza-id xmlns='urn:xmpp:sid:0' by='anna@localhost' id='m1'/></message></offline-messages>";
+const MNESIA: &str = "--\n-- Mnesia table: passwd\n--\nINSERT INTO users(username, password) VALUES ('anna', 'pencil');\n";
+const ARCHIVE: &str = "-- PostgreSQL database dump\nCOPY public.archive (username, timestamp, peer, xml) FROM stdin;\n\
+    anna\t1709632800000000\tzoe@example.net\t<message from='zoe@example.net' type='chat'><body>hi</body></message>\n\\.\n\
+    -- PostgreSQL database dump complete\n";
+
+fn user(name: &str, content: &str) -> String {
+    format!("<user name='{name}' password='pencil'>{content}</user>")
+}
+
+fn roster(contacts: usize) -> String {
+    let item = |number| format!("<item jid='C{number}@example.net'/>");
+    let items: String = (0..contacts).map(item).collect();
+    format!("<query xmlns='jabber:iq:roster'>{items}</query>")
+}
+
+/// Checks that a dry run lists these removals, and that the import then makes exactly them.
+fn removes(server: &Server, content: &str, flags: &[&str], expected: &[&str]) -> Result<Report> {
+    let dry = import(server, content, &[flags, &["--dry-run"][..]].concat())?;
+    let real = import(server, content, flags)?;
+    for report in [&dry, &real] {
+        let listed: Vec<_> = report
+            .lines
+            .iter()
+            .filter_map(|line| line["removal"]["what"].as_str())
+            .collect();
+        let mut totals = report.lines.iter().map(|line| &line["total"]["removed"]);
+        ensure!(
+            listed == expected && totals.any(|total| *total == expected.len()),
+            "{report:?}"
+        );
+    }
+    Ok(real)
+}
+
+fn second_path(server: &Server, content: &str) -> Result<String> {
+    let path = server.directory.join("second");
+    std::fs::write(&path, content)?;
+    Ok(path.display().to_string())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_partial_file_removes_only_from_the_lists_that_it_has() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let (bert, whole) = (user("bert", BLOCKED), roster(120) + BLOCKED + OFFLINE);
+    import(
+        &server,
+        &document(&[user("anna", &whole), bert.clone()]),
+        &[],
+    )?;
+    let excerpt = format!("<user name='anna'>{}</user>", roster(119));
+    let report = removes(
+        &server,
+        &document(&[excerpt.clone(), bert.clone()]),
+        &[],
+        &["contact c119@example.net"],
+    )?;
+    ensure!(
+        report.has("warning", "lacks 2 of the records"),
+        "{report:?}"
+    );
+
+    server.run()?;
+    // Another path's block lists say nothing about Anna's, but those of her own path do.
+    let (anna, other) = (
+        user("anna", ""),
+        second_path(&server, &document(&[user("bert", BLOCKED)]))?,
+    );
+    removes(
+        &server,
+        &document(&[user("anna", OFFLINE)]),
+        &[other.as_str()],
+        &[],
+    )?;
+    removes(
+        &server,
+        &document(&[anna, bert]),
+        &[],
+        &["blocked address pest@example.net"],
+    )?;
+    removes(
+        &server,
+        &document(&[excerpt]),
+        &["--complete"],
+        &["offline message m1"],
+    )?;
+    Client::log_in(Way::Direct, &server, ("anna", "pencil"), "desk").await?;
+    Ok(())
+}
+
+#[test]
+fn an_account_is_enabled_only_by_data_that_could_disable_it() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let private = |namespace: &str| {
+        format!(
+            "{MNESIA}INSERT INTO private_storage(username, namespace, data) VALUES ('anna', '{namespace}', '<a><b/></a>');\n"
+        )
+    };
+    import(&server, &private("jabber:ejabberd:banned"), &HOST)?;
+    removes(&server, MNESIA, &HOST, &[])?;
+    removes(&server, &document(&[user("anna", "")]), &[], &[])?;
+    removes(&server, &private("urn:example"), &HOST, &["disabled state"])?;
+    Ok(())
+}
+
+#[test]
+fn a_refused_record_keeps_its_earlier_version() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let card = |name: &str| {
+        document(&[user(
+            "anna",
+            &format!("<vCard xmlns='vcard-temp'><FN>{name}</FN></vCard>"),
+        )])
+    };
+    import(&server, &card("Anna"), &[])?;
+    let report = removes(&server, &card(&"a".repeat(1_000_000)), &[], &[])?;
+    ensure!(report.has("skipped", "vcard_bytes"), "{report:?}");
+    Ok(())
+}
+
+#[test]
+fn an_emptied_store_of_prosody_removes_its_last_record() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let root = server.directory.join("prosody");
+    let host = root.join("localhost");
+    for (store, entry) in [
+        ("accounts", r#"["password"] = "pencil""#),
+        ("blocklist", r#"["example.net"] = true"#),
+    ] {
+        std::fs::create_dir_all(host.join(store))?;
+        std::fs::write(
+            host.join(store).join("anna.dat"),
+            format!("return {{ {entry}; }};"),
+        )?;
+    }
+    let (empty, root) = (document(&[]), root.display().to_string());
+    import(&server, &empty, &[root.as_str()])?;
+    std::fs::remove_dir_all(host.join("blocklist"))?;
+    removes(&server, &empty, &[root.as_str()], &[])?;
+    std::fs::create_dir(host.join("blocklist"))?;
+    removes(
+        &server,
+        &empty,
+        &[root.as_str()],
+        &["blocked address example.net"],
+    )?;
+    Ok(())
+}
+
+#[test]
+fn several_paths_are_one_server_unless_they_disagree() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let both = |first: &str, second: &str| -> Result<Report> {
+        import(
+            &server,
+            first,
+            &[second_path(&server, second)?.as_str(), HOST[0], HOST[1]],
+        )
+    };
+    let with_keys = document(&[format!("<user name='anna'>{OLD_KEYS}</user>")]);
+    for namesake in [MNESIA.replace("pencil", "another"), with_keys] {
+        let report = both(MNESIA, &namesake)?;
+        ensure!(report.counts("account") == [0, 0, 2], "{report:?}");
+    }
+    let report = both(ARCHIVE, MNESIA)?;
+    ensure!(
+        report.code == Some(0) && report.counts("archived") == [1, 0, 0],
+        "{report:?}"
+    );
+    let contacts = document(&[user("anna", &roster(1))]);
+    let report = both(&contacts, &contacts.replace("<item ", "<item name='Zoe' "))?;
+    ensure!(report.counts("contact") == [1, 0, 1], "{report:?}");
+    Ok(())
+}
+
+#[test]
+fn foreign_data_is_refused_with_its_cause() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let users = "INSERT INTO users (username, password) VALUES ('anna', 'pencil');\n";
+    let blog = "INSERT INTO users (username, email, password) VALUES ('anna', 'a', 'b');\n";
+    let defined = format!("CREATE TABLE users (username text, password text);\n{users}");
+    for (content, cause) in [
+        (blog.to_owned(), "not ejabberd's"),
+        (blog.replace("email", "pass_details"), "MongooseIM"),
+        (
+            format!("{users}CREATE TABLE mam_message (id int);\n"),
+            "MongooseIM",
+        ),
+        (
+            format!("\\connect one\n{users}\\connect two\n{users}"),
+            "another database",
+        ),
+        (
+            format!("USE `one`;\n{users}USE `two`;\n{users}"),
+            "another database",
+        ),
+        (
+            users.replace("users", "blog.users") + users,
+            "another database",
+        ),
+        (defined.repeat(2), "another database"),
+        (format!("{MNESIA}{ARCHIVE}"), "Do not join"),
+        ("{tables,[{passwd,[]}]}.\n".to_owned(), "export2sql"),
+        (format!("prosody/{}ustar\0", "\0".repeat(249)), "tar -xf"),
+        ("<Openfire/>".to_owned(), "Openfire's export plugin"),
+    ] {
+        let report = import(&server, &content, &HOST)?;
+        ensure!(
+            report.code == Some(1) && report.has("failure", cause),
+            "{content}: {report:?}"
+        );
+    }
+    ensure!(!database(&server).exists());
+    let hashed = users.replace("pencil", &format!("$2y$10${}", "a".repeat(53)));
+    ensure!(import(&server, &hashed, &HOST)?.counts("account") == [0, 0, 1]);
+    Ok(())
+}
+
+#[test]
+fn unusual_dumps_are_recognised() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    for dump in [
+        // HSQLDB 1.8.
+        "CREATE SCHEMA PUBLIC AUTHORIZATION DBA\nCREATE MEMORY TABLE OFUSER(USERNAME VARCHAR(64),PLAINPASSWORD VARCHAR(32))\n\
+         CREATE USER SA PASSWORD \"\"\nGRANT DBA TO SA\nSET SCHEMA PUBLIC\nINSERT INTO OFUSER VALUES('anna','pencil')\n",
+        "USE `mysql`;\nINSERT IGNORE INTO `innodb_index_stats` VALUES (1);\n\
+         USE `ejabberd`;\nINSERT INTO users (username, password) VALUES ('anna', 'pencil');\n",
+        "INSERT INTO blog.users (id) VALUES (1);\nINSERT INTO prosody (host, user, store, key, type, value) \
+         VALUES ('localhost', 'anna', 'accounts', 'password', 'string', 'pencil');\n",
+    ] {
+        let report = import(&server, dump, &[HOST[0], HOST[1], "--dry-run"])?;
+        ensure!(report.counts("account") == [1, 0, 0], "{dump}: {report:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn keys_that_a_login_has_added_are_no_password_change() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    import(
+        &server,
+        &document(&[format!("<user name='anna'>{OLD_KEYS}</user>")]),
+        &[],
+    )?;
+    server.run()?;
+    Client::log_in(Way::Direct, &server, ("anna", "pencil"), "desk").await?;
+    import(&server, &MNESIA.replace("pencil", "crayon"), &HOST)?;
+    Client::log_in(Way::Direct, &server, ("anna", "crayon"), "desk").await?;
+    run(&server, "user passwd anna@localhost", "chosen on Eider\n").await?;
+    ensure!(import(&server, MNESIA, &HOST)?.counts("account") == [0, 0, 1]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_list_of_accounts_may_have_a_byte_order_mark() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    import(&server, MNESIA, &HOST)?;
+    run(&server, "user disable -", "\u{feff}anna@localhost\r\n").await?;
+    Ok(())
+}
