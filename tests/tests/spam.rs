@@ -206,3 +206,42 @@ async fn a_wave_is_bounded_and_cleaned_up_on_three_members() -> Result<()> {
     let members: Vec<&Server> = cluster.members.iter().map(|member| &**member).collect();
     run(&wave, &members).await
 }
+
+#[tokio::test]
+async fn honest_newcomers_are_neither_silenced_nor_selected() -> Result<()> {
+    let limits = "spam = { new_strangers_per_day = 2, all_new_strangers_per_day = 2 }";
+    let server = Server::start(Kind::Eider, &format!("{CONFIG}\n{limits}"))?;
+    let people = ["bert", "carl", "dora"].map(str::to_owned);
+    server.add_accounts(&people, PASSWORD).await?;
+    let mut guesser = register(&server, "guesser").await?;
+    for name in ["nobody1", "nobody2", "nobody3"] {
+        say(&mut guesser, name, SPAM).await?;
+    }
+    guesser.barrier().await?;
+
+    let mut anna = register(&server, "anna").await?;
+    for _ in 0..=MESSAGES_PER_STRANGER {
+        say(&mut anna, "bert", "hello").await?;
+    }
+    assert_eq!(refusals(&mut anna).await?, 1);
+    for name in &people {
+        let request = format!("<presence type='subscribe' to='{name}@localhost' id='{name}'/>");
+        anna.send(request.as_bytes()).await?;
+    }
+    let refusal = anna
+        .until(|node| node.attr("type") == Some("error"))
+        .await?;
+    assert_eq!(refusal.attr("id"), Some("dora"));
+    let selected = eider(&server, "user list --limited-after 1d --names", "").await?;
+    assert_eq!(selected, "guesser@localhost\n");
+
+    let shares = server.told(&["user", "strangers", "localhost"])?;
+    assert_eq!(
+        shares,
+        [serde_json::json!({ "account": "anna@localhost", "strangers": 2 })]
+    );
+    let findings = server.told(&["check", "--no-dns"])?;
+    ensure!(findings.iter().any(|one| one["id"] == "spam-shared-limit"));
+    say(&mut register(&server, "late").await?, "bert", "hello").await?;
+    crate::commands::logged(&server, "used up spam.all_new_strangers_per_day", 1).await
+}

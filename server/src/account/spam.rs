@@ -8,6 +8,7 @@ pub mod addressees;
 pub mod withdraw;
 
 use std::hash::BuildHasher as _;
+use std::time::{Duration, Instant};
 
 use eider_storage::{
     AccountId, Approach, Approached, ArchiveFilter, Direction, PageRequest, Storage, Trust,
@@ -20,6 +21,7 @@ use quick_cache::sync::Cache;
 
 use self::addressees::Addressee;
 use super::cache::CachedAccount;
+use super::push::visible;
 use crate::config::Spam;
 use crate::errors::storage_error;
 use crate::metrics::Metrics;
@@ -33,17 +35,31 @@ const NEWEST: PageRequest = PageRequest {
     count_max: 0,
 };
 
+/// How often the log reports that a host's shared limit is used up.
+const WARNING_INTERVAL: Duration = Duration::from_secs(3_600);
+const WARNED_HOSTS_MAX: usize = 256;
+
 /// Remembers who has written to accounts without full trust. After a restart, the accounts' archives take its place.
 pub struct Correspondents {
     hasher: std::hash::RandomState,
     pairs: Cache<u64, ()>,
+    /// When the log last reported a host's shared limit.
+    warned: Cache<String, Instant>,
 }
 
 /// Whether a person wrote this message. Clients send receipts and chat states by themselves, also to spammers.
 fn is_written(message: &Stanza) -> bool {
     let kind = message.message_type();
-    !matches!(kind, MessageType::Error | MessageType::Groupchat)
-        && (message.has("body", ns::CLIENT) || message.has("propose", ns::JINGLE_MESSAGE))
+    !matches!(kind, MessageType::Error | MessageType::Groupchat) && visible(message).is_some()
+}
+
+/// False if a stanza certainly reaches nobody. It then counts only for its sender, and not against other new accounts.
+async fn may_exist(storage: &dyn Storage, to: &Addressee) -> Result<bool, StanzaError> {
+    let Some(name) = to.jid.localpart().filter(|_| to.needs_account) else {
+        return Ok(true);
+    };
+    let id = storage.account_id(to.jid.domain(), name).await;
+    Ok(id.map_err(|error| storage_error(&error))?.is_some())
 }
 
 impl Correspondents {
@@ -52,6 +68,7 @@ impl Correspondents {
         Correspondents {
             hasher: std::hash::RandomState::new(),
             pairs: Cache::new(pairs_max),
+            warned: Cache::new(WARNED_HOSTS_MAX),
         }
     }
 
@@ -103,6 +120,17 @@ impl Correspondents {
         Ok(has_written)
     }
 
+    fn warn_of_shared_limit(&self, host: &str) {
+        let last = self.warned.get(host);
+        if last.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+            self.warned.insert(host.to_owned(), Instant::now());
+            tracing::warn!(
+                host,
+                "new accounts have used up spam.all_new_strangers_per_day; `eider user strangers` lists them"
+            );
+        }
+    }
+
     /// Counts a stanza to somebody who is not a contact of the account, unless that person has written to it.
     ///
     /// # Errors
@@ -136,26 +164,34 @@ impl Correspondents {
                 (limits.messages_per_stranger, "spam.messages_per_stranger"),
             ),
         };
+        let exists = may_exist(storage, to).await?;
         let approach = Approach {
             account: account.id,
             host: account.bare().domain().to_owned(),
             stranger: to.jid.as_str().to_owned(),
             is_message: to.is_message,
+            has_text: to.has_text,
             now,
             strangers_max: strangers.0,
-            messages_max: messages.0,
-            shared_max: is_new.then_some(limits.all_new_strangers_per_day),
+            // A contact request is the way out of this limit, so there is room for one more.
+            messages_max: messages
+                .0
+                .saturating_add(u32::from(to.is_request && messages.0 > 0)),
+            shared_max: (is_new && exists).then_some(limits.all_new_strangers_per_day),
         };
         let answer = storage.stranger_approach(&approach).await;
         let (limit, text) = match answer.map_err(|error| storage_error(&error))? {
-            Approached::First => {
+            Approached::First if exists => {
                 metrics.strangers_reached.inc();
                 return Ok(());
             }
-            Approached::Again => return Ok(()),
+            Approached::First | Approached::Again => return Ok(()),
             Approached::TooManyStrangers => (strangers.1, TOO_MANY_STRANGERS),
             Approached::TooManyMessages => (messages.1, TOO_MANY_MESSAGES),
-            Approached::SharedLimit => ("spam.all_new_strangers_per_day", SHARED_LIMIT),
+            Approached::SharedLimit => {
+                self.warn_of_shared_limit(&approach.host);
+                ("spam.all_new_strangers_per_day", SHARED_LIMIT)
+            }
         };
         let error = StanzaError::new(StanzaCondition::PolicyViolation);
         Err(error.limit(limit).kind(ErrorType::Wait).text(text))

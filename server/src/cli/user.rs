@@ -3,6 +3,7 @@
 mod erase;
 mod list;
 mod many;
+mod strangers;
 
 use std::time::Duration;
 
@@ -89,6 +90,11 @@ pub enum User {
         /// The account, for example anna@example.org
         account: String,
     },
+    /// List the new accounts that have contacted the most strangers in the last 24 hours
+    Strangers {
+        /// The host, for example example.org
+        host: String,
+    },
     /// Look a user up in the host's account source, and show each step
     ///
     /// This creates no account, and also works while the server is stopped.
@@ -160,6 +166,7 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
             )
             .await
         }
+        User::Strangers { host } => strangers::run(global, host).await,
         User::Test {
             account,
             with_password,

@@ -120,7 +120,7 @@ pub use sessions::{SavedSession, SavedSessions, SessionRecord};
 pub use stored_hosts::{
     HOSTS_VERSION_KEY, StoredHost, StoredHostList, StoredHostState, StoredHosts,
 };
-pub use strangers::{Approach, Approached, Strangers};
+pub use strangers::{Approach, Approached, StrangerShare, Strangers};
 pub use transfers::{
     Allowance, Reservation, Transfer, TransferFilter, TransferQuota, TransferQuotas, Transfers,
 };

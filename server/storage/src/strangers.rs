@@ -26,6 +26,8 @@ pub struct Approach {
     pub stranger: String,
     /// Whether it counts towards `messages_max`. A chat state, for example, does not.
     pub is_message: bool,
+    /// Whether it has text for the stranger. A plain contact request has none.
+    pub has_text: bool,
     pub now: Timestamp,
     /// The strangers that this account may write to in a day.
     pub strangers_max: u32,
@@ -50,10 +52,18 @@ pub enum Approached {
     SharedLimit,
 }
 
+/// An account's part of the limit that the new accounts of its host share.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StrangerShare {
+    /// `None` for all removed accounts together.
+    pub localpart: Option<String>,
+    pub strangers: i64,
+}
+
 /// The strangers of accounts.
 #[async_trait]
 pub trait Strangers {
-    /// Decides on an approach and counts it. An account that exceeds one of its own two limits gets its `limited_at` set.
+    /// Decides on an approach and counts it. An account that exceeds `strangers_max` with text gets its `limited_at` set.
     /// Strangers who have become contacts no longer count, and one whose subscription request is pending is no stranger.
     async fn stranger_approach(&self, approach: &Approach) -> Result<Approached, Error>;
 
@@ -64,6 +74,14 @@ pub trait Strangers {
         after: &str,
         limit: u32,
     ) -> Result<Vec<String>, Error>;
+
+    /// The accounts that count towards a host's `shared_max`, with the largest share first.
+    async fn stranger_shares(
+        &self,
+        host: &str,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<StrangerShare>, Error>;
 }
 
 macro_rules! count {
@@ -108,6 +126,17 @@ pub(crate) const ON_REMOVAL: [&str; 2] = [
 pub(crate) const LIST: &str =
     "SELECT jid FROM stranger WHERE account = $1 AND jid > $2 ORDER BY jid LIMIT $3";
 
+/// Parameters: host, [`window_start`], limit.
+pub(crate) const SHARES: &str = "SELECT a.localpart, count(*) FROM stranger s LEFT JOIN account a ON a.id = s.account
+    WHERE s.host = $1 AND s.state = 2 AND s.at >= $2
+    AND NOT EXISTS (SELECT 1 FROM roster r WHERE r.account = s.account AND r.jid = s.jid AND r.subscription <> 0)
+    GROUP BY a.localpart ORDER BY 2 DESC, 1 NULLS LAST LIMIT $3";
+
+/// The time of the oldest stranger that still counts.
+pub(crate) fn window_start(now: Timestamp) -> i64 {
+    now.minus_seconds(WINDOW_SECONDS).0
+}
+
 /// What the database knows about an approach.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Counts {
@@ -135,7 +164,7 @@ pub(crate) enum Write {
 
 impl Approach {
     pub(crate) fn since(&self) -> i64 {
-        self.now.minus_seconds(WINDOW_SECONDS).0
+        window_start(self.now)
     }
 
     pub(crate) fn expired(&self) -> i64 {
@@ -148,10 +177,6 @@ impl Approach {
             return (Approached::TooManyStrangers, Write::Nothing);
         };
         let is_full = |count: i64, max: u32| max > 0 && count >= i64::from(max);
-        let mark = match counts.limited_at > Some(self.now.minus_seconds(MARK_SECONDS).0) {
-            true => Write::Nothing,
-            false => Write::Mark,
-        };
         if counts.pending_requests > 0 {
             return (Approached::Again, Write::Nothing);
         }
@@ -159,12 +184,18 @@ impl Approach {
             return match self.is_message {
                 false => (Approached::Again, Write::Nothing),
                 true if is_full(counts.messages.unwrap_or(0), self.messages_max) => {
-                    (Approached::TooManyMessages, mark)
+                    (Approached::TooManyMessages, Write::Nothing)
                 }
                 true => (Approached::Again, Write::AddMessage),
             };
         }
         if counts.state.is_none() && is_full(counts.of_account, self.strangers_max) {
+            let is_marked = counts.limited_at > Some(self.now.minus_seconds(MARK_SECONDS).0);
+            let mark = if self.has_text && !is_marked {
+                Write::Mark
+            } else {
+                Write::Nothing
+            };
             return (Approached::TooManyStrangers, mark);
         }
         let put = |state: i64, is_message: bool| Write::Put {

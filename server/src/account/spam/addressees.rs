@@ -17,6 +17,37 @@ pub struct Addressee {
     pub jid: Jid,
     /// False for chat states and directed presence, which count the person but not as a message.
     pub is_message: bool,
+    /// Whether the stanza is a contact request.
+    pub is_request: bool,
+    /// Whether the stanza shows more than the sender's name.
+    pub has_text: bool,
+    /// Whether the address reaches somebody only if this server has such an account.
+    pub needs_account: bool,
+}
+
+impl Addressee {
+    fn new(jid: Jid, is_message: bool, stanza: &Stanza, destination: Destination<'_>) -> Addressee {
+        let is_presence = stanza.kind() == Kind::Presence;
+        let needs_account = match destination {
+            // An account source can create a recipient.
+            Destination::Account(host) | Destination::Component(_, host) => {
+                host.source.kind.is_none() && host.name == jid.domain()
+            }
+            Destination::Server(_) | Destination::Remote => false,
+        };
+        let has_text = if is_presence {
+            stanza.has("status", ns::CLIENT)
+        } else {
+            is_message
+        };
+        Addressee {
+            jid,
+            is_message,
+            is_request: is_presence && is_message,
+            has_text,
+            needs_account,
+        }
+    }
 }
 
 /// The people that a session's stanza reaches. Joining a room and talking to all of it reaches nobody in this sense: its
@@ -31,7 +62,7 @@ pub fn addressees(
     let mut all = SmallVec::<[Addressee; 1]>::new();
     let mut add = |jid: Jid, is_message: bool| {
         if jid.localpart().is_some() && jid.bare_str() != from.bare.as_str() {
-            all.push(Addressee { jid, is_message });
+            all.push(Addressee::new(jid, is_message, stanza, destination));
         }
     };
     let named = named(stanza);

@@ -24,6 +24,7 @@ pub(crate) mod run;
 mod same_config;
 pub mod services;
 mod sources;
+mod spam;
 pub mod system;
 pub mod uploads;
 pub mod web;
@@ -40,6 +41,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         acme::KINDS,
         logins::KINDS,
         sources::KINDS,
+        spam::KINDS,
         dns::KINDS,
         services::KINDS,
         web::KINDS,

@@ -125,6 +125,7 @@ async fn service_findings(
     if config.calls.is_on() {
         findings.extend(call_findings(server, config, check).await);
     }
+    findings.extend(super::spam::check(server, config).await);
     let (host, after, limit) = (None, None, None);
     // Without an answer, the server has just stopped, or is of an older version.
     let all = server.ask(HookList { host, after, limit }).await;

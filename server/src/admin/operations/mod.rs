@@ -64,6 +64,7 @@ pub mod rosters;
 pub mod server;
 pub mod sessions;
 pub mod sources;
+pub mod strangers;
 #[cfg(test)]
 mod tests;
 pub mod tokens;
@@ -118,6 +119,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         server::OPERATIONS,
         sessions::OPERATIONS,
         sources::OPERATIONS,
+        strangers::OPERATIONS,
         tokens::OPERATIONS,
         transfers::OPERATIONS,
         uploads::OPERATIONS,

@@ -34,7 +34,7 @@ pub struct List {
     /// List only accounts created before this time that have neither logged in nor out since
     #[arg(long, value_name = "TIME", value_parser = time)]
     login_before: Option<String>,
-    /// List only accounts that have exceeded a limit for strangers since this time
+    /// List only accounts that have written to too many strangers since this time
     #[arg(long, value_name = "TIME", value_parser = time)]
     limited_after: Option<String>,
     /// List only accounts from this source: local, ldap, sql, command, http or oidc

@@ -5,9 +5,9 @@ use sqlx::postgres::PgRow;
 
 use super::pool::{Lease, Statement};
 use super::{Postgres, get};
-use crate::strangers::{ADD_MESSAGE, COUNTS, Counts, LIST, MARK, PUT, Write};
+use crate::strangers::{ADD_MESSAGE, COUNTS, Counts, LIST, MARK, PUT, SHARES, Write, window_start};
 use crate::tables::check_key;
-use crate::{AccountId, Approach, Approached, Error, Strangers};
+use crate::{AccountId, Approach, Approached, Error, StrangerShare, Strangers, Timestamp};
 
 /// Without the order, the generic plan reads the whole table. Other hosts write meanwhile, so waiting for a row could deadlock.
 const SWEEP: &str = "DELETE FROM stranger WHERE (account, jid) IN
@@ -75,6 +75,23 @@ impl Strangers for Postgres {
         let mut lease = self.begin().await?;
         let result = count(&mut lease, approach).await;
         lease.end(result).await
+    }
+
+    async fn stranger_shares(
+        &self,
+        host: &str,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<StrangerShare>, Error> {
+        let statement = sqlx::query(SHARES).bind(host).bind(window_start(now));
+        let rows = self.all(statement.bind(i64::from(limit))).await?;
+        let share = |row: &PgRow| {
+            Ok(StrangerShare {
+                localpart: get(row, 0)?,
+                strangers: get(row, 1)?,
+            })
+        };
+        rows.iter().map(share).collect()
     }
 
     async fn stranger_list(

@@ -5,9 +5,9 @@ use rusqlite::{Connection, params};
 
 use super::groups::numbered;
 use super::{Sqlite, all, execute, optional};
-use crate::strangers::{ADD_MESSAGE, COUNTS, Counts, LIST, MARK, PUT, Write};
+use crate::strangers::{ADD_MESSAGE, COUNTS, Counts, LIST, MARK, PUT, SHARES, Write, window_start};
 use crate::tables::check_key;
-use crate::{AccountId, Approach, Approached, Error, Strangers};
+use crate::{AccountId, Approach, Approached, Error, StrangerShare, Strangers, Timestamp};
 
 const SWEEP: &str = "DELETE FROM stranger WHERE (account, jid) IN (SELECT account, jid FROM stranger WHERE at < ?1 LIMIT 100)";
 
@@ -57,6 +57,24 @@ impl Strangers for Sqlite {
         }
         let asked = approach.clone();
         self.write(move |c| count(c, &asked)).await
+    }
+
+    async fn stranger_shares(
+        &self,
+        host: &str,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<StrangerShare>, Error> {
+        let (sql, host) = (numbered(SHARES), host.to_owned());
+        self.read(move |c| {
+            all(c, &sql, params![host, window_start(now), limit], |row| {
+                Ok(StrangerShare {
+                    localpart: row.get(0)?,
+                    strangers: row.get(1)?,
+                })
+            })
+        })
+        .await
     }
 
     async fn stranger_list(

@@ -19,6 +19,7 @@ pub fn approach(account: AccountId, stranger: &str) -> Approach {
         host: HOST.to_owned(),
         stranger: stranger.to_owned(),
         is_message: true,
+        has_text: true,
         now: NOW,
         strangers_max: 2,
         messages_max: 2,
@@ -121,8 +122,8 @@ pub async fn strangers_count_for_a_day(bench: &mut Bench) {
     assert_eq!(writes("a@x", 0).await, First);
     assert_eq!(writes("a@x", 0).await, Again);
     assert_eq!(writes("b@x", 0).await, First);
-    assert_eq!(selected(s, |f| f.limited_after = Some(NOW)).await, "");
     assert_eq!(writes("a@x", 0).await, TooManyMessages);
+    assert_eq!(selected(s, |f| f.limited_after = Some(NOW)).await, "");
     assert_eq!(writes("c@x", 0).await, TooManyStrangers);
     assert_eq!(selected(s, |f| f.limited_after = Some(NOW)).await, "eve");
 
@@ -171,6 +172,11 @@ pub async fn new_accounts_share_a_limit_in_a_race(bench: &mut Bench) {
         s.stranger_approach(&late).await.unwrap(),
         Approached::SharedLimit
     );
+    let shares = s.stranger_shares(HOST, NOW, 9).await.unwrap();
+    let shares = shares
+        .iter()
+        .map(|one| (one.localpart.is_some(), one.strangers));
+    assert_eq!(Vec::from_iter(shares), [(true, 1), (true, 1), (false, 1)]);
     assert!(s.account_set_disabled(winners[1], true, &[]).await.unwrap());
     assert!(s.account_remove(winners[1], &[]).await.unwrap());
     assert_eq!(s.stranger_approach(&late).await.unwrap(), Approached::First);

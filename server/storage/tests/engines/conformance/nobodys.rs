@@ -24,6 +24,7 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("account_select", "an administrator's"),
     ("stranger_approach", "the server's own"),
     ("stranger_list", "an administrator's"),
+    ("stranger_shares", "an administrator's"),
     ("account_show", "an administrator's"),
     ("account_count", "an administrator's"),
     ("account_key_gaps", "the server's own"),
